@@ -16,10 +16,9 @@ func (s *Server) Audit(
 	return connect.NewResponse(&api.AuditResponse{Entries: all}), nil
 }
 
-// record stores the request's audit entry now, for something that isn't a command in the log. Handlers call it before
-// they act, as before they reveal a key or open a tunnel. The command is empty: the audit.Gate in front of the store
-// attaches the entry.
-func (s *Server) record(ctx context.Context) error {
+// storeAuditEntry stores the request's audit entry before an effect that isn't a command in the log, such as revealing
+// a key. The command is empty: the audit.Gate in front of the store attaches the entry.
+func (s *Server) storeAuditEntry(ctx context.Context) error {
 	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_Audited{Audited: &api.Audited{}}})
 	return err
 }

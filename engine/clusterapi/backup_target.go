@@ -17,8 +17,8 @@ import (
 func (s *Server) PutBackupTarget(
 	ctx context.Context, r *connect.Request[api.PutBackupTargetRequest],
 ) (*connect.Response[api.PutBackupTargetResponse], error) {
-	s.targeting.Lock() // no other target is stored between this test and its commit
-	defer s.targeting.Unlock()
+	s.testingTarget.Lock() // no other target is stored between this test and its commit
+	defer s.testingTarget.Unlock()
 	v := s.Store.View()
 	c, err := target.NewChange(v, s.Key, r.Msg, ca.From(ctx).ID)
 	if err != nil {
@@ -87,7 +87,7 @@ func (s *Server) GetRecoveryKey(
 	if t == nil {
 		return nil, notFound(v, "backup target", r.Msg.Name)
 	}
-	if err := s.record(ctx); err != nil {
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return nil, err
 	}
 	secrets, err := target.Secrets(s.Key, t)

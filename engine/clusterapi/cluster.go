@@ -3,15 +3,19 @@ package clusterapi
 import (
 	"context"
 	"io"
+	"os"
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/engine/membership/enroll"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/state"
 	"orch/engine/store/backup"
 )
 
@@ -46,7 +50,7 @@ func (s *Server) Autolock(
 		}
 	} else if len(key) > 0 { // nothing changes, but the response reveals the key
 		audit.Describe(ctx, &api.AuditEntry{Did: "read", About: "the unlock key"})
-		if err := s.record(ctx); err != nil {
+		if err := s.storeAuditEntry(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -57,7 +61,7 @@ func (s *Server) Autolock(
 func (s *Server) UnlockKey(
 	ctx context.Context, _ *connect.Request[api.UnlockKeyRequest],
 ) (*connect.Response[api.UnlockKeyResponse], error) {
-	if err := s.record(ctx); err != nil {
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return nil, err
 	}
 	key, err := s.Enroll.UnlockKey(s.Store.View())
@@ -79,7 +83,7 @@ func (s *Server) Backup(
 ) error {
 	auditCtx, cancel := context.WithTimeout(ctx, auditTimeout)
 	// A cluster that can't commit anything must still be able to hand out a backup.
-	if err := s.record(auditCtx); err != nil {
+	if err := s.storeAuditEntry(auditCtx); err != nil {
 		s.Logger.Warn("the audit lacks a backup", "operator", ca.From(ctx).ID, "error", err)
 	}
 	cancel()
@@ -101,4 +105,40 @@ func (s *Server) Backup(
 			return err
 		}
 	}
+}
+
+// Info returns the status of the cluster and its engines.
+func (s *Server) Info(
+	ctx context.Context, _ *connect.Request[api.InfoRequest],
+) (*connect.Response[api.InfoResponse], error) {
+	v := s.Store.View()
+	leader, _ := s.Store.Leader()
+	c := proto.CloneOf(v.Cluster())
+	if c != nil { // leave out the keys, and what isn't part of the status
+		c.Trust = nil
+		c.UnlockKey = nil
+		c.Removed = nil
+		c.Login = nil
+	}
+	info := &api.InfoResponse{
+		Cluster: c, Leader: leader, Version: s.Version, AppliedIndex: v.Index(), Pid: int32(os.Getpid()),
+		Engines: s.Engines.Engines(), Trust: enroll.Progress(v), Autolock: len(v.Cluster().GetUnlockKey()) > 0,
+		NodeId: s.NodeID, Role: roleOf(v, ca.From(ctx)),
+	}
+	if id := ca.From(ctx); !id.Local {
+		info.Stacks = v.Operator(id.ID).GetStacks()
+		info.MaxTtl = v.Allowance(holderOf(ctx, v)).GetTtl()
+	}
+	if s.Condition != nil {
+		s.Condition(info)
+	}
+	return connect.NewResponse(info), nil
+}
+
+// roleOf returns the role of an operator.
+func roleOf(v state.View, id ca.Identity) string {
+	if id.Local {
+		return api.RoleAdmin
+	}
+	return v.Operator(id.ID).GetRole()
 }

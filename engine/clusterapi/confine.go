@@ -95,16 +95,11 @@ func (s *Server) admit(ctx context.Context, v state.View, next *api.StackSpec) (
 	if foreign := access.MayChange(v, ca.From(ctx), next.Name); foreign != nil {
 		return "", foreign
 	}
-	return "", c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.withSecretAdvice(err, next))
+	return "", c.refuseDeploy(next, c.withSecretAdvice(err, next))
 }
 
-// recheckLimits checks the limits of an admitted release again, as other stacks may have grown while it was drafted.
-func recheckLimits(ctx context.Context, v state.View, next *api.StackSpec) error {
-	c := confinementOf(ctx, v)
-	if c == nil {
-		return nil
-	}
-	return c.refuse(fmt.Sprintf("deploy stack %q like this", next.Name), c.checkLimits(next))
+func (c *confinement) refuseDeploy(stack *api.StackSpec, why error) error {
+	return c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), why)
 }
 
 // checkGrants returns an error if a stack reaches anything that the caller has no grant for.

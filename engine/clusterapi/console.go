@@ -14,13 +14,9 @@ import (
 	"orch/engine/control/console"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
-	"orch/engine/security/confine"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
-
-// maxConsoles is how many consoles a service may have at a time.
-const maxConsoles = 20
 
 // openConsole creates the task of a console, and has its node join a tunnel. If that fails, the node gives the task up.
 //
@@ -129,21 +125,6 @@ func (s *Server) wakeNeeds(
 		note(s.wakeNeeds(ctx, v, other, purpose, seen))
 	}
 	return lastErr
-}
-
-// checkConsole returns an error if one more console would exceed the limits of its service or of the caller.
-// propose calls it under a lock, so that two consoles can't both take the last place (claims.go).
-func checkConsole(ctx context.Context, v state.View, start *api.StartConsole) error {
-	if len(v.ConsolesOf(start.ServiceId)) >= maxConsoles {
-		return blocked("service %s has %d consoles, which is the limit: close one; `orch ps` shows who has opened them",
-			start.ServiceId, maxConsoles)
-	}
-	c := confinementOf(ctx, v)
-	if c == nil {
-		return nil
-	}
-	return c.refuse(fmt.Sprintf("open a console of %q", start.ServiceId),
-		confine.CheckConsole(v.Allowance(c.holder), c.usage(), start.Task))
 }
 
 // suggestConsole suggests `orch console` in the error for a tunnel whose target has no running task.

@@ -60,8 +60,8 @@ var refusalCodes = map[state.RefusalKind]connect.Code{
 	state.NotFound: connect.CodeNotFound, state.InUse: connect.CodeFailedPrecondition,
 }
 
-// withErrorCode gives a refusal the code that clients act on. Any other error means that the cluster is unavailable.
-func withErrorCode(err error) error {
+// refusedOrUnavailable is like withRefusalCode, but reports other errors as an unavailable cluster.
+func refusedOrUnavailable(err error) error {
 	if connect.CodeOf(err) == connect.CodePermissionDenied {
 		return err // it comes from a check of the caller's rights, and has its code already
 	}
@@ -71,9 +71,8 @@ func withErrorCode(err error) error {
 	return enroll.Unavailable(err)
 }
 
-// refusedOperation gives the refusal of a decision on volumes or backups the code that clients act on. Unlike
-// withErrorCode, it returns all other errors, and nil, as they are.
-func refusedOperation(err error) error {
+// withRefusalCode gives a refusal the code that clients act on. It returns other errors, and nil, as they are.
+func withRefusalCode(err error) error {
 	if refusal, ok := errors.AsType[*state.Refusal](err); ok {
 		return connect.NewError(refusalCodes[refusal.Kind], err)
 	}

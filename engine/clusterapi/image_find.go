@@ -61,7 +61,7 @@ func checkGrantsBeforeBuild(ctx context.Context, v state.View, stack *api.StackS
 	if why == nil {
 		return nil
 	}
-	return c.refuse(fmt.Sprintf("deploy stack %q like this", stack.GetName()), c.withSecretAdvice(why, stack))
+	return c.refuseDeploy(stack, c.withSecretAdvice(why, stack))
 }
 
 // mayTakeImages returns an error if the caller can't use the images of one stack in another.

@@ -11,7 +11,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/image/keep"
-	"orch/engine/state"
 )
 
 // pruneTimeout is how long a node may take to remove images.
@@ -50,8 +49,7 @@ func (s *Server) PruneImages(
 		if r.Msg.OldReleases && keep.Reasons(v, time.Now(), row)[0] == api.KeptForHistory {
 			remove.GetRemoveImage().OldReleases = true
 		}
-		// The cluster's version is the newest command set that all engines know, and Set is what a command needs.
-		if v.Cluster().GetVersion() < state.Set(remove) { // some engine doesn't know the field OldReleases
+		if !allEnginesKnow(v, remove) { // some engine doesn't know the field OldReleases
 			return nil, blocked("the images of old releases can't " +
 				"be removed until all engines are upgraded: `orch cluster info` shows their versions")
 		}

@@ -53,8 +53,7 @@ func (s *Server) mayPush(ctx context.Context, stack string) error {
 	if !spec.IsName(stack) {
 		return invalid("invalid stack name %.80q", stack)
 	}
-	// The cluster's version is the newest command set that all engines know, and Set is what a command needs.
-	if v.Cluster().GetVersion() < state.Set(putImage(&api.Image{Stack: stack})) {
+	if !allEnginesKnow(v, putImage(&api.Image{Stack: stack})) {
 		return blocked(
 			"the cluster can't store images until all engines are upgraded: `orch cluster info` shows their versions")
 	}

@@ -77,7 +77,7 @@ func (s *Server) CreateLoginLink(
 		return nil, invalid("operator %q logs in with an account and needs no link", name)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "operator " + name})
-	if err := s.record(ctx); err != nil {
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&api.CreateLoginLinkResponse{Key: s.links.add(o)}), nil

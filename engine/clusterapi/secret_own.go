@@ -30,7 +30,7 @@ func (s *Server) secretToChange(ctx context.Context, v state.View, text string) 
 		stack, name = spec.SplitSecretName(text)
 		return stack, name, s.mayChange(ctx, stack)
 	}
-	if err := s.mayChange(ctx, ""); err != nil {
+	if err := s.mayChange(ctx, wholeCluster); err != nil {
 		return "", "", connect.NewError(connect.CodeOf(err), fmt.Errorf("this operator may not change it: %s", note))
 	}
 	return "", text, nil

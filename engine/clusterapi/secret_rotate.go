@@ -91,7 +91,7 @@ func (s *Server) StartSecretRotation(
 		return nil, connect.NewError(connect.CodeUnimplemented, errors.New(
 			"rotating a secret through several stacks needs a newer orch on all engines: run `orch upgrade`"))
 	}
-	if err := s.mayChange(ctx, ""); err != nil {
+	if err := s.mayChange(ctx, wholeCluster); err != nil {
 		return nil, err
 	}
 	if len(r.Msg.Value) == 0 {
@@ -106,7 +106,7 @@ func (s *Server) StartSecretRotation(
 	}
 	rotation, err := s.startRotation(ctx, value)
 	// The loop may just have advanced the rotation that this one supersedes.
-	for try := 1; connect.CodeOf(err) == connect.CodeAborted && try < maxStarts; try++ {
+	for try := 1; hasLostRace(err) && try < maxStarts; try++ {
 		rotation, err = s.startRotation(ctx, value)
 	}
 	if err != nil {

@@ -3,12 +3,9 @@ package clusterapi
 import (
 	"context"
 	"log/slog"
-	"os"
 	"sync"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
@@ -16,8 +13,6 @@ import (
 	"orch/engine/dispatch/tunnel"
 	"orch/engine/membership/enroll"
 	"orch/engine/monitor/event"
-	"orch/engine/security/access"
-	"orch/engine/security/ca"
 	"orch/engine/security/seal"
 	"orch/engine/state"
 )
@@ -85,47 +80,11 @@ type Server struct {
 	// NoteEntered keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
 	NoteEntered func(service string)
 
-	links     links
-	releasing sync.Mutex // held while a command whose checks depend on other stacks is checked and committed
-
-	targeting sync.Mutex // held while a backup target is tested and stored
-}
-
-// propose commits a command. It returns refusals with the code that clients act on. It first checks that the caller may
-// change the command's stack and data, so handlers needn't.
-func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, error) {
-	// Two stacks must not both pass the check for the same port, so such commands take turns (see claims.go).
-	if isClaiming(c) {
-		s.releasing.Lock()
-		defer s.releasing.Unlock()
-		if err := ctx.Err(); err != nil {
-			return state.Result{}, withErrorCode(err)
-		}
-		ctx = context.WithoutCancel(ctx) // the next check must see the outcome, even if this caller hangs up
-	}
-	v := s.Store.View()
-	if err := access.MayPropose(v, ca.From(ctx), c); err != nil {
-		return state.Result{}, err
-	}
-	if err := mayChangeData(ctx, v, c); err != nil {
-		return state.Result{}, err
-	}
-	if err := s.checkClaims(ctx, v, c); err != nil {
-		return state.Result{}, err
-	}
-	c.Time = timestamppb.Now()
-	r, err := s.Store.Propose(ctx, c)
-	if err != nil {
-		return r, withErrorCode(err)
-	}
-	return r, nil
-}
-
-// mayChange returns an error if the caller may only change other stacks. The stack "" stands for what belongs to the
-// whole cluster. propose checks the same, but a handler has to call this earlier if its errors could reveal something
-// about the value of a secret.
-func (s *Server) mayChange(ctx context.Context, stack string) error {
-	return access.MayChange(s.Store.View(), ca.From(ctx), stack)
+	links    links
+	claimsMu sync.Mutex // held from the check of a command's claims until its commit
+	// testingTarget is held while a backup target is tested and stored. A deletion doesn't wait for a slow test: the
+	// test's CheckSince notices it.
+	testingTarget sync.Mutex
 }
 
 // respond returns a handler's results: the message, or only the error if there is one.
@@ -134,40 +93,4 @@ func respond[T any](message *T, err error) (*connect.Response[T], error) {
 		return nil, err
 	}
 	return connect.NewResponse(message), nil
-}
-
-// Info returns the status of the cluster and its engines.
-func (s *Server) Info(
-	ctx context.Context, _ *connect.Request[api.InfoRequest],
-) (*connect.Response[api.InfoResponse], error) {
-	v := s.Store.View()
-	leader, _ := s.Store.Leader()
-	c := proto.CloneOf(v.Cluster())
-	if c != nil { // leave out the keys, and what isn't part of the status
-		c.Trust = nil
-		c.UnlockKey = nil
-		c.Removed = nil
-		c.Login = nil
-	}
-	info := &api.InfoResponse{
-		Cluster: c, Leader: leader, Version: s.Version, AppliedIndex: v.Index(), Pid: int32(os.Getpid()),
-		Engines: s.Engines.Engines(), Trust: enroll.Progress(v), Autolock: len(v.Cluster().GetUnlockKey()) > 0,
-		NodeId: s.NodeID, Role: roleOf(v, ca.From(ctx)),
-	}
-	if id := ca.From(ctx); !id.Local {
-		info.Stacks = v.Operator(id.ID).GetStacks()
-		info.MaxTtl = v.Allowance(holderOf(ctx, v)).GetTtl()
-	}
-	if s.Condition != nil {
-		s.Condition(info)
-	}
-	return connect.NewResponse(info), nil
-}
-
-// roleOf returns the role of an operator.
-func roleOf(v state.View, id ca.Identity) string {
-	if id.Local {
-		return api.RoleAdmin
-	}
-	return v.Operator(id.ID).GetRole()
 }

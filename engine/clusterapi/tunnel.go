@@ -165,7 +165,7 @@ func (s *Server) joinTunnel(
 	if !connectsWithin(ctx, s.Nodes, node, connectTimeout) {
 		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
 	}
-	if err := s.record(ctx); err != nil {
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return err
 	}
 	joined, cancel := context.WithTimeout(ctx, joinTimeout)

@@ -22,7 +22,7 @@ func (s *Server) ImportVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeMove], error) {
 	var out *api.VolumeMove
-	err := s.changeOperation(ctx, r.Msg.Volume, func(v state.View) (*api.ChangeVolumes, error) {
+	err := s.changeVolumes(ctx, r.Msg.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		request := operation.ImportRequest{ID: newOperationID(), By: ca.From(ctx).ID, Volume: r.Msg.Volume}
 		if r.Msg.Node != "" {
 			n, err := findNode(v, r.Msg.Node)
@@ -33,7 +33,7 @@ func (s *Server) ImportVolume(
 		}
 		started, err := operation.Import(v, request, time.Now())
 		if err != nil {
-			return nil, refusedOperation(err)
+			return nil, withRefusalCode(err)
 		}
 		// propose checks the grants of the services that mount the volume. This checks those of the volume itself.
 		for _, row := range started.Change.GetPut() {
@@ -52,8 +52,7 @@ func (s *Server) ImportVolume(
 func (s *Server) openArchive(
 	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
 ) (*connect.Response[api.OpenTunnelResponse], error) {
-	stack, _, _ := strings.Cut(m.Target, "/")
-	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
+	if err := access.MayChange(v, ca.From(ctx), stackOfVolume(m.Target)); err != nil {
 		return nil, err
 	}
 	find := rowToExport

@@ -33,7 +33,7 @@ func (s *Server) MoveVolume(
 	ctx context.Context, r *connect.Request[api.MoveVolumeRequest],
 ) (*connect.Response[api.VolumeMove], error) {
 	var out *api.VolumeMove
-	err := s.changeOperation(ctx, r.Msg.Volume, func(v state.View) (*api.ChangeVolumes, error) {
+	err := s.changeVolumes(ctx, r.Msg.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		started, err := planMove(ctx, v, r.Msg, newOperationID())
 		if err != nil {
 			return nil, err
@@ -62,7 +62,7 @@ func planMove(ctx context.Context, v state.View, m *api.MoveVolumeRequest, id st
 		r.To = n.Id
 	}
 	started, err := operation.Move(v, r, time.Now())
-	return started, refusedOperation(err)
+	return started, withRefusalCode(err)
 }
 
 // volumeNodeID returns the id of a node by its name or id, or "" for "". It also finds a removed node that has the

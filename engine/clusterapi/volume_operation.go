@@ -22,21 +22,17 @@ import (
 // that it covers, and stays there after its end, until a newer one replaces it. A row is busy while its operation is in
 // progress. Handlers only start and cancel operations; the leader's loop takes them through their steps.
 
-const (
-	// progressEvery is how often a watcher gets the progress of a copy.
-	progressEvery = 500 * time.Millisecond
-	// maxRaces is how often a request is decided again because its rows have changed meanwhile.
-	maxRaces = 5
-)
+// progressEvery is how often a watcher gets the progress of a copy.
+const progressEvery = 500 * time.Millisecond
 
 // newOperationID returns an id for an operation on volumes that nobody can guess.
 func newOperationID() string { return strings.ToLower(rand.Text()) }
 
-// changeOperation is proposeOperation for a change of rows alone.
-func (s *Server) changeOperation(
+// changeVolumes is decideAndPropose for the rows of a volume.
+func (s *Server) changeVolumes(
 	ctx context.Context, volume string, decide func(state.View) (*api.ChangeVolumes, error),
 ) error {
-	return s.proposeOperation(ctx, volume, func(v state.View) (*api.Command, error) {
+	return s.decideAndPropose(ctx, stackOfVolume(volume), func(v state.View) (*api.Command, error) {
 		change, err := decide(v)
 		if err != nil || change == nil {
 			return nil, err
@@ -45,25 +41,10 @@ func (s *Server) changeOperation(
 	})
 }
 
-// proposeOperation proposes what decide returns for a volume, unless that is nil. Reports of nodes and the steps of an
-// operation change the same rows, so it decides again after losing a race.
-func (s *Server) proposeOperation(
-	ctx context.Context, volume string, decide func(state.View) (*api.Command, error),
-) error {
-	stack, _, _ := strings.Cut(volume, "/")
-	if err := s.mayChange(ctx, stack); err != nil {
-		return err
-	}
-	for races := 0; ; races++ {
-		command, err := decide(s.Store.View())
-		if err != nil || command == nil {
-			return err
-		}
-		_, err = s.propose(ctx, command)
-		if connect.CodeOf(err) != connect.CodeAborted || races == maxRaces { // Aborted: a row has changed meanwhile
-			return err
-		}
-	}
+// stackOfVolume returns the stack in STACK/NAME.
+func stackOfVolume(id string) string {
+	stack, _, _ := strings.Cut(id, "/")
+	return stack
 }
 
 // CancelVolumeOperation ends an operation that isn't committed yet.
@@ -71,12 +52,12 @@ func (s *Server) CancelVolumeOperation(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
 	var id string
-	err := s.changeOperation(ctx, r.Msg.Volume, func(v state.View) (change *api.ChangeVolumes, err error) {
+	err := s.changeVolumes(ctx, r.Msg.Volume, func(v state.View) (change *api.ChangeVolumes, err error) {
 		if id, err = operationOn(v, r.Msg); err != nil {
 			return nil, err
 		}
 		change, err = operation.Cancel(v, id, ca.From(ctx).ID, time.Now())
-		return change, refusedOperation(err)
+		return change, withRefusalCode(err)
 	})
 	if err != nil {
 		return nil, err

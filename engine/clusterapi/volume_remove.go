@@ -27,8 +27,7 @@ func (s *Server) RemoveVolume(
 	ctx context.Context, r *connect.Request[api.RemoveVolumeRequest],
 ) (*connect.Response[api.RemoveVolumeResponse], error) {
 	v, request := s.Store.View(), &api.VolumeRequest{Volume: r.Msg.Volume, Node: r.Msg.Node}
-	stack, _, _ := strings.Cut(request.Volume, "/")
-	if err := access.MayChange(v, ca.From(ctx), stack); err != nil {
+	if err := access.MayChange(v, ca.From(ctx), stackOfVolume(request.Volume)); err != nil {
 		return nil, err
 	}
 	plan, err := s.planRemoval(ctx, v, request)
@@ -61,7 +60,7 @@ func (s *Server) RemoveVolume(
 
 // deleteAtOnce stores the request's audit entry, and has a node delete its copy of a volume.
 func (s *Server) deleteAtOnce(ctx context.Context, volumeID, nodeID string) error {
-	if err := s.record(ctx); err != nil {
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return err
 	}
 	query := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Remove: volumeID}}}
@@ -126,7 +125,7 @@ func (s *Server) planRemovalByListing(
 		return removal{}, err
 	}
 	if plan.hasRows && refusal != nil {
-		return removal{}, withErrorCode(refusal)
+		return removal{}, refusedOrUnavailable(refusal)
 	}
 	if plan.hasRows || len(plan.deleteOn) > 0 {
 		return plan, nil
@@ -134,7 +133,7 @@ func (s *Server) planRemovalByListing(
 
 	// The request selects no copy. If the volume has rows on other nodes or in the trash, the refusal explains that.
 	if v.Cluster().GetVolumesRecorded() && len(v.Copies(r.Volume)) > 0 {
-		return removal{}, withErrorCode(refusal)
+		return removal{}, refusedOrUnavailable(refusal)
 	}
 	return removal{}, connect.NewError(connect.CodeNotFound, noVolume(r, listed.Volumes))
 }
@@ -147,7 +146,7 @@ func removalOf(v state.View, r *api.VolumeRequest, listed *api.ListVolumesRespon
 			continue
 		}
 		if len(vol.Slots) > 0 { // these slots use it
-			return removal{}, withErrorCode(volume.InUse(vol.Id, vol.Node, vol.Slots))
+			return removal{}, refusedOrUnavailable(volume.InUse(vol.Id, vol.Node, vol.Slots))
 		}
 		if vol.Row != nil {
 			plan.hasRows = true

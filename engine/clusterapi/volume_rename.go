@@ -18,8 +18,7 @@ import (
 func (s *Server) RenameVolume(
 	ctx context.Context, r *connect.Request[api.RenameVolumeRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
-	stack, _, _ := strings.Cut(r.Msg.Volume, "/")
-	if err := s.mayChange(ctx, stack); err != nil {
+	if err := s.mayChange(ctx, stackOfVolume(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
 	d, err := s.drafts().RenameVolume(ctx, r.Msg, ca.From(ctx).ID, time.Now())

@@ -29,7 +29,7 @@ func (s *Server) PlanVolumeRestore(
 	v := s.Store.View()
 	plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, "", ca.From(ctx).ID, time.Now())
 	if err != nil {
-		return nil, refusedOperation(err)
+		return nil, withRefusalCode(err)
 	}
 	return connect.NewResponse(describeRestore(v, plan)), nil
 }
@@ -39,7 +39,7 @@ func (s *Server) RestoreVolume(
 	ctx context.Context, r *connect.Request[api.RestoreVolumeRequest],
 ) (*connect.Response[api.VolumeRestore], error) {
 	// The caller needs the rights to the stack of the backup, and to the stack that gets the data. They can differ with
-	// --as, and proposeOperation checks the second one.
+	// --as, and decideAndPropose checks the second one.
 	if err := s.mayChange(ctx, api.StackOfSubject(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
@@ -48,10 +48,11 @@ func (s *Server) RestoreVolume(
 		return nil, err
 	}
 	var out *api.VolumeRestore
-	err = s.proposeOperation(ctx, cmp.Or(r.Msg.As, r.Msg.Volume), func(v state.View) (*api.Command, error) {
+	receivingStack := stackOfVolume(cmp.Or(r.Msg.As, r.Msg.Volume))
+	err = s.decideAndPropose(ctx, receivingStack, func(v state.View) (*api.Command, error) {
 		plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, newOperationID(), ca.From(ctx).ID, time.Now())
 		if err != nil {
-			return nil, refusedOperation(err)
+			return nil, withRefusalCode(err)
 		}
 		out = describeRestore(v, plan)
 		var filled []string

@@ -64,10 +64,10 @@ func (s *Server) serveVolume(
 func (s *Server) decideVolume(
 	ctx context.Context, r *api.VolumeRequest, decide volumeDecision,
 ) (out *api.VolumeResponse, err error) {
-	err = s.changeOperation(ctx, r.Volume, func(v state.View) (*api.ChangeVolumes, error) {
+	err = s.changeVolumes(ctx, r.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		c, err := decide(v, r, ca.From(ctx).ID, time.Now())
 		if err != nil {
-			return nil, withErrorCode(err)
+			return nil, refusedOrUnavailable(err)
 		}
 		out = describeVolumeChange(v, c)
 		if r.DryRun { // it proposes nothing, but is refused like the real request

@@ -102,7 +102,7 @@ func (s *Server) TestWebhook(
 	if s.Notify == nil {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this engine sends no events"))
 	}
-	if err := s.record(ctx); err != nil { // the audit entry is stored before anything is sent
+	if err := s.storeAuditEntry(ctx); err != nil {
 		return nil, err
 	}
 	err := s.Notify(ctx, h, &api.Event{
