@@ -11,9 +11,6 @@ import (
 	"orch/engine/state"
 )
 
-// A console is a new, temporary task of a service, in which an operator has a shell. A confined caller is limited to
-// stacks, and needs a grant for everything outside them that the task can reach (see confine.go).
-
 // mayStartConsole returns an error if the caller is confined, and lacks a grant that a new console needs beyond those
 // of mayEnter. release is the one that the caller has selected, or 0.
 func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, release uint64, task *api.TaskSpec) error {
@@ -38,10 +35,10 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 	// The volumes and secrets of the selected release may have passed to a privileged service since. So the caller
 	// needs the grants for the whole stack, both as it was then and as it is now.
 	// console.Declared has checked that the release exists, and gives the console the stack's own values of secrets.
-	if err := c.checkGrants(draft.WithOwnSecrets(v, v.Release(svc.Stack, release).Spec)); err != nil {
+	if err := c.checkStackGrants(draft.WithOwnSecrets(v, v.Release(svc.Stack, release).Spec)); err != nil {
 		return c.refuse(action, err)
 	}
-	return c.refuse(action, c.checkGrants(draft.Effective(v, v.Stack(svc.Stack))))
+	return c.refuse(action, c.checkStackGrants(draft.Effective(v, v.Stack(svc.Stack))))
 }
 
 // mayEnterConsole returns an error if the caller is confined, and a task is another operator's console. A console

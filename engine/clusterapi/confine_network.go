@@ -13,37 +13,33 @@ import (
 	"orch/engine/state"
 )
 
-// A team is an operator who is limited to stacks (see confine.go). Networks need two rules of their own, because a team
-// chooses the names of its networks and services, and could attract the traffic of other stacks with them: whose
-// network a name in a Compose file may mean, and on which networks the names of services need grants.
-
 // mayFindNetwork reports whether the name of an external network in the caller's Compose file may resolve to network n
 // of another stack. It is the draft.Builder.MayFindNetwork of all operators.
 func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
-	isTeam := isConfined(ctx, v)
-	if isTeam && access.MayChange(v, ca.From(ctx), n.Stack) == nil {
-		return true // it belongs to one of the team's own stacks
+	isConfinedCaller := isConfined(ctx, v)
+	if isConfinedCaller && access.MayChange(v, ca.From(ctx), n.Stack) == nil {
+		return true // it belongs to one of the caller's own stacks
 	}
-	// Nobody else finds a team's network, because the team could give it any name.
-	isByTeam := func(r *api.Release) bool { return r.ConfinedTo != "" } // a team has supplied its playbook
-	if slices.ContainsFunc(v.Releases(n.Stack), isByTeam) {
+	// A confined operator could name a network so as to attract the services of other stacks.
+	isConfinedRelease := func(r *api.Release) bool { return r.ConfinedTo != "" }
+	if slices.ContainsFunc(v.Releases(n.Stack), isConfinedRelease) {
 		return false
 	}
-	if isTeam {
+	if isConfinedCaller {
 		return n.Spec.GetShared() // it still needs a grant to join it
 	}
 	return true
 }
 
-// withJoinedNetworks returns a copy of a stack for the check of its grants. The names of services need grants on
-// networks that stacks outside the team can see. Under Compose, a stack can join a network that isn't marked as shared,
+// withActualSharing returns a copy of a stack for the check of its grants. The names of services need grants on
+// networks that other operators' stacks can see. Under Compose, a stack can join a network that isn't marked as shared,
 // so the copy is changed to show who really is on each network.
-func (c *confinement) withJoinedNetworks(next *api.StackSpec) *api.StackSpec {
+func (c *confinement) withActualSharing(next *api.StackSpec) *api.StackSpec {
 	next = proto.CloneOf(next)
 	for _, n := range next.Networks {
 		if n.External { // another stack's network has its id, STACK/NAME, as its name here
-			// Names on a network that only the team uses need no grants.
-			if c.isPrivateToTeam(c.view.Network(n.Name), next.Name) {
+			// Names on a network that only the caller uses need no grants.
+			if c.isPrivateToCaller(c.view.Network(n.Name), next.Name) {
 				leaveNetwork(next, n.Name)
 			}
 			continue
@@ -56,16 +52,16 @@ func (c *confinement) withJoinedNetworks(next *api.StackSpec) *api.StackSpec {
 	return next
 }
 
-// isPrivateToTeam reports whether a network, which may be nil, belongs to the team, and nobody else can be on it.
-func (c *confinement) isPrivateToTeam(n *api.Network, deployed string) bool {
+// isPrivateToCaller reports whether a network, which may be nil, belongs to the caller, and nobody else can be on it.
+func (c *confinement) isPrivateToCaller(n *api.Network, deployed string) bool {
 	if n == nil || !c.ownsStack(n.Stack) {
 		return false
 	}
 	return !n.Spec.GetShared() && !c.hasOutsiders(n, deployed)
 }
 
-// hasOutsiders reports whether a stack outside the team has joined a network, which may be nil. The stack that is being
-// deployed counts as one of the team's.
+// hasOutsiders reports whether another operator's stack has joined a network, which may be nil. The stack that is being
+// deployed counts as one of the caller's.
 func (c *confinement) hasOutsiders(n *api.Network, deployed string) bool {
 	if n == nil {
 		return false

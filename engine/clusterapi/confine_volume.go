@@ -13,14 +13,13 @@ import (
 	"orch/engine/state"
 )
 
-// A confined caller is limited to stacks, and needs grants for what lies outside them (see confine.go). Even a volume
-// of its own stack can lead outside, in three ways:
-//   - A privileged service that an admin has deployed may run the files in it (mayReplace).
-//   - It may really be a host's folder, which an export would read (mayTransfer).
+// A volume of a confined caller's own stack can lead outside it in three ways:
+//   - A privileged service that an admin has deployed may run the files in it (mayReplaceData).
+//   - It may really be a host's folder, which an export would read (mayCopyData).
 //   - It may take over a Docker volume that belongs to someone else (mayAdopt).
 
-// mayChangeData returns an error if the caller is confined, and lacks grants for the volumes that a command changes.
-func mayChangeData(ctx context.Context, v state.View, c *api.Command) error {
+// mayChangeVolumes returns an error if the caller is confined, and lacks grants for the volumes that a command changes.
+func mayChangeVolumes(ctx context.Context, v state.View, c *api.Command) error {
 	// A command has at most one of these changes.
 	change := cmp.Or(c.GetChangeVolumes(), c.GetChangeBackups().GetVolumes(), c.GetPutRelease().GetVolumes())
 	for _, row := range slices.Concat(change.GetPut(), change.GetDelete()) {
@@ -47,14 +46,14 @@ func mayChangeRow(ctx context.Context, v state.View, row *api.Volume) error {
 		return nil
 	}
 	if row.Busy() && kind.Transfers { // a move: the same data goes to another node
-		return mayTransfer(ctx, v, row)
+		return mayCopyData(ctx, v, row)
 	}
-	return mayReplace(ctx, v, row)
+	return mayReplaceData(ctx, v, row)
 }
 
-// mayReplace returns an error if the caller is confined, and lacks grants of a service that mounts a row's volume.
+// mayReplaceData returns an error if the caller is confined, and lacks grants of a service that mounts a row's volume.
 // Whoever chooses a task's files can run code in it.
-func mayReplace(ctx context.Context, v state.View, row *api.Volume) error {
+func mayReplaceData(ctx context.Context, v state.View, row *api.Volume) error {
 	c := confinementOf(ctx, v)
 	if c == nil {
 		return nil
@@ -67,8 +66,8 @@ func mayReplace(ctx context.Context, v state.View, row *api.Volume) error {
 		c.checkReaches(all))
 }
 
-// mayTransfer returns an error if the caller is confined, and has no grant for the data that it copies.
-func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
+// mayCopyData returns an error if the caller is confined, and has no grant for the data that it copies.
+func mayCopyData(ctx context.Context, v state.View, row *api.Volume) error {
 	c := confinementOf(ctx, v)
 	if c == nil {
 		return nil
@@ -76,7 +75,7 @@ func mayTransfer(ctx context.Context, v state.View, row *api.Volume) error {
 	name := row.Name()
 	// Find the declarations that the row may come from: data-1 may be declared as "data-" and a placeholder. The test
 	// by prefix is looser than MayName, which can only make more grants necessary.
-	all := c.withVolumes(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
+	all := c.appendVolumeReaches(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
 		if spec.MayName(vol.Name, name) {
 			return true
 		}

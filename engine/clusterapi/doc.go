@@ -3,10 +3,10 @@
 // Package access has checked the caller's role before a handler runs. Handlers may run concurrently.
 //
 // Terms:
-//   - confined: an operator who is limited to certain stacks, a team. Only such callers have grants and limits.
+//   - confined: an operator who is limited to certain stacks. Only such callers have grants and limits.
 //   - holder: the operator, trust rule or login role that the grants and limits (its allowance) are stored for.
 //   - reach: something outside its stack that a service can access, such as a host's folder. Each one needs a grant.
-//   - claim: what a stack takes from all others: a port, a route, or a share of its team's limits.
+//   - claim: what a stack takes from all others: a port, a route, or a share of its holder's limits.
 //   - to enter a task: to run a command in it, attach to it, or connect to one of its ports, through a tunnel.
 //   - console: a temporary task of a service, in which an operator has a shell.
 //   - subject: what a backup is of: a volume, or the cluster's state.

@@ -11,7 +11,6 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/security/access"
 	"orch/engine/security/ca"
-	"orch/engine/security/grants"
 	"orch/engine/state"
 )
 
@@ -45,23 +44,6 @@ func (s *Server) FindImages(
 		out.Lookups = s.drafts().LookUpImages(ctx, stack)
 	}
 	return connect.NewResponse(out), nil
-}
-
-// checkGrantsBeforeBuild refuses a stack that lacks a grant before its images are built and stored. The limits are left
-// to the release, which may keep the present replica counts.
-func checkGrantsBeforeBuild(ctx context.Context, v state.View, stack *api.StackSpec) error {
-	c := confinementOf(ctx, v)
-	if c == nil {
-		return nil
-	}
-	if access.MayChange(v, ca.From(ctx), stack.GetName()) != nil {
-		return nil // it isn't the caller's stack, so no grant would help, and a push is refused anyway
-	}
-	why := c.checkReaches(grants.Reaches(v, stack))
-	if why == nil {
-		return nil
-	}
-	return c.refuseDeploy(stack, c.withSecretAdvice(why, stack))
 }
 
 // mayTakeImages returns an error if the caller can't use the images of one stack in another.

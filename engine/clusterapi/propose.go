@@ -29,7 +29,7 @@ func (s *Server) propose(ctx context.Context, c *api.Command) (state.Result, err
 	if err := access.MayPropose(v, ca.From(ctx), c); err != nil {
 		return state.Result{}, err
 	}
-	if err := mayChangeData(ctx, v, c); err != nil {
+	if err := mayChangeVolumes(ctx, v, c); err != nil {
 		return state.Result{}, err
 	}
 	if checkClaims != nil {

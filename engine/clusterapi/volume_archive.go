@@ -37,7 +37,7 @@ func (s *Server) ImportVolume(
 		}
 		// propose checks the grants of the services that mount the volume. This checks those of the volume itself.
 		for _, row := range started.Change.GetPut() {
-			if err := mayTransfer(ctx, v, row); err != nil {
+			if err := mayCopyData(ctx, v, row); err != nil {
 				return nil, err
 			}
 		}
@@ -67,13 +67,13 @@ func (s *Server) openArchive(
 	if err != nil {
 		return nil, err
 	}
-	if err := mayTransfer(ctx, v, row); err != nil {
+	if err := mayCopyData(ctx, v, row); err != nil {
 		return nil, err
 	}
 	// Whoever supplies the files can run code in the services that mount them, and so needs their grants. That was
 	// checked when the import started, but another operator may have started it.
 	if isImport {
-		if err := mayReplace(ctx, v, row); err != nil {
+		if err := mayReplaceData(ctx, v, row); err != nil {
 			return nil, err
 		}
 	}

@@ -36,7 +36,7 @@ func (s *Server) RemoveVolume(
 	}
 	// No command is proposed for these copies, so propose doesn't check the caller's grants.
 	if len(plan.deleteOn) > 0 {
-		if err := mayReplace(ctx, v, &api.Volume{Id: request.Volume}); err != nil {
+		if err := mayReplaceData(ctx, v, &api.Volume{Id: request.Volume}); err != nil {
 			return nil, err
 		}
 	}

@@ -71,7 +71,7 @@ func (s *Server) decideVolume(
 		}
 		out = describeVolumeChange(v, c)
 		if r.DryRun { // it proposes nothing, but is refused like the real request
-			return nil, mayChangeData(ctx, v, volume.Command(c))
+			return nil, mayChangeVolumes(ctx, v, volume.Command(c))
 		}
 		audit.Describe(ctx, &api.AuditEntry{Detail: describeCopies(r, out)})
 		return c, nil
