@@ -29,7 +29,7 @@ func (s *Server) RollbackStack(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
+	out, err := s.previewOrCommit(ctx, d, isDryRun(r.Msg))
 	if err == nil {
 		out.Msg.Repeats, out.Msg.Snapshots = d.Release.Repeats, d.Snapshots // Repeats is the release that it returns to
 	}
@@ -48,8 +48,8 @@ func (s *Server) RollbackService(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	out, err := s.previewOrCommit(ctx, d, r.Msg.Confirm)
-	if err == nil && r.Msg.Confirm { // a preview says which release and commit this one service returns to
+	out, err := s.previewOrCommit(ctx, d, isDryRun(r.Msg))
+	if err == nil && isDryRun(r.Msg) { // a preview says which release and commit this one service returns to
 		_, name := spec.SplitServiceID(r.Msg.Service)
 		out.Msg.Repeats = d.Release.Origins[name]
 		out.Msg.Source = spec.ServiceSource(out.Msg.Source, name)
@@ -57,8 +57,7 @@ func (s *Server) RollbackService(
 	return out, err
 }
 
-// previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change. Despite
-// its name, the field Confirm of these requests asks for a dry run.
+// previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change.
 func (s *Server) previewOrCommit(
 	ctx context.Context, d *draft.Draft, dryRun bool,
 ) (*connect.Response[api.ApplyResponse], error) {
@@ -76,6 +75,9 @@ func (s *Server) previewOrCommit(
 	}
 	return out, err
 }
+
+// isDryRun reports whether the client only wants a preview, for the operator to confirm.
+func isDryRun(request interface{ GetConfirm() bool }) bool { return request.GetConfirm() }
 
 // prepareRollback sets a draft's pace, and fails if it starts tasks whose stored images no engine or node has.
 func (s *Server) prepareRollback(ctx context.Context, d *draft.Draft, pace string) error {
@@ -107,7 +109,7 @@ func (s *Server) UpdateService(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	return s.previewOrCommit(ctx, d, r.Msg.Confirm)
+	return s.previewOrCommit(ctx, d, isDryRun(r.Msg))
 }
 
 // RemoveService removes one service from its stack. The next release of a playbook that declares it

@@ -42,7 +42,7 @@ func (c *confinement) appendSecretReaches(all []*api.Reach, service string, task
 	for _, ref := range task.GetSecrets() {
 		isListed := slices.ContainsFunc(all, func(r *api.Reach) bool { return r.Grant == "secret:"+ref.Name })
 		// A task only names a value by its digest. It is the cluster's if the cluster has a value with that digest.
-		if !isListed && c.view.Secret(state.SecretID("", ref.Name)+"@"+ref.Digest) != nil {
+		if !isListed && c.view.Secret(state.SecretID(wholeCluster, ref.Name)+"@"+ref.Digest) != nil {
 			all = append(all, &api.Reach{
 				Grant: "secret:" + ref.Name, Service: service,
 				What: fmt.Sprintf("reads the cluster's secret %q", ref.Name),

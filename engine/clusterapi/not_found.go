@@ -44,9 +44,10 @@ func nearest(v state.View, noun, name string) string {
 		known = spec.Names(v.Nodes())
 	case "secret":
 		for _, s := range v.Secrets() {
-			if s.Stack == "" {
+			switch originOf(s) {
+			case setForCluster:
 				known = append(known, s.Name)
-			} else if s.External { // an operator has set it as STACK/NAME
+			case setForStack:
 				known = append(known, state.SecretID(s.Stack, s.Name))
 			}
 		}

@@ -15,15 +15,12 @@ import (
 	"orch/engine/state"
 )
 
-// A secret's value belongs to the cluster (its stack is "") or to one stack. A stack's value is either its own, which
-// an operator has set as STACK/NAME and whose row is marked as External, or it came with a release. See secret_own.go.
-
 // PutSecret creates a cluster-wide secret or a stack's own value of one, or replaces the value.
 func (s *Server) PutSecret(
 	ctx context.Context, r *connect.Request[api.PutSecretRequest],
 ) (*connect.Response[api.PutSecretResponse], error) {
 	m, v := r.Msg, s.Store.View()
-	stack, name, err := s.secretToChange(ctx, v, m.Name) // also checks the caller's right to the stack
+	stack, name, err := s.authorizeSecretName(ctx, v, m.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -34,12 +31,11 @@ func (s *Server) PutSecret(
 	if err != nil {
 		return nil, s.draftError(err)
 	}
-	if err := s.mayPutSecret(ctx, v, stack, name, value.Digest, m); err != nil {
+	if err := s.mayPutSecret(ctx, v, value, m); err != nil {
 		return nil, err
 	}
-	// Mark it as the stack's own value. ConfinedTo records who has set it, if that operator is limited to stacks.
-	if stack != "" {
-		value.External, value.ConfinedTo = true, holderOf(ctx, v)
+	if stack != wholeCluster {
+		markAsSetForStack(ctx, v, value)
 	}
 	// If a route takes its users and passwords from this secret, the new value has to be a valid list of them.
 	if err := s.drafts().CheckUsers(stack, name, m.Value); err != nil {
@@ -52,10 +48,11 @@ func (s *Server) PutSecret(
 	return connect.NewResponse(&api.PutSecretResponse{Digest: value.Digest, Note: note}), nil
 }
 
-// mayPutSecret returns an error if the caller can't give a secret the value with a digest.
+// mayPutSecret returns an error if the caller can't give a secret a value.
 func (s *Server) mayPutSecret(
-	ctx context.Context, v state.View, stack, name, digest string, r *api.PutSecretRequest,
+	ctx context.Context, v state.View, value *api.SecretValue, r *api.PutSecretRequest,
 ) error {
+	stack, name := value.Stack, value.Name
 	if denied := mayChangeOwnSecret(ctx, v, stack, name); denied != nil {
 		// If the value can't be overwritten anyway, that is the better error, because no grant would help.
 		if err := checkOverwrite(v, stack, name, r); err != nil {
@@ -65,7 +62,7 @@ func (s *Server) mayPutSecret(
 	}
 	// CheckFixed refuses to change a secret that is declared with rotate = False. It accepts the current value, so a
 	// caller who is denied must not get here: it could test guesses.
-	if err := draft.CheckFixed(v, stack, name, digest); err != nil {
+	if err := draft.CheckFixed(v, stack, name, value.Digest); err != nil {
 		return s.draftError(err)
 	}
 	return checkOverwrite(v, stack, name, r)
@@ -83,7 +80,7 @@ func (s *Server) ListSecrets(
 		sec.Sealed = nil
 		sec.Services = users[sec.Digest]
 		if sec.Current {
-			sec.Note = secretNote(v, sec)
+			sec.Note = unusedValueNote(v, sec)
 		}
 		out.Secrets = append(out.Secrets, sec)
 	}
@@ -109,7 +106,7 @@ func (s *Server) RemoveSecret(
 	ctx context.Context, r *connect.Request[api.RemoveSecretRequest],
 ) (*connect.Response[api.RemoveSecretResponse], error) {
 	v := s.Store.View()
-	stack, name, err := s.secretToChange(ctx, v, r.Msg.Name)
+	stack, name, err := s.authorizeSecretName(ctx, v, r.Msg.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +114,7 @@ func (s *Server) RemoveSecret(
 	if old == nil {
 		return nil, notFound(v, "secret", r.Msg.Name)
 	}
-	if stack != "" && !old.External {
+	if originOf(old) == cameWithRelease {
 		return nil, connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no secret %q to remove: that value "+
 			"belongs to the stack's releases and volumes, and is deleted with the last one that needs it", r.Msg.Name))
 	}
@@ -125,12 +122,11 @@ func (s *Server) RemoveSecret(
 		return nil, err
 	}
 	// Only the removal of a stack's own value can be forced.
-	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != ""}
-	// old.External only says that an operator has set the value. The running playbook may still declare the secret
-	// without `external`.
+	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != wholeCluster}
+	const noDigest = "" // rotate = False forbids a removal like any other change
 	if isPlaybookSecret(v, stack, name) {
 		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
-	} else if err := draft.CheckFixed(v, stack, name, ""); err != nil { // rotate = False forbids a removal (""), too
+	} else if err := draft.CheckFixed(v, stack, name, noDigest); err != nil {
 		return nil, s.draftError(err)
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {

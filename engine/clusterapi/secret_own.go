@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -14,25 +13,39 @@ import (
 	"orch/engine/state"
 )
 
-// A secret that a playbook declares as external gets the stack's own value, which an operator has set as STACK/NAME,
-// or else the cluster's value, whose stack is "". The row of an own value is marked as External. All other values of a
-// stack came with one of its releases, which may have generated them.
-//
-// An earlier version of orch stored "shop/key" as a secret of the cluster with a slash in its name, which applies to no
-// stack. draft.UnappliedSecret returns advice if there is such a secret, and otherwise "".
+// secretOrigin says where the value of a secret comes from. A secret that a playbook declares as external gets the
+// value that is set for its stack, or else the one for the cluster.
+type secretOrigin int
 
-// secretToChange returns the secret that a request creates or removes, if the caller may. STACK/NAME is a stack's own
-// value, unless an earlier version of orch has stored a secret of the cluster under that whole name.
-func (s *Server) secretToChange(ctx context.Context, v state.View, text string) (stack, name string, err error) {
-	note := draft.UnappliedSecret(v, text)
-	if note == "" { // the usual case: there is no such old secret
-		stack, name = spec.SplitSecretName(text)
-		return stack, name, s.mayChange(ctx, stack)
+const (
+	setForCluster   secretOrigin = iota // by an operator, as NAME
+	setForStack                         // by an operator, as STACK/NAME; also called the stack's own value
+	cameWithRelease                     // which may have generated it
+)
+
+func originOf(value *api.SecretValue) secretOrigin {
+	switch {
+	case value.Stack == wholeCluster:
+		return setForCluster
+	case value.External:
+		return setForStack
 	}
-	if err := s.mayChange(ctx, wholeCluster); err != nil {
-		return "", "", connect.NewError(connect.CodeOf(err), fmt.Errorf("this operator may not change it: %s", note))
+	return cameWithRelease
+}
+
+// markAsSetForStack records that the caller has set a stack's value.
+func markAsSetForStack(ctx context.Context, v state.View, value *api.SecretValue) {
+	value.External = true
+	value.ConfinedTo = holderOf(ctx, v) // if the value is a webhook's URL, this holder needs the grant for it
+}
+
+// authorizeSecretName returns the secret that NAME or STACK/NAME stands for, if the caller may change it.
+func (s *Server) authorizeSecretName(ctx context.Context, v state.View, text string) (stack, name string, err error) {
+	if isLegacySecret(v, text) {
+		return wholeCluster, text, s.mayChangeLegacySecret(ctx, v, text)
 	}
-	return "", text, nil
+	stack, name = spec.SplitSecretName(text)
+	return stack, name, s.mayChange(ctx, stack)
 }
 
 // checkOverwrite returns an error if a new value must not take the place of a secret's current one.
@@ -50,14 +63,14 @@ func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
 	if old == nil {
 		return ""
 	}
-	if stack != "" && !old.External {
+	if originOf(old) == cameWithRelease {
 		return whyKeepReleasedValue(v, old, replace)
 	}
 	if replace {
 		return ""
 	}
-	if note := draft.UnappliedSecret(v, name); note != "" {
-		return note
+	if isLegacySecret(v, name) {
+		return draft.UnappliedSecret(v, name)
 	}
 	return "`orch secret rotate` gives it a new value"
 }
@@ -65,22 +78,17 @@ func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
 // whyKeepReleasedValue is whyNotOverwrite for a value that came with a release. If it was generated, there may be no
 // other copy of it, and data such as a database may need it.
 func whyKeepReleasedValue(v state.View, old *api.SecretValue, replace bool) string {
-	// declared is nil if the playbook no longer has the secret. Generate is above 0 if orch generates its value.
-	// OpensVolumes marks a value that was generated while the stack had volumes, such as a database's password.
-	declared := draft.RunningSecret(v, old.Stack, old.Name)
-	if declared.GetExternal() && (replace || !wasGenerated(v, old)) {
-		return "" // the playbook now expects an operator's value, and the old one is left from an earlier release
-	}
-
-	// Not even --replace overwrites a generated value that the playbook or the stack's data still relies on.
-	if declared.GetGenerate() > 0 {
+	declared := draft.RunningSecret(v, old.Stack, old.Name) // nil if the playbook no longer has the secret
+	expectsOperatorValue := declared.GetExternal()
+	isStillGenerated := declared.GetGenerate() > 0
+	switch {
+	case expectsOperatorValue && (replace || !wasGenerated(v, old)):
+		return "" // the old value is left over from an earlier playbook
+	case isStillGenerated:
 		return "it was generated, and only `orch secret rotate` gives it a new value"
-	}
-	if old.OpensVolumes && !declared.GetExternal() {
+	case old.OpensVolumes && !expectsOperatorValue: // such as the password of a database that was removed
 		return "it was generated, and the stack's volumes may need it; choose another name"
-	}
-
-	if replace {
+	case replace:
 		return ""
 	}
 	return "the stack has it from a release, and its data may need it; --replace overwrites it"
@@ -93,57 +101,8 @@ func wasGenerated(v state.View, value *api.SecretValue) bool {
 	})
 }
 
-// createdNote says what follows from a value that was just set, or returns "" for an ordinary secret of the cluster.
-func createdNote(v state.View, s *api.SecretValue) string {
-	if note := secretNote(v, s); note != "" {
-		return note
-	}
-	switch {
-	case s.Stack == "" && strings.Contains(s.Name, "/"):
-		return fmt.Sprintf("no playbook can use secret %q, because that is neither a valid NAME nor STACK/NAME", s.Name)
-	case s.Stack != "" && v.Stack(s.Stack) == nil:
-		return fmt.Sprintf("there is no stack %q yet. Once it is deployed, it gets this value for "+
-			"secret(%q, external = True)", s.Stack, s.Name)
-	case s.Stack != "" && draft.RunningSecret(v, s.Stack, s.Name) == nil:
-		return fmt.Sprintf("stack %q gets this value once it declares secret(%q, external = True)", s.Stack, s.Name)
-	}
-	return ""
-}
-
-// secretNote says why a current value isn't used by the stack that it is meant for, or returns "".
-func secretNote(v state.View, s *api.SecretValue) string {
-	if s.Stack == "" {
-		return draft.UnappliedSecret(v, s.Name)
-	}
-	if !s.External {
-		return ""
-	}
-	// The stack's release still selects the cluster's value (whose owner is ""), or a service still has that value.
-	if spec.IsClusterSecret(draft.RunningSecret(v, s.Stack, s.Name)) || v.HasSecretUser(s.Stack, "", s.Name) {
-		return fmt.Sprintf("stack %q still uses the cluster's value of secret %q. It gets its own with its next "+
-			"release: deploy it, or run `orch secret rotate %[1]s/%[2]s --from FILE`", s.Stack, s.Name)
-	}
-	return ""
-}
-
 // isPlaybookSecret reports whether a stack runs with a secret that isn't external.
 func isPlaybookSecret(v state.View, stack, name string) bool {
 	declared := draft.RunningSecret(v, stack, name)
 	return declared != nil && !declared.External
-}
-
-// removedNote says what a stack gets now that its own value is removed.
-func removedNote(v state.View, stack, name string) string {
-	switch {
-	case stack == "":
-		return ""
-	case isPlaybookSecret(v, stack, name):
-		return fmt.Sprintf("stack %q keeps this value, because its secret %q isn't external; "+
-			"`orch secret rotate %[1]s/%[2]s` replaces it", stack, name)
-	case v.CurrentSecret("", name) == nil:
-		return fmt.Sprintf("the cluster has no secret %q, so stack %q needs a new value before it can be deployed "+
-			"with it", name, stack)
-	}
-	return fmt.Sprintf("the next time that stack %q is deployed with secret %q, it gets the cluster's value",
-		stack, name)
 }

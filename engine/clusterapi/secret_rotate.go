@@ -8,25 +8,16 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/control/rotate"
-	"orch/engine/security/audit"
-	"orch/engine/security/ca"
 	"orch/engine/state"
 )
 
-// There are two ways to rotate a secret. RotateSecret commits a release for each stack right away, and doesn't wait for
-// their outcomes. StartSecretRotation only stores a row, from which the leader's loop releases the stacks that use a
-// secret of the cluster.
-//
-// A value whose Stack is "" belongs to the cluster. One that is marked as External is a stack's own, set by an
-// operator. Any other came with a release of its stack.
-
 // RotateSecret gives a secret another value, and releases the stacks that use it. If the release that
-// brings the value is rolled back, the earlier one is current again.
+// brings the value is rolled back, the earlier one is current again. Unlike StartSecretRotation, it commits all
+// releases at once, and doesn't wait for their outcomes.
 func (s *Server) RotateSecret(
 	ctx context.Context, r *connect.Request[api.RotateSecretRequest],
 ) (*connect.Response[api.RotateSecretResponse], error) {
@@ -39,8 +30,7 @@ func (s *Server) RotateSecret(
 		return nil, err
 	}
 	stacks := rotate.Stacks(v, old) // those that use it
-	cameWithRelease := old.Stack != "" && !old.External
-	if cameWithRelease && len(stacks) == 0 {
+	if originOf(old) == cameWithRelease && len(stacks) == 0 {
 		return nil, invalid("stack %q has no secret %q any more: its value is only kept for rollbacks and volumes",
 			old.Stack, old.Name)
 	}
@@ -52,9 +42,8 @@ func (s *Server) RotateSecret(
 	if err := draft.CheckFixed(v, old.Stack, old.Name, value.Digest); err != nil {
 		return nil, s.draftError(err)
 	}
-	if old.External { // the new value is the stack's own, too
-		// ConfinedTo records who has set it, if that operator is limited to stacks.
-		value.External, value.ConfinedTo = true, holderOf(ctx, v)
+	if originOf(old) == setForStack {
+		markAsSetForStack(ctx, v, value)
 	}
 	out := &api.RotateSecretResponse{Digest: value.Digest, Replaced: old.Digest}
 	if r.Msg.Stack != "" { // only this one of its stacks gets the value now
@@ -63,7 +52,7 @@ func (s *Server) RotateSecret(
 		}
 		stacks = []string{r.Msg.Stack}
 	}
-	dryRun := r.Msg.Confirm // despite its name
+	dryRun := isDryRun(r.Msg)
 	// If no stack uses the secret, there is no release that could bring the value or be rolled back.
 	if len(stacks) == 0 && value.Digest != old.Digest && !dryRun {
 		value.Replaces = "" // the value that a rollback would return to
@@ -82,95 +71,6 @@ func (s *Server) RotateSecret(
 	return connect.NewResponse(out), nil
 }
 
-// StartSecretRotation starts to rotate a secret of the cluster through its stacks. The leader's loop does the rest.
-func (s *Server) StartSecretRotation(
-	ctx context.Context, r *connect.Request[api.StartSecretRotationRequest],
-) (*connect.Response[api.StartSecretRotationResponse], error) {
-	// The cluster's version is the newest command set that all engines know. It is 0 until the cluster is created.
-	if set := s.Store.View().Cluster().GetVersion(); set > 0 && set < state.RotatesSecrets {
-		return nil, connect.NewError(connect.CodeUnimplemented, errors.New(
-			"rotating a secret through several stacks needs a newer orch on all engines: run `orch upgrade`"))
-	}
-	if err := s.mayChange(ctx, wholeCluster); err != nil {
-		return nil, err
-	}
-	if len(r.Msg.Value) == 0 {
-		return nil, invalid("the new value of secret %q is empty", r.Msg.Name)
-	}
-	value, err := s.drafts().Seal("", r.Msg.Name, r.Msg.Value)
-	if err == nil {
-		err = s.drafts().CheckUsers("", r.Msg.Name, r.Msg.Value)
-	}
-	if err != nil {
-		return nil, s.draftError(err)
-	}
-	rotation, err := s.startRotation(ctx, value)
-	// The loop may just have advanced the rotation that this one supersedes.
-	for try := 1; hasLostRace(err) && try < maxStarts; try++ {
-		rotation, err = s.startRotation(ctx, value)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&api.StartSecretRotationResponse{Rotation: withoutAddress(rotation)}), nil
-}
-
-// maxStarts is how often the start of a rotation is tried while the state changes under it.
-const maxStarts = 3
-
-// startRotation commits a new rotation, unless one to the same value is in progress, and returns it.
-func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*api.SecretRotation, error) {
-	v, by := s.Store.View(), ca.From(ctx)
-	if v.CurrentSecret("", value.Name) == nil {
-		return nil, notFound(v, "secret", value.Name)
-	}
-	if running := rotate.InProgress(v, value); running != nil {
-		return running, nil
-	}
-	c, err := rotate.Planner{Key: s.Key}.Start(v, value, by.ID, by.Address)
-	if err != nil {
-		return nil, s.draftError(err)
-	}
-	if c.Audit != nil { // the command also releases the first stack
-		audit.Describe(ctx, c.Audit)
-	}
-	_, err = s.propose(ctx, c)
-	return c.GetPutSecretRotation().Rotation, err
-}
-
-// WatchSecretRotation sends the newest rotation of a secret after each change, until the secret is removed.
-func (s *Server) WatchSecretRotation(
-	ctx context.Context, r *connect.Request[api.WatchSecretRotationRequest],
-	out *connect.ServerStream[api.SecretRotationStatus],
-) error {
-	missing := connect.NewError(connect.CodeNotFound, fmt.Errorf("secret %q has not been rotated through several "+
-		"stacks; in a single stack, a rotation is a release, which `orch stack releases STACK` shows", r.Msg.Name))
-	if _, err := findSecret(s.Store.View(), r.Msg.Name); err != nil {
-		return err
-	}
-	var status *api.SecretRotationStatus
-	return follow(ctx, s, out, missing, nil, func(v state.View) *api.SecretRotationStatus {
-		rotation := v.SecretRotation(r.Msg.Name)
-		if rotation == nil {
-			return nil
-		}
-		// follow calls this several times a second, so the status is only built again when the row has changed.
-		if rotation.Generation != status.GetRotation().GetGeneration() {
-			status = &api.SecretRotationStatus{
-				Rotation: withoutAddress(rotation), Refusals: rotate.Planner{Key: s.Key}.Refusals(v, rotation),
-			}
-		}
-		return status
-	})
-}
-
-// withoutAddress returns a rotation without its operator's address, which only admins may read, in the audit log.
-func withoutAddress(r *api.SecretRotation) *api.SecretRotation {
-	r = proto.CloneOf(r)
-	r.From = ""
-	return r
-}
-
 // findSecret returns the current value of a secret: one of the cluster by its name, or one of a stack by
 // stack/name, or by the name alone if no other has it.
 func findSecret(v state.View, name string) (*api.SecretValue, error) {
@@ -178,12 +78,12 @@ func findSecret(v state.View, name string) (*api.SecretValue, error) {
 		if s := v.CurrentSecret(stack, own); s != nil && stack != "" {
 			return s, nil
 		}
-		if note := draft.UnappliedSecret(v, name); note != "" {
-			return nil, connect.NewError(connect.CodeNotFound, errors.New(note))
+		if isLegacySecret(v, name) {
+			return nil, connect.NewError(connect.CodeNotFound, errors.New(draft.UnappliedSecret(v, name)))
 		}
 		return nil, notFound(v, "secret", name)
 	}
-	if s := v.CurrentSecret("", name); s != nil {
+	if s := v.CurrentSecret(wholeCluster, name); s != nil {
 		return s, nil
 	}
 	var found []*api.SecretValue
@@ -223,8 +123,8 @@ func (s *Server) newSecretValue(
 		}
 	case len(r.Value) > 0:
 		value, err = s.drafts().Seal(old.Stack, old.Name, r.Value)
-		if err == nil && old.Stack == "" { // all of its stacks are checked before the first one is released
-			err = s.drafts().CheckUsers("", old.Name, r.Value)
+		if err == nil && originOf(old) == setForCluster { // check all stacks before the first is released
+			err = s.drafts().CheckUsers(wholeCluster, old.Name, r.Value)
 		}
 	default:
 		declared := draft.RunningSecret(v, old.Stack, old.Name)
