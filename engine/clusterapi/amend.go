@@ -63,7 +63,7 @@ func (s *Server) previewOrCommit(
 ) (*connect.Response[api.ApplyResponse], error) {
 	// Tell the operator about data that services would no longer have at their mounts. Measuring its size would take
 	// too long, because the web UI previews rollbacks whenever it shows their buttons.
-	detached := s.detached(ctx, d, withoutSizes)
+	detached := s.findDetachedData(ctx, d, withoutSizes)
 	if dryRun {
 		out := unconfirmed(d)
 		out.Warnings, out.Detached = d.Warnings, detached

@@ -12,7 +12,7 @@ import (
 )
 
 // mayStartConsole returns an error if the caller is confined, and lacks a grant that a new console needs beyond those
-// of mayEnter. release is the one that the caller has selected, or 0.
+// of mayEnter.
 func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, release uint64, task *api.TaskSpec) error {
 	c := confinementOf(ctx, v)
 	if c == nil {
@@ -29,7 +29,7 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 	if err := c.checkReaches(confine.TaskReaches(assigned, svc.Name, task)); err != nil {
 		return c.refuse(action, err)
 	}
-	if release == 0 {
+	if release == defaultRelease {
 		return nil // the console has the version that the service runs anyway
 	}
 	// The volumes and secrets of the selected release may have passed to a privileged service since. So the caller

@@ -19,9 +19,6 @@ import (
 )
 
 // openConsole creates the task of a console, and has its node join a tunnel. If that fails, the node gives the task up.
-//
-// A console is a temporary task of a service, in which an operator has a shell. m.Console.Release selects the release
-// that its spec comes from, and is 0 if the operator has selected none.
 func (s *Server) openConsole(
 	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
 ) (*connect.Response[api.OpenTunnelResponse], error) {
@@ -35,20 +32,23 @@ func (s *Server) openConsole(
 	}
 	// While a dependency wakes, this fails, and the operator's engine repeats the whole request. So it has to come
 	// before the task is created.
-	if err := s.wakeNeeds(ctx, v, svc, briefPurposeOf(m), map[string]bool{}); err != nil {
+	if err := s.wakeDependencies(ctx, v, svc, briefPurposeOf(m)); err != nil {
 		return nil, err
 	}
 	start := planned.start
 	start.Operator = ca.From(ctx).ID
 	start.Number = consoleNumber(m.Id, v.Index())
-	// Apply creates the real row, which v won't have. This stand-in has the fields that enter needs.
+	// Apply creates the real row, which v won't have. This stand-in has the fields that connectToTask needs.
 	t := &api.Task{Id: state.ConsoleID(svc.Id, start.Number), ServiceId: svc.Id, NodeId: start.NodeId}
 	audit.Describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_StartConsole{StartConsole: start}}); err != nil {
 		return nil, err
 	}
-	return s.enter(ctx, v, m, t, planned.notes)
+	return s.connectToTask(ctx, v, m, t, planned.notes)
 }
+
+// defaultRelease is the release of a console for which the operator has selected none.
+const defaultRelease = 0
 
 // plannedConsole is a console that the caller may start.
 type plannedConsole struct {
@@ -91,7 +91,7 @@ func (s *Server) planConsole(
 	// By default, a console has the last spec that has worked. Say so if a newer one has failed or is being rolled out.
 	newest := v.Stack(svc.Stack).Release
 	other := spec.Find(v.Release(svc.Stack, newest).GetSpec().GetServices(), svc.Name)
-	if release == 0 && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {
+	if release == defaultRelease && other != nil && spec.Version(other.Task) != spec.Version(declared.Task) {
 		notes = append(notes, fmt.Sprintf("this is not the newest version of %s: --release %d selects that one",
 			svc.Id, newest))
 	}
@@ -102,29 +102,6 @@ func (s *Server) planConsole(
 func consoleNumber(tunnelID string, index uint64) uint64 {
 	hash := crc32.ChecksumIEEE(fmt.Append(nil, tunnelID, index))
 	return 100_000 + uint64(hash)%900_000
-}
-
-// wakeNeeds wakes all direct and indirect dependencies of a service, and returns the last error, which is
-// tunnel.Waking while one of them isn't ready. It skips those that the caller may not enter: they wake once the console
-// exists. seen collects the ids of the services that it has visited, and starts empty.
-func (s *Server) wakeNeeds(
-	ctx context.Context, v state.View, svc *api.Service, purpose string, seen map[string]bool,
-) (lastErr error) {
-	note := func(err error) {
-		if err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
-			lastErr = err
-		}
-	}
-	for _, id := range state.Needs(svc) {
-		other := v.Service(id)
-		if seen[id] || other == nil {
-			continue
-		}
-		seen[id] = true
-		note(s.wakeFor(ctx, v, &api.OpenTunnelRequest{Target: id, BriefPurpose: purpose}))
-		note(s.wakeNeeds(ctx, v, other, purpose, seen))
-	}
-	return lastErr
 }
 
 // suggestConsole suggests `orch console` in the error for a tunnel whose target has no running task.

@@ -27,13 +27,13 @@ const (
 	withoutSizes sizing = false
 )
 
-// detached returns the data that services have at their mounts now, and would no longer have there after a draft. If
-// the rows suggest that there is any, it asks the nodes, because rows have no sizes and are seconds behind the disks.
+// findDetachedData returns the data that services would no longer have at their mounts after a draft. If the rows
+// suggest that there is any, it asks the nodes, because rows have no sizes and are seconds behind the disks.
 //
 // For example, a playbook that changes db's mount from volume "data" to "data2" detaches "data", and db would start
 // empty. Draft.Detached decides that. Its callback returns what a row's node says about the volume, or nil if that is
 // unknown.
-func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes sizing) []*api.DetachedData {
+func (s *Server) findDetachedData(ctx context.Context, d *draft.Draft, sizes sizing) []*api.DetachedData {
 	v := s.Store.View()
 	// The first pass goes by the rows alone, and collects those that it would like to know more about.
 	var rows []*api.Volume
@@ -46,9 +46,9 @@ func (s *Server) detached(ctx context.Context, d *draft.Draft, sizes sizing) []*
 	}
 	byNode := s.inspectVolumes(ctx, v, rows, sizes)
 	return d.Detached(v, func(row *api.Volume) *api.HostVolume {
-		for _, held := range byNode[row.NodeId] {
-			if volume.IdentityOfHeld(held) == volume.IdentityOf(row) {
-				return held
+		for _, onDisk := range byNode[row.NodeId] {
+			if volume.IdentityOfHeld(onDisk) == volume.IdentityOf(row) {
+				return onDisk
 			}
 		}
 		return nil

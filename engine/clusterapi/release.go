@@ -29,7 +29,7 @@ func (s *Server) Plan(
 		return nil, s.draftError(err)
 	}
 	plan.Reaches = changedReaches(s.Store.View(), d)
-	plan.Detached = s.detached(ctx, d, withSizes)
+	plan.Detached = s.findDetachedData(ctx, d, withSizes)
 	// Some operators can see this stack without being allowed to deploy it, so say which configs they could read.
 	if access.HasViewers(s.Store.View(), plan.Stack) {
 		plan.ReadableConfigs = d.ReadableConfigs()
@@ -53,7 +53,7 @@ func (s *Server) Apply(
 	// starting a service without the data that it has now. In these cases, nothing is committed, and the client asks
 	// the operator before it sends the request again.
 	reverts := d.Reverts(s.Store.View(), time.Now())
-	detached := s.detached(ctx, d, withSizes)
+	detached := s.findDetachedData(ctx, d, withSizes)
 	empty := draft.EmptyStarts(detached)
 	// Despite its name, Confirm means that the client wants to be asked about both. GuardData only covers the data.
 	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm

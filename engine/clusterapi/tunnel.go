@@ -1,14 +1,12 @@
 package clusterapi
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/control/console"
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
@@ -29,57 +27,6 @@ func (s *Server) Tunnel(ctx context.Context, stream *connect.BidiStream[api.Tunn
 	return s.Tunnels.Operator(ctx, checkedTunnel{stream, s, ca.From(ctx)})
 }
 
-// checkedTunnel is an operator's end of a tunnel that fails if it starts with a command beyond the limits.
-type checkedTunnel struct {
-	*connect.BidiStream[api.TunnelFrame, api.TunnelFrame]
-	server *Server
-	by     ca.Identity
-}
-
-// Receive returns the next frame.
-func (t checkedTunnel) Receive() (*api.TunnelFrame, error) {
-	m, err := t.BidiStream.Receive()
-	if err != nil {
-		return nil, err
-	}
-	return m, t.server.checkExec(t.by, m.GetStart())
-}
-
-// checkExec returns an error if Linux would refuse the command of a tunnel as too long. start is nil for all frames
-// but the first.
-func (s *Server) checkExec(by ca.Identity, start *api.TunnelStart) error {
-	c := cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
-	if c == nil {
-		return nil
-	}
-	v := s.Store.View()
-	svc, task := execTarget(v, start)
-	if svc == nil || task == nil {
-		return nil // the leader reports why there is no task
-	}
-	if err := access.MayChange(v, by, svc.Stack); err != nil { // the limits reveal how long the task's secrets are
-		return err
-	}
-	if err := s.drafts().CheckCommand(v, svc, task, c.Argv, c.Env); err != nil {
-		return s.draftError(err)
-	}
-	return nil
-}
-
-// execTarget returns the service and the spec of the task in which a tunnel's command would run. Either may be nil.
-func execTarget(v state.View, start *api.TunnelStart) (*api.Service, *api.TaskSpec) {
-	if c := start.GetConsole(); c != nil {
-		svc := v.Service(start.Target)
-		declared, _ := console.Declared(v, svc, c.Release) // the leader reports this error
-		return svc, declared.GetTask()
-	}
-	if t, _ := runningTask(v, start.Target); t != nil {
-		return v.Service(t.ServiceId), v.Version(t.ServiceId, t.Version).GetTask()
-	}
-	svc := wakeableService(v, start.Target) // no task runs, but the tunnel may wake one
-	return svc, svc.GetSpec().GetTask()
-}
-
 const (
 	// connectTimeout is how long a node may take to connect to a new leader.
 	connectTimeout = 5 * time.Second
@@ -98,9 +45,16 @@ func (s *Server) OpenTunnel(
 	if m.Console != nil {
 		return s.openConsole(ctx, v, m)
 	}
+	return s.openTask(ctx, v, m)
+}
+
+// openTask has the node of a running task join a tunnel.
+func (s *Server) openTask(
+	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
+) (*connect.Response[api.OpenTunnelResponse], error) {
 	// While a sleeping service wakes, this fails, and the operator's engine repeats the request. wakeFor checks the
 	// operator's rights itself.
-	if err := s.wakeFor(ctx, v, m); err != nil {
+	if err := s.wakeFor(ctx, v, m.Target, briefPurposeOf(m)); err != nil {
 		return nil, err
 	}
 	t, err := runningTask(v, m.Target)
@@ -126,16 +80,16 @@ func (s *Server) OpenTunnel(
 		describe = audit.DescribeRepeated
 	}
 	describe(ctx, &api.AuditEntry{About: "task " + t.Id, Detail: briefPurposeOf(m)})
-	return s.enter(ctx, v, m, t, nil)
+	return s.connectToTask(ctx, v, m, t, nil)
 }
 
-// enter has the node of a task join a tunnel, and records that as an event. notes are for the operator.
-func (s *Server) enter(
+// connectToTask has the node of a task join a tunnel, and records that as an event. notes are for the operator.
+func (s *Server) connectToTask(
 	ctx context.Context, v state.View, m *api.OpenTunnelRequest, t *api.Task, notes []string,
 ) (*connect.Response[api.OpenTunnelResponse], error) {
 	stack, service := spec.SplitServiceID(t.ServiceId)
 	n := v.Node(t.NodeId)
-	if err := s.joinTunnel(ctx, v, m, t.NodeId, "runs "+t.Id, &api.TunnelRequest{TaskId: t.Id}); err != nil {
+	if err := s.joinTunnel(ctx, v, m, tunnelEnd{nodeID: t.NodeId, does: "runs " + t.Id, taskID: t.Id}); err != nil {
 		return nil, err
 	}
 	by := ca.From(ctx).ID
@@ -153,17 +107,25 @@ func (s *Server) enter(
 	}), nil
 }
 
-// joinTunnel stores the audit entry of a tunnel, and has a node join it for request. which describes the node in
-// errors, as in "node n1, which runs web.1#3".
-func (s *Server) joinTunnel(
-	ctx context.Context, v state.View, m *api.OpenTunnelRequest, node, which string, request *api.TunnelRequest,
-) error {
-	request.Id, request.Engine = m.Id, v.Node(m.Engine).GetEngineAddress()
+// tunnelEnd is where a tunnel leads: to either a task or a volume on a node.
+type tunnelEnd struct {
+	nodeID string
+	does   string // completes "node n1, which ..." in errors
+	taskID string
+	volume *api.TunnelVolume
+}
+
+// joinTunnel stores the audit entry of a tunnel, and has a node join it.
+func (s *Server) joinTunnel(ctx context.Context, v state.View, m *api.OpenTunnelRequest, end tunnelEnd) error {
+	node := end.nodeID
+	request := &api.TunnelRequest{
+		Id: m.Id, Engine: v.Node(m.Engine).GetEngineAddress(), TaskId: end.taskID, Volume: end.volume,
+	}
 	if request.Engine == "" {
 		return invalid("there is no engine %q", m.Engine)
 	}
 	if !connectsWithin(ctx, s.Nodes, node, connectTimeout) {
-		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), which)
+		return blocked("node %s, which %s, is not connected: `orch node ls`", v.Node(node).GetName(), end.does)
 	}
 	if err := s.storeAuditEntry(ctx); err != nil {
 		return err

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/control/scale"
@@ -22,8 +24,8 @@ const wakeTimeout = 2 * time.Minute
 // wakeFor wakes the service that a tunnel leads to, if it is asleep. It returns tunnel.Waking until a task is ready.
 // The wait depends only on the state, so another leader can continue it. wakeFor itself never blocks: the operator's
 // engine repeats the request for as long as it gets that error. nil means that there is nothing to wait for.
-func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelRequest) error {
-	svc := wakeableService(v, m.Target)
+func (s *Server) wakeFor(ctx context.Context, v state.View, target, purpose string) error {
+	svc := wakeableService(v, target)
 	if svc == nil {
 		return nil
 	}
@@ -38,7 +40,7 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, m *api.OpenTunnelReq
 	}
 	s.NoteEntered(svc.Id) // keeps it from falling asleep again
 	if state.IsAsleep(svc) {
-		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: briefPurposeOf(m)}
+		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: purpose}
 		audit.Describe(ctx, entry)
 		if _, err := s.propose(ctx, scale.Wake(svc.Id, phrase.ScaleEntered(ca.From(ctx).ID))); err != nil {
 			return err
@@ -85,4 +87,25 @@ func isWaking(v state.View, svc *api.Service, now time.Time) bool {
 		}
 	}
 	return true
+}
+
+// wakeDependencies is wakeFor for all that a service depends on, and returns the last error. It skips the services
+// that the caller may not enter: they wake once the service's console exists.
+func (s *Server) wakeDependencies(ctx context.Context, v state.View, svc *api.Service, purpose string) (lastErr error) {
+	for _, id := range appendDependencies(nil, v, svc) {
+		if err := s.wakeFor(ctx, v, id, purpose); err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
+			lastErr = err
+		}
+	}
+	return lastErr
+}
+
+// appendDependencies appends the ids of a service's direct and indirect dependencies, once each.
+func appendDependencies(ids []string, v state.View, svc *api.Service) []string {
+	for _, id := range state.Needs(svc) {
+		if dependency := v.Service(id); dependency != nil && !slices.Contains(ids, id) {
+			ids = appendDependencies(append(ids, id), v, dependency)
+		}
+	}
+	return ids
 }

@@ -71,7 +71,7 @@ func (s *Server) listCopies(
 
 	addCopyNotes(v, out.Volumes)
 	for _, status := range out.Volumes {
-		status.RenamedTo = renamedID(v, status.Id) // a rename doesn't change the id
+		status.RenamedTo = idAfterRename(v, status.Id) // a rename doesn't change the id
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))

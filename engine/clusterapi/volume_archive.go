@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -41,7 +42,7 @@ func (s *Server) ImportVolume(
 				return nil, err
 			}
 		}
-		out = describeMove(v, started)
+		out = describeOperation(v, started)
 		audit.Describe(ctx, &api.AuditEntry{Detail: "on " + out.To})
 		return started.Change, nil
 	})
@@ -55,36 +56,47 @@ func (s *Server) openArchive(
 	if err := access.MayChange(v, ca.From(ctx), stackOfVolume(m.Target)); err != nil {
 		return nil, err
 	}
-	find := rowToExport
-	// did is the verb for the audit log, and which describes the node in errors.
-	did, which := "export", "has volume "
 	isImport := m.Archive.Operation != "" // the id that ImportVolume has returned
 	if isImport {
-		find = rowToImport
-		did, which = "upload", "is to receive volume "
+		return respond(s.openImport(ctx, v, m))
 	}
-	row, n, err := find(v, m.Target, m.Archive)
+	return respond(s.openExport(ctx, v, m))
+}
+
+func (s *Server) openExport(
+	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
+) (*api.OpenTunnelResponse, error) {
+	row, n, err := rowToExport(v, m.Target, m.Archive)
 	if err != nil {
 		return nil, err
 	}
 	if err := mayCopyData(ctx, v, row); err != nil {
 		return nil, err
 	}
-	// Whoever supplies the files can run code in the services that mount them, and so needs their grants. That was
-	// checked when the import started, but another operator may have started it.
-	if isImport {
-		if err := mayReplaceData(ctx, v, row); err != nil {
-			return nil, err
-		}
-	}
-	audit.Describe(ctx, &api.AuditEntry{Did: did, About: "volume " + row.Id, Detail: "on " + n.Name})
-	request := &api.TunnelRequest{
-		Volume: &api.TunnelVolume{Key: row.Key(), Epoch: row.Epoch, Operation: m.Archive.Operation},
-	}
-	if err := s.joinTunnel(ctx, v, m, n.Id, which+row.Id, request); err != nil {
+	audit.Describe(ctx, &api.AuditEntry{Did: "export", About: "volume " + row.Id, Detail: "on " + n.Name})
+	err = s.joinTunnel(ctx, v, m, tunnelEnd{nodeID: n.Id, does: "has volume " + row.Id, volume: tunnelVolume(row, m)})
+	return &api.OpenTunnelResponse{Task: &api.TunnelTask{Id: row.Id, Node: n.Name}}, err
+}
+
+func (s *Server) openImport(
+	ctx context.Context, v state.View, m *api.OpenTunnelRequest,
+) (*api.OpenTunnelResponse, error) {
+	row, n, err := rowToImport(v, m.Target, m.Archive)
+	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.OpenTunnelResponse{Task: &api.TunnelTask{Id: row.Id, Node: n.Name}}), nil
+	// ImportVolume has checked these grants too, but another operator may have called it.
+	if err := cmp.Or(mayCopyData(ctx, v, row), mayReplaceData(ctx, v, row)); err != nil {
+		return nil, err
+	}
+	audit.Describe(ctx, &api.AuditEntry{Did: "upload", About: "volume " + row.Id, Detail: "on " + n.Name})
+	end := tunnelEnd{nodeID: n.Id, does: "is to receive volume " + row.Id, volume: tunnelVolume(row, m)}
+	err = s.joinTunnel(ctx, v, m, end)
+	return &api.OpenTunnelResponse{Task: &api.TunnelTask{Id: row.Id, Node: n.Name}}, err
+}
+
+func tunnelVolume(row *api.Volume, m *api.OpenTunnelRequest) *api.TunnelVolume {
+	return &api.TunnelVolume{Key: row.Key(), Epoch: row.Epoch, Operation: m.Archive.Operation}
 }
 
 // rowToImport returns the row whose import waits for an archive, and the node that is to get it.

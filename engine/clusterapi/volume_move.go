@@ -19,11 +19,11 @@ func (s *Server) PlanVolumeMove(
 	ctx context.Context, r *connect.Request[api.MoveVolumeRequest],
 ) (*connect.Response[api.VolumeMove], error) {
 	v := s.Store.View()
-	started, err := planMove(ctx, v, r.Msg, "")
+	started, err := planMove(ctx, v, r.Msg, previewOperationID)
 	if err != nil {
 		return nil, err
 	}
-	out := describeMove(v, started)
+	out := describeOperation(v, started)
 	s.measureMove(ctx, out)
 	return connect.NewResponse(out), nil
 }
@@ -38,14 +38,14 @@ func (s *Server) MoveVolume(
 		if err != nil {
 			return nil, err
 		}
-		out = describeMove(v, started)
+		out = describeOperation(v, started)
 		audit.Describe(ctx, &api.AuditEntry{Detail: fmt.Sprintf("from %s to %s", out.From, out.To)})
 		return started.Change, nil
 	})
 	return respond(out, err)
 }
 
-// planMove decides a request for a move, and commits nothing. id is the id for a new operation, or "" for a preview.
+// planMove decides a request for a move, and commits nothing. id is the id for a new operation.
 func planMove(ctx context.Context, v state.View, m *api.MoveVolumeRequest, id string) (*operation.Started, error) {
 	r := operation.MoveRequest{
 		ID: id, By: ca.From(ctx).ID, Volume: m.Volume, MaxStop: m.MaxStop.AsDuration(), Force: m.Force,
@@ -83,13 +83,13 @@ func volumeNodeID(v state.View, volume, name string) (string, error) {
 	return "", err
 }
 
-// describeMove returns an operation as clients get it. Imports and restores use the same message.
-func describeMove(v state.View, started *operation.Started) *api.VolumeMove {
+// describeOperation returns an operation as clients get it. Imports and restores use the same message.
+func describeOperation(v state.View, started *operation.Started) *api.VolumeMove {
 	first, op := started.Rows[0], started.Operation
 	out := &api.VolumeMove{Operation: op.GetId(), From: first.NodeName, To: first.NodeName, Slots: op.GetSlots()}
 	out.Displaced, out.Warning = started.Displaced, started.Warning(v)
 	if op != nil { // without one, the volume is already where it should be
-		out.From, out.To = endsOf(v, started.Rows)
+		out.From, out.To = sourceAndTarget(v, started.Rows)
 	}
 	for _, row := range started.Rows {
 		out.Volumes = append(out.Volumes,
@@ -98,8 +98,8 @@ func describeMove(v state.View, started *operation.Started) *api.VolumeMove {
 	return out
 }
 
-// endsOf returns the names of the source and the target of an operation. Either may have been removed.
-func endsOf(v state.View, rows []*api.Volume) (source, target string) {
+// sourceAndTarget returns the names of the source and the target of an operation. Either may have been removed.
+func sourceAndTarget(v state.View, rows []*api.Volume) (source, target string) {
 	row := rows[0]
 	if row.Operation.OfStack { // it covers the volumes of a whole stack, which may be on several nodes
 		return operation.NodeNames(rows), operation.NodeNames(rows)

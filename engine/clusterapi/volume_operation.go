@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/api/volumeop"
 	"orch/engine/security/ca"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
@@ -22,11 +20,11 @@ import (
 // that it covers, and stays there after its end, until a newer one replaces it. A row is busy while its operation is in
 // progress. Handlers only start and cancel operations; the leader's loop takes them through their steps.
 
-// progressEvery is how often a watcher gets the progress of a copy.
-const progressEvery = 500 * time.Millisecond
-
 // newOperationID returns an id for an operation on volumes that nobody can guess.
 func newOperationID() string { return strings.ToLower(rand.Text()) }
+
+// previewOperationID is the id of an operation that is only planned.
+const previewOperationID = ""
 
 // changeVolumes is decideAndPropose for the rows of a volume.
 func (s *Server) changeVolumes(
@@ -53,7 +51,7 @@ func (s *Server) CancelVolumeOperation(
 ) (*connect.Response[api.VolumeResponse], error) {
 	var id string
 	err := s.changeVolumes(ctx, r.Msg.Volume, func(v state.View) (change *api.ChangeVolumes, err error) {
-		if id, err = operationOn(v, r.Msg); err != nil {
+		if id, err = operationToCancel(v, r.Msg); err != nil {
 			return nil, err
 		}
 		change, err = operation.Cancel(v, id, ca.From(ctx).ID, time.Now())
@@ -65,8 +63,8 @@ func (s *Server) CancelVolumeOperation(
 	return connect.NewResponse(&api.VolumeResponse{Volumes: operation.Rows(s.Store.View(), id)}), nil
 }
 
-// operationOn returns the id of the operation in progress on a volume, or else of its only one that was cancelled.
-func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
+// operationToCancel returns the id of the operation in progress on a volume, or else of its only cancelled one.
+func operationToCancel(v state.View, r *api.VolumeRequest) (string, error) {
 	nodeID, err := volumeNodeID(v, r.Volume, r.Node)
 	if err != nil {
 		return "", err
@@ -82,7 +80,7 @@ func operationOn(v state.View, r *api.VolumeRequest) (string, error) {
 	return operationAmong(rows, r.Volume)
 }
 
-// operationAmong is operationOn for the rows that a request means, each of which has an operation.
+// operationAmong is operationToCancel for the rows that a request means, each of which has an operation.
 func operationAmong(rows []*api.Volume, volume string) (string, error) {
 	// One row of each operation is enough. Its rows needn't be adjacent: the restore of a stack leaves out those
 	// without a backup, which may still have an earlier operation.
@@ -101,68 +99,4 @@ func operationAmong(rows []*api.Volume, volume string) (string, error) {
 	return "", connect.NewError(connect.CodeNotFound,
 		fmt.Errorf("no move, import or restore of volume %q is in progress; `orch volume ls` shows the volumes",
 			volume))
-}
-
-// WatchVolumeOperation streams an operation with its progress, until it has ended.
-func (s *Server) WatchVolumeOperation(
-	ctx context.Context, r *connect.Request[api.WatchVolumeOperationRequest],
-	out *connect.ServerStream[api.VolumeOperationStatus],
-) error {
-	w := s.Watch()
-	defer w.Stop()
-	tick := time.NewTicker(progressEvery)
-	defer tick.Stop()
-	var last *api.VolumeOperationStatus
-	var progress []*api.VolumeWork // of copying data to the target node
-	var restored []*api.BackupWork // the progress of reading backups, in a restore
-	for {
-		v := s.Store.View()
-		rows := operation.Rows(v, r.Msg.Operation)
-		if len(rows) == 0 {
-			return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no operation %q, or a newer one has "+
-				"replaced it; `orch volume ls` shows the volumes", r.Msg.Operation))
-		}
-		op := rows[0].Operation // its rows take each step together
-		hasEnded := op.Outcome != ""
-		status := &api.VolumeOperationStatus{Volumes: rows}
-		status.Source, status.Target = endsOf(v, rows)
-		if !hasEnded {
-			// The progress is from the last tick, and the operation may have gone on to another step since.
-			progress = filter(progress, func(p *api.VolumeWork) bool { return p.Operation == op.Id && p.Seq == op.Seq })
-			status.Progress = progress
-			if op.Step == api.VolumeRestoring {
-				status.BackupProgress = restored
-			}
-		}
-		if !proto.Equal(status, last) {
-			if err := out.Send(status); err != nil {
-				return err
-			}
-		}
-		last = status
-		if hasEnded {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-w.Wake():
-			w.Take()
-		case <-tick.C:
-			progress = s.progressOf(ctx, op)
-			restored = s.restoreProgress(ctx, rows)
-		}
-	}
-}
-
-// progressOf returns what the target of an operation is copying, or nil if it doesn't answer in time.
-func (s *Server) progressOf(ctx context.Context, op *api.VolumeOperation) []*api.VolumeWork {
-	if !volumeop.Steps[op.Step].HasWork {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*progressEvery)
-	defer cancel()
-	ask := &api.Ask{What: &api.Ask_Volumes{Volumes: &api.VolumeQuery{Progress: true}}}
-	answer, _ := s.Nodes.Ask(ctx, op.Target, ask)
-	return answer.GetVolumeWork()
 }

@@ -28,8 +28,8 @@ func (s *Server) RenameVolume(
 	return s.commit(ctx, d)
 }
 
-// renamedID returns the id of a volume with its newest name, or "" if that is the name in its id.
-func renamedID(v state.View, id string) string {
+// idAfterRename returns the id of a volume with its newest name, or "" if that is the name in its id.
+func idAfterRename(v state.View, id string) string {
 	stack, stored, _ := strings.Cut(id, "/")
 	if name := v.VolumeNames(stack).Present(stored); name != stored {
 		return api.VolumeID(stack, name)
@@ -122,31 +122,27 @@ func resolveRestore(v state.View, m *api.RestoreVolumeRequest) error {
 
 // resolveBackupDeletion refuses a request that could delete the backups of another volume than the operator means.
 func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
-	// In the example at ResolveVolumes, m.Subject is shop/data, which is also the id of the replaced volume, and stored
-	// is shop/old, the id of the volume that has that name now.
-	stored := v.StoredVolume(m.Subject)
-	if stored == m.Subject {
+	// After shop/old was renamed to shop/data, these are shop/data and shop/old.
+	replacedID, renamedID := m.Subject, v.StoredVolume(m.Subject)
+	if renamedID == replacedID {
 		return nil // no volume was renamed to this name
 	}
-	replacedHasBackups := len(v.BackupsOf(m.Subject)) > 0
-	if len(m.Ids) == 0 {
+	replacedHasBackups := len(v.BackupsOf(replacedID)) > 0
+	deletesAll := len(m.Ids) == 0
+	switch {
+	case deletesAll && !replacedHasBackups && len(v.BackupsOf(renamedID)) > 0:
 		// --all deletes the backups of the replaced volume. If it is repeated, it must not go on to the renamed one's.
-		if !replacedHasBackups && len(v.BackupsOf(stored)) > 0 {
-			return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, stored)
-		}
+		return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, renamedID)
+	case deletesAll:
 		return nil
-	}
-	// Without backups of a replaced volume, the ids are looked up where ListBackups has shown them.
-	if !replacedHasBackups {
+	case !replacedHasBackups: // look the ids up where ListBackups has shown them
 		m.Subject = resolveVolume(v, m.Subject)
-		return nil
-	}
-	// Unlike a restore, a deletion doesn't fall back to the renamed volume. ListBackups shows that volume's ids under
-	// this name, so the operator may have mistaken them for the replaced volume's. The handler checks the other ids.
-	if !hasBackup(v, m.Subject, m.Ids[0]) {
+	case !hasBackup(v, replacedID, m.Ids[0]): // the handler checks the other ids
+		// ListBackups shows the renamed volume's ids under this name, so the operator may have mistaken them for the
+		// replaced volume's.
 		return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
 			"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
-			m.Ids[0], m.Subject, stored)
+			m.Ids[0], replacedID, renamedID)
 	}
 	return nil
 }

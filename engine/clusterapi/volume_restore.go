@@ -27,7 +27,7 @@ func (s *Server) PlanVolumeRestore(
 		return nil, err
 	}
 	v := s.Store.View()
-	plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, "", ca.From(ctx).ID, time.Now())
+	plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, previewOperationID, ca.From(ctx).ID, time.Now())
 	if err != nil {
 		return nil, withRefusalCode(err)
 	}
@@ -92,19 +92,7 @@ func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) 
 // describeRestore returns a restore as clients get it.
 func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
 	return &api.VolumeRestore{
-		Move: describeMove(v, r.Started), Volumes: r.Volumes, Warnings: r.Warnings, WarningDetails: r.WarningDetails,
+		Move: describeOperation(v, r.Started), Volumes: r.Volumes,
+		Warnings: r.Warnings, WarningDetails: r.WarningDetails,
 	}
-}
-
-// restoreProgress returns the progress of the backup runs that fill the volumes of a restore. It leaves out the nodes
-// that don't answer in time. The rows are those of one operation, so each of them has it.
-func (s *Server) restoreProgress(ctx context.Context, rows []*api.Volume) (all []*api.BackupWork) {
-	for _, row := range rows {
-		if op := row.Operation; op.Step == api.VolumeRestoring {
-			if work := s.progressOfRun(ctx, s.Store.View().BackupRun(op.RunSubject, op.Run)); work != nil {
-				all = append(all, work)
-			}
-		}
-	}
-	return all
 }

@@ -19,14 +19,14 @@ import (
 func (s *Server) UndeleteVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return s.serveVolume(ctx, r.Msg, volume.Undelete)
+	return respond(s.commitDecision(ctx, r.Msg, volume.Undelete))
 }
 
 // PurgeVolume deletes a volume in the trash for good.
 func (s *Server) PurgeVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return s.serveVolume(ctx, r.Msg, volume.Purge)
+	return respond(s.commitDecision(ctx, r.Msg, volume.Purge))
 }
 
 // AdoptVolume makes a copy the data of its volume.
@@ -40,28 +40,22 @@ func (s *Server) AdoptVolume(
 		}
 		return c, mayAdopt(ctx, v, c.GetPut())
 	}
-	return s.serveVolume(ctx, r.Msg, adopt)
+	return respond(s.commitDecision(ctx, r.Msg, adopt))
 }
 
 // AbandonVolume gives up data that is missing or out of reach.
 func (s *Server) AbandonVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return s.serveVolume(ctx, r.Msg, volume.Abandon)
+	return respond(s.commitDecision(ctx, r.Msg, volume.Abandon))
 }
 
 // volumeDecision returns the change of rows that an operator asks for, or nil if there is nothing to do.
 type volumeDecision func(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.ChangeVolumes, error)
 
-func (s *Server) serveVolume(
-	ctx context.Context, r *api.VolumeRequest, decide volumeDecision,
-) (*connect.Response[api.VolumeResponse], error) {
-	return respond(s.decideVolume(ctx, r, decide))
-}
-
-// decideVolume commits the change that a request asks for, unless it is a dry run. decide may be called several times,
-// if the rows change meanwhile.
-func (s *Server) decideVolume(
+// commitDecision commits the change that a request asks for, unless it is a dry run. decide may be called several
+// times, if the rows change meanwhile.
+func (s *Server) commitDecision(
 	ctx context.Context, r *api.VolumeRequest, decide volumeDecision,
 ) (out *api.VolumeResponse, err error) {
 	err = s.changeVolumes(ctx, r.Volume, func(v state.View) (*api.ChangeVolumes, error) {
