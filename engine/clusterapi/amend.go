@@ -65,7 +65,7 @@ func (s *Server) previewOrCommit(
 	// too long, because the web UI previews rollbacks whenever it shows their buttons.
 	detached := s.findDetachedData(ctx, d, withoutSizes)
 	if dryRun {
-		out := unconfirmed(d)
+		out := previewOf(d)
 		out.Warnings, out.Detached = d.Warnings, detached
 		return connect.NewResponse(out), nil
 	}

@@ -22,11 +22,3 @@ func (s *Server) storeAuditEntry(ctx context.Context) error {
 	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_Audited{Audited: &api.Audited{}}})
 	return err
 }
-
-// roleName is api.RoleName, but "" for no role.
-func roleName(role string) string {
-	if role == "" {
-		return ""
-	}
-	return api.RoleName(role)
-}

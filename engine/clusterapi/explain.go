@@ -37,7 +37,7 @@ func (s *Server) Explain(
 	if slot != nil {
 		out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))
 	} else {
-		addProblemSlots(v, out, notes, now)
+		out.Slots, out.More = explainProblemSlots(v, svc, out.Status, notes, now)
 	}
 	return connect.NewResponse(out), nil
 }
@@ -82,21 +82,23 @@ func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time
 	return ""
 }
 
-// addProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing, so
-// it only explains the first slot with each reason, and counts the others that aren't ready in out.More.
-func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now time.Time) {
+// explainProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing,
+// so it only explains the first slot with each reason, and counts the others that aren't ready.
+func explainProblemSlots(
+	v state.View, svc *api.Service, summary *api.ServiceStatus, notes volumeNotes, now time.Time,
+) (explained []*api.SlotExplanation, moreUnready uint32) {
 	taskOf := map[string]*api.Task{}   // by slot
 	wasRolledBack := map[string]bool{} // by slot
-	for slot, tasks := range v.SlotTasks(out.Service) {
+	for slot, tasks := range v.SlotTasks(svc.Id) {
 		taskOf[slot.Id] = representativeTask(slot, tasks)
 		// Say web.1#4 had the new version and failed, and web.1#3 runs on. Then the older task stands for the slot.
-		wasRolledBack[slot.Id] = out.Status.Failed && taskOf[slot.Id] != state.Latest(tasks)
+		wasRolledBack[slot.Id] = summary.Failed && taskOf[slot.Id] != state.Latest(tasks)
 	}
-	slots := v.SlotsOf(out.Service)
+	slots := v.SlotsOf(svc.Id)
 	state.SortSlots(slots)
 	isExplained := map[string]bool{} // by reason
 	for _, slot := range slots {
-		t := asShown(v, taskOf[slot.Id]) // unreachable while its node is down
+		t := withReachability(v, taskOf[slot.Id])
 		if state.SlotRoleOf(slot).IsRemoved() || t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
 			continue // it isn't meant to run any more
 		}
@@ -106,13 +108,14 @@ func addProblemSlots(v state.View, out *api.Explanation, notes volumeNotes, now 
 		if isFine && !wasRolledBack[slot.Id] {
 			continue
 		}
-		if len(out.Slots) < maxExplainedSlots && !isExplained[why] {
+		if len(explained) < maxExplainedSlots && !isExplained[why] {
 			isExplained[why] = true
-			out.Slots = append(out.Slots, explainSlot(v, slot, notes, now))
+			explained = append(explained, explainSlot(v, slot, notes, now))
 		} else if !state.Ready(t) {
-			out.More++
+			moreUnready++
 		}
 	}
+	return explained, moreUnready
 }
 
 // problemOf returns why a task, which may be nil, isn't ready, or else a note on its volumes or its runtime, or "".
@@ -125,12 +128,12 @@ func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time)
 	out := &api.SlotExplanation{Id: slot.Id, Tasks: attempts(v, slot), NodeNames: map[string]string{}}
 	slices.Reverse(out.Tasks)
 	for i, t := range out.Tasks {
-		out.Tasks[i] = asShown(v, t)
+		out.Tasks[i] = withReachability(v, t)
 		if n := v.Node(t.NodeId); n != nil {
 			out.NodeNames[n.Id] = n.Name
 		}
 	}
-	shown := asShown(v, representativeTask(slot, v.TasksIn(slot.Id)))
+	shown := withReachability(v, representativeTask(slot, v.TasksIn(slot.Id)))
 	out.Reason = problemOf(v, shown, notes)
 	if state.Wanted(shown) && shown.NodeId == "" { // it waits for a node, so say why each one doesn't fit
 		out.Nodes = control.Explain(v, shown, now)

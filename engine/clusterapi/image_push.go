@@ -123,18 +123,18 @@ func (s *Server) CommitImage(
 const recordsPushers = 12
 
 // recordOrigin notes who pushes an image. One that is taken from another stack keeps the pushers that it had there.
-// from names that stack, and is "" for an ordinary push.
+// takenFrom names that stack, and is "" for an ordinary push.
 //
 // A pusher is recorded as the stacks that it may deploy, where none stands for all. The image is later only offered to
 // stacks that all of its pushers could have deployed anyway.
-func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) error {
+func recordOrigin(v state.View, by ca.Identity, image *api.Image, takenFrom string) error {
 	// Taking an image also needs the right to deploy the stack that it comes from.
-	if err := access.MayChange(v, by, cmp.Or(from, image.Stack)); err != nil {
+	if err := access.MayChange(v, by, cmp.Or(takenFrom, image.Stack)); err != nil {
 		return err
 	}
-	original := v.Image(from, image.Id)
-	if from != "" && original == nil {
-		return blocked("stack %.80q no longer has the image: run the command again", from)
+	original := v.Image(takenFrom, image.Id)
+	if takenFrom != "" && original == nil {
+		return blocked("stack %.80q no longer has the image: run the command again", takenFrom)
 	}
 	if v.Cluster().GetVersion() >= recordsPushers {
 		pusher := &api.ImagePusher{}
@@ -142,7 +142,7 @@ func recordOrigin(v state.View, by ca.Identity, image *api.Image, from string) e
 			pusher.Stacks = v.Operator(by.ID).GetStacks()
 		}
 		image.Pushers = append(slices.Clone(state.Pushers(original)), pusher)
-		image.TakenFrom = from
+		image.TakenFrom = takenFrom
 	}
 	return nil
 }

@@ -25,13 +25,3 @@ func addNextStart(v state.View, svc *api.Service, s *api.ServiceStatus, now time
 		s.Warning = strings.TrimSuffix(s.NextStart.Problem+"; "+s.Warning, "; ")
 	}
 }
-
-// sleepingServiceOn returns the id of a sleeping service that can only wake on a node, or "".
-func sleepingServiceOn(v state.View, n *api.Node) string {
-	for _, svc := range v.AutoscaledServices() {
-		if next := control.NextStart(v, svc, time.Now()); next.GetNode() == n.Name && next.Problem == "" {
-			return svc.Id
-		}
-	}
-	return ""
-}

@@ -50,20 +50,19 @@ func (s *Server) Apply(
 		return nil, s.draftError(err)
 	}
 	// Two things need the operator's consent: undoing a change that was made without the playbook, such as a scale, and
-	// starting a service without the data that it has now. In these cases, nothing is committed, and the client asks
-	// the operator before it sends the request again.
+	// starting a service without the data that it has now. If the client offers to confirm them, nothing is
+	// committed, and it asks the operator before it sends the request again.
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.findDetachedData(ctx, d, withSizes)
-	empty := draft.EmptyStarts(detached)
-	// Despite its name, Confirm means that the client wants to be asked about both. GuardData only covers the data.
+	emptyStarts := draft.EmptyStarts(detached)
 	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm
-	asksAboutData := len(empty) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
+	asksAboutData := len(emptyStarts) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
 	if asksAboutReverts || asksAboutData {
-		out := unconfirmed(d)
+		out := previewOf(d)
 		out.Reverts, out.Detached = reverts, detached
 		out.SpecHash = d.Hash() // lets the next request insist on the spec that the operator was asked about
 		if !r.Msg.GuardData {   // an older client only shows this list
-			for _, x := range empty {
+			for _, x := range emptyStarts {
 				out.Reverts = append(out.Reverts, x.Text)
 			}
 		}
@@ -83,8 +82,8 @@ func (s *Server) drafts() *draft.Builder {
 	}
 }
 
-// unconfirmed returns the response to a request that only asks what a draft would change.
-func unconfirmed(d *draft.Draft) *api.ApplyResponse {
+// previewOf returns the response to a request that only asks what a draft would change.
+func previewOf(d *draft.Draft) *api.ApplyResponse {
 	return &api.ApplyResponse{
 		Stack: d.Release.Stack, Release: d.Base, Changes: d.Changes, Volumes: d.Volumes, Unconfirmed: true,
 		Source: d.Release.Source, Pace: d.Release.Pace,

@@ -36,13 +36,14 @@ func (s *Server) WatchRollout(
 	ctx context.Context, r *connect.Request[api.WatchRolloutRequest], out *connect.ServerStream[api.RolloutStatus],
 ) error {
 	missing := notFound(s.Store.View(), "service", r.Msg.Service)
-	return follow(ctx, s, out, missing, nil, func(v state.View) *api.RolloutStatus {
+	statusIn := func(v state.View) *api.RolloutStatus {
 		svc := v.Service(r.Msg.Service)
 		if svc == nil {
 			return nil
 		}
 		return status.Rollout(v, svc, time.Now())
-	})
+	}
+	return streamStatus(ctx, s, out, watched[*api.RolloutStatus]{status: statusIn, notFound: missing})
 }
 
 // PreviewRollout returns the ops that a service's newest rollout would still take if all went well.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -73,40 +72,27 @@ func splitScaling(
 
 	counts = map[string]int32{}
 	for _, id := range slices.Sorted(maps.Keys(requested)) {
-		pin, err := pinOf(v, stack, id, requested[id], r.Auto)
-		if err != nil {
-			return nil, nil, err
-		}
-		if pin != nil {
-			pins = append(pins, pin)
-		} else {
-			counts[id] = requested[id]
+		svc, count := v.Service(id), requested[id]
+		autoscale := svc.GetSpec().GetAutoscale()
+		switch {
+		case svc == nil || svc.Removed:
+			return nil, nil, notFound(v, "service", id)
+		case svc.Stack != stack:
+			return nil, nil, invalid("service %q isn't in stack %q: scale it separately", id, stack)
+		case autoscale == nil && r.Auto:
+			return nil, nil, noAutoscale(id)
+		case autoscale == nil:
+			counts[id] = count
+		case r.Auto:
+			pins = append(pins, &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScaleAuto}})
+		case count < 0 || count > autoscale.Max:
+			return nil, nil, invalid("cannot scale service %q to %d replicas: its autoscale allows 0 to %d; "+
+				"for more, raise max in the playbook", id, count, autoscale.Max)
+		default:
+			pins = append(pins, &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScalePin, To: count}})
 		}
 	}
 	return pins, counts, nil
-}
-
-// pinOf returns the command that pins or unpins a service of a stack, or nil if the service has no autoscale.
-func pinOf(v state.View, stack, id string, count int32, auto bool) (*api.SetScale, error) {
-	svc := v.Service(id)
-	autoscale := svc.GetSpec().GetAutoscale()
-	switch {
-	case svc == nil || svc.Removed:
-		return nil, notFound(v, "service", id)
-	case svc.Stack != stack:
-		return nil, invalid("service %q isn't in stack %q: scale it separately", id, stack)
-	case autoscale == nil && auto:
-		return nil, noAutoscale(id)
-	case autoscale == nil:
-		return nil, nil
-	case auto:
-		return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScaleAuto}}, nil
-	case count < 0 || count > autoscale.Max:
-		return nil, invalid(
-			"cannot scale service %q to %d replicas: its autoscale allows 0 to %d; for more, raise max in the playbook",
-			id, count, autoscale.Max)
-	}
-	return &api.SetScale{ServiceId: id, Change: &api.ScaleChange{Kind: api.ScalePin, To: count}}, nil
 }
 
 // setPin commits a pin or its end, unless that changes nothing, and adds the change to a response.
@@ -167,15 +153,4 @@ func (s *Server) GetScaling(
 func noAutoscale(id string) error {
 	return blocked(
 		"service %q has no autoscale: set `replicas = autoscale(...)` in its playbook; see `orch doc autoscale`", id)
-}
-
-// checkAwake returns an error if target is a sleeping service, or one of its slots or tasks. An idle service, as in a
-// stopped stack, doesn't count, because scaling wouldn't wake it.
-func checkAwake(v state.View, target string) error {
-	id, _, _ := strings.Cut(target, ".")
-	if svc := v.Service(id); !state.IsAsleep(svc) || v.Idle(svc) {
-		return nil
-	}
-	return blocked(
-		"service %s is asleep: `orch service scale %[1]s=1` wakes it until `orch service scale %[1]s --auto`", id)
 }

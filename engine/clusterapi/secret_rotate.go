@@ -152,7 +152,7 @@ func (s *Server) rotateIn(
 		return nil, s.draftError(err)
 	}
 	if dryRun {
-		out := unconfirmed(d)
+		out := previewOf(d)
 		out.Stopped = d.KeepStopped
 		return out, nil
 	}

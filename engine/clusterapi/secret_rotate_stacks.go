@@ -82,19 +82,20 @@ func (s *Server) WatchSecretRotation(
 		return err
 	}
 	var status *api.SecretRotationStatus
-	return follow(ctx, s, out, missing, nil, func(v state.View) *api.SecretRotationStatus {
+	statusIn := func(v state.View) *api.SecretRotationStatus {
 		rotation := v.SecretRotation(r.Msg.Name)
 		if rotation == nil {
 			return nil
 		}
-		// follow calls this several times a second, so the status is only built again when the row has changed.
+		// This is called several times a second, so the status is only built again when the row has changed.
 		if rotation.Generation != status.GetRotation().GetGeneration() {
 			status = &api.SecretRotationStatus{
 				Rotation: withoutAddress(rotation), Refusals: rotate.Planner{Key: s.Key}.Refusals(v, rotation),
 			}
 		}
 		return status
-	})
+	}
+	return streamStatus(ctx, s, out, watched[*api.SecretRotationStatus]{status: statusIn, notFound: missing})
 }
 
 // withoutAddress returns a rotation without its operator's address, which only admins may read, in the audit log.

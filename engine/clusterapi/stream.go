@@ -28,7 +28,7 @@ func (s *Server) WatchStack(
 		}
 	}
 	missing := notFound(s.Store.View(), "stack", r.Msg.Stack)
-	return follow(ctx, s, out, missing, gone, func(v state.View) *api.StackStatus {
+	statusIn := func(v state.View) *api.StackStatus {
 		now := time.Now()
 		out := status.Release(v, r.Msg.Stack, r.Msg.Release, now)
 		status.AwaitPorts(v, out, now) // it isn't converged until nodes have had time to open its new ports
@@ -36,7 +36,8 @@ func (s *Server) WatchStack(
 			out.Unowned = awaitedAdoptions(v, r.Msg.Stack) // existing volumes that an operator has to adopt
 		}
 		return out
-	})
+	}
+	return streamStatus(ctx, s, out, watched[*api.StackStatus]{status: statusIn, notFound: missing, whenRemoved: gone})
 }
 
 // message is the constraint that pointers to T are protobuf messages.
@@ -45,10 +46,16 @@ type message[T any] interface {
 	proto.Message
 }
 
-// follow sends the result of look, and again after each change, until look returns nil; then it
-// sends gone, unless that is nil. If the first result is nil, it returns the error missing.
-func follow[T any, P message[T]](
-	ctx context.Context, s *Server, out *connect.ServerStream[T], missing error, gone P, look func(state.View) P,
+// watched is something whose status a client watches.
+type watched[P any] struct {
+	status      func(state.View) P // returns nil if it doesn't exist
+	notFound    error              // if it doesn't exist at the start
+	whenRemoved P                  // the last message, if any
+}
+
+// streamStatus sends a status, and again after each change, until its subject is removed.
+func streamStatus[T any, P message[T]](
+	ctx context.Context, s *Server, out *connect.ServerStream[T], subject watched[P],
 ) error {
 	w := s.Watch()
 	defer w.Stop()
@@ -56,14 +63,14 @@ func follow[T any, P message[T]](
 	defer tick.Stop()
 	var last P
 	for {
-		current := look(s.Store.View())
+		current := subject.status(s.Store.View())
 		switch {
 		case current == nil && last == nil:
-			return missing
-		case current == nil && gone == nil:
+			return subject.notFound
+		case current == nil && subject.whenRemoved == nil:
 			return nil
 		case current == nil:
-			return out.Send(gone)
+			return out.Send(subject.whenRemoved)
 		case last == nil || !proto.Equal(last, current):
 			if err := out.Send(current); err != nil {
 				return err

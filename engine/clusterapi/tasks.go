@@ -48,7 +48,7 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 	for _, t := range selectedTasks(v, r, nodeID) {
 		version := versions.lookUp(v, t)
 		n := nodeOf(t.NodeId)
-		// This is asShown without a second lookup of the node.
+		// This is withReachability without a second lookup of the node.
 		t = status.Known(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
 		t = wordedWithNote(t, note)
@@ -149,8 +149,10 @@ func selectedVolumes(v state.View, r *api.ListTasksRequest, node string) []*api.
 	return v.Volumes()
 }
 
-// asShown returns a task, which may be nil, as operators should see it: while its node is down, it is unreachable.
-func asShown(v state.View, t *api.Task) *api.Task { return status.Known(t, v.Node(t.GetNodeId())) }
+// withReachability returns a task, which may be nil, marked as unreachable while its node is down.
+func withReachability(v state.View, t *api.Task) *api.Task {
+	return status.Known(t, v.Node(t.GetNodeId()))
+}
 
 // runtimeNote returns the note about a task on node n that is ready although Docker is unusable there, or "". Either
 // may be nil.

@@ -109,3 +109,14 @@ func appendDependencies(ids []string, v state.View, svc *api.Service) []string {
 	}
 	return ids
 }
+
+// checkAwake returns an error if target is a sleeping service, or one of its slots or tasks. An idle service, as in a
+// stopped stack, doesn't count, because scaling wouldn't wake it.
+func checkAwake(v state.View, target string) error {
+	id, _, _ := strings.Cut(target, ".")
+	if svc := v.Service(id); !state.IsAsleep(svc) || v.Idle(svc) {
+		return nil
+	}
+	return blocked(
+		"service %s is asleep: `orch service scale %[1]s=1` wakes it until `orch service scale %[1]s --auto`", id)
+}
