@@ -1,7 +1,6 @@
 package leaderproxy
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -24,24 +23,13 @@ func (a AsCaller) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(ca.With(context.Background(), a.Caller))
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()
-	w := &response{header: http.Header{}, code: http.StatusOK}
+	w := newBufferedResponse()
 	a.Handler.ServeHTTP(w, r.Clone(ctx))
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}
 	return &http.Response{
-		StatusCode: w.code, Header: w.header, Body: io.NopCloser(&w.body), ContentLength: int64(w.body.Len()),
+		StatusCode: w.status, Header: w.header, Body: io.NopCloser(&w.Buffer), ContentLength: int64(w.Len()),
 		Proto: r.Proto, ProtoMajor: r.ProtoMajor, ProtoMinor: r.ProtoMinor, Request: r,
 	}, nil
 }
-
-// response is an http.ResponseWriter that keeps a small response.
-type response struct {
-	header http.Header
-	code   int
-	body   bytes.Buffer
-}
-
-func (w *response) Header() http.Header         { return w.header }
-func (w *response) WriteHeader(code int)        { w.code = code }
-func (w *response) Write(p []byte) (int, error) { return w.body.Write(p) }

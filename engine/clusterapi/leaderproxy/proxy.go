@@ -66,12 +66,12 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err.Meta().Set(api.ReasonHeader, api.ReasonAgain)
 		_ = errorWriter.Write(w, r, err)
 	default:
-		f.forward(w, r)
+		f.serveThroughLeader(w, r)
 	}
 }
 
-// forward waits for a leader, which may turn out to be this engine, and has it serve a request.
-func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
+// serveThroughLeader waits for a leader, which may turn out to be this engine, and has it serve a request.
+func (f *Forwarder) serveThroughLeader(w http.ResponseWriter, r *http.Request) {
 	// No method that is forwarded streams its requests, so the body can be sent again.
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -95,7 +95,7 @@ func (f *Forwarder) forward(w http.ResponseWriter, r *http.Request) {
 			f.serveWithoutLeader(w, attempt)
 			return
 		}
-		err := f.pass(w, attempt, address)
+		err := f.proxyTo(w, attempt, address)
 		if err == nil {
 			return
 		}
@@ -156,8 +156,8 @@ func (f *Forwarder) awaitLeader(ctx context.Context) (leads bool, address string
 	}
 }
 
-// pass forwards a request to another engine. An error means that no response was started.
-func (f *Forwarder) pass(w http.ResponseWriter, r *http.Request, address string) (failed error) {
+// proxyTo forwards a request to another engine. An error means that no response was started.
+func (f *Forwarder) proxyTo(w http.ResponseWriter, r *http.Request, address string) (failed error) {
 	caller := ca.From(r.Context())
 	// A FlushInterval of -1 passes on each message of a stream at once.
 	proxy := httputil.ReverseProxy{

@@ -31,42 +31,46 @@ func Repeating(next http.Handler) http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), 2*leaderTimeout)
 		defer cancel()
 		for {
-			held := &heldResponse{header: http.Header{}, status: http.StatusOK}
-			next.ServeHTTP(held, withBody(r, body))
+			response := newBufferedResponse()
+			next.ServeHTTP(response, withBody(r, body))
 			// A forwarded request is repeated by the engine that has forwarded it.
-			repeats := held.asksAgain() && !ca.Forwarded(r)
+			repeats := response.asksAgain() && !ca.Forwarded(r)
 			if !repeats || !wake.Sleep(ctx, 5*pollEvery) { // after the timeout, the client gets the last response
-				held.send(w)
+				response.send(w)
 				return
 			}
 		}
 	})
 }
 
-// heldResponse is an http.ResponseWriter that keeps the response in memory.
-type heldResponse struct {
+// bufferedResponse is an http.ResponseWriter that keeps the response in memory.
+type bufferedResponse struct {
 	bytes.Buffer
 	header http.Header
 	status int
 }
 
-func (h *heldResponse) Header() http.Header    { return h.header }
-func (h *heldResponse) WriteHeader(status int) { h.status = status }
-
-// asksAgain looks in the trailers, too, where gRPC has its errors.
-func (h *heldResponse) asksAgain() bool {
-	return h.header.Get(api.ReasonHeader) == api.ReasonAgain ||
-		h.header.Get(http.TrailerPrefix+api.ReasonHeader) == api.ReasonAgain
+func newBufferedResponse() *bufferedResponse {
+	return &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 }
 
-func (h *heldResponse) send(w http.ResponseWriter) {
+func (b *bufferedResponse) Header() http.Header    { return b.header }
+func (b *bufferedResponse) WriteHeader(status int) { b.status = status }
+
+// asksAgain looks in the trailers, too, where gRPC has its errors.
+func (b *bufferedResponse) asksAgain() bool {
+	return b.header.Get(api.ReasonHeader) == api.ReasonAgain ||
+		b.header.Get(http.TrailerPrefix+api.ReasonHeader) == api.ReasonAgain
+}
+
+func (b *bufferedResponse) send(w http.ResponseWriter) {
 	hasTrailers := false
-	for key, values := range h.header {
+	for key, values := range b.header {
 		w.Header()[key] = values
 		hasTrailers = hasTrailers || strings.HasPrefix(key, http.TrailerPrefix)
 	}
-	w.WriteHeader(h.status)
-	_, _ = h.WriteTo(w) // a client that is gone needs no answer
+	w.WriteHeader(b.status)
+	_, _ = b.WriteTo(w) // a client that is gone needs no answer
 	if hasTrailers {    // net/http would otherwise set a Content-Length
 		_ = http.NewResponseController(w).Flush()
 	}

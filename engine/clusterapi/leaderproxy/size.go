@@ -18,11 +18,13 @@ const (
 	maxBundleRequest = 256 << 20 // has room for the largest bundle, its params and secrets, in JSON
 )
 
+var defaultLimit = sizelimit.Limit{Max: maxRequest, Hint: "send less at a time"}
+
 func requestLimit(procedure string) sizelimit.Limit {
 	if procedure == apiconnect.ClusterServicePlanProcedure || procedure == apiconnect.ClusterServiceApplyProcedure {
 		return sizelimit.Limit{Max: maxBundleRequest, Hint: "move large files into volumes or images"}
 	}
-	return sizelimit.Limit{Max: maxRequest, Hint: "send less at a time"}
+	return defaultLimit
 }
 
 // LimitMessages is the option for handlers that limits each message, also of a stream and after it is decompressed.
@@ -36,7 +38,7 @@ func LimitMessages() connect.HandlerOption {
 func limitBody(r *http.Request) error {
 	limit := requestLimit(r.URL.Path)
 	if ca.From(r.Context()).Role == "" { // without a certificate, nobody may send a bundle
-		limit = requestLimit("")
+		limit = defaultLimit
 	}
 	if r.ContentLength > limit.Max {
 		return tooLarge(&sizelimit.Error{Limit: limit, Name: "the request", Size: r.ContentLength})
