@@ -12,31 +12,37 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/backup/cluster"
+	"orch/engine/dispatch"
 	"orch/engine/image"
 	"orch/engine/image/keep"
 	"orch/engine/image/layerfile"
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
+	"orch/engine/security/registry"
 )
 
 // bulkTimeout is how long a connection that carries layers may be silent, and the time limit for the answer to a ping.
 const bulkTimeout = 5 * time.Second
 
-// openImages creates the image store. Layers travel on connections of their own, so that forwarded requests never wait
-// behind them.
-func (e *Engine) openImages() {
-	e.bulk = &http.Transport{
+// newBulkTransport returns the transport for layers. They travel on connections of their own, so that forwarded
+// requests never wait behind them.
+func newBulkTransport(wallet *ca.Wallet) *http.Transport {
+	return &http.Transport{
 		IdleConnTimeout: 30 * time.Second, DisableCompression: true,
-		TLSClientConfig: e.cfg.Wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
+		TLSClientConfig: wallet.Client(ca.ProtoHTTP), ForceAttemptHTTP2: true,
 		DialContext: (&net.Dialer{Timeout: handshakeTimeout}).DialContext, TLSHandshakeTimeout: handshakeTimeout,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: bulkTimeout, PingTimeout: bulkTimeout},
 	}
+}
+
+// openImages returns the image store.
+func (e *Engine) openImages(dispatcher *dispatch.Dispatcher) *image.Service {
 	dir := filepath.Join(e.cfg.Folder.Dir, datadir.Layers)
 	// A backup of the cluster's state makes hard links to layers. After a crash, they would keep deleted ones on disk.
 	if err := cluster.Clean(dir); err != nil {
 		e.cfg.Logger.Warn("cannot remove the files of an interrupted backup", "error", err)
 	}
-	e.images = &image.Service{
+	return &image.Service{
 		ID: e.id, View: e.store.View, Leads: e.serving.Load, Logger: e.cfg.Logger, KeptImages: e.keptImages,
 		Digest: func(name string, value []byte) string { return e.key.Digest(name, value) },
 		Files:  &layerfile.Store{Dir: dir, Room: func() (uint64, error) { return layerfile.DiskRoom(dir) }},
@@ -55,7 +61,8 @@ func (e *Engine) openImages() {
 			leader, _ := e.store.Leader()
 			return leader != "" && e.store.Replayed() && e.store.View().Node(e.id) != nil
 		},
-		Ask: e.dispatcher.AskWhenConnected,
+		Ask:                dispatcher.AskWhenConnected,
+		RegistryCredential: registry.Server{View: e.store.View, Key: e.key}.GetRegistryCredential,
 	}
 }
 

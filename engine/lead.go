@@ -82,7 +82,7 @@ func (e *Engine) loops() []loop.Loop {
 		Store: e.store, Key: e.key, Logger: e.cfg.Logger, CAs: acme.Client{UserAgent: "orch/" + e.cfg.Version},
 		Followed: e.dispatcher.Followed, DNS: dns01.Client{},
 	}
-	alerts := &alert.Loop{Store: e.store, Ask: e.asker().Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger}
+	alerts := &alert.Loop{Store: e.store, Ask: e.newProber().Ask, Strategy: e.cfg.Strategy, Logger: e.cfg.Logger}
 	prefetches := &prefetch.Loop{View: e.store.View, Ask: e.dispatcher.Ask, Logger: e.cfg.Logger}
 	// A clock that is wrong must not make anything expire. While it is in doubt, the second function runs, if any.
 	ifClockTrusted := e.Member.Clock.IfBelieved
@@ -93,7 +93,7 @@ func (e *Engine) loops() []loop.Loop {
 		// It changes nothing until the control loop is ready.
 		{Name: "the engines' membership", Run: e.Member.Lead, Early: true},
 		{Name: "the certificates' loop", Run: certificates.Run},
-		{Name: "the webhooks' loop", Run: e.notifier().Run},
+		{Name: "the webhooks' loop", Run: e.newNotifier().Run},
 		{Name: "the warnings' loop", Run: e.warn},
 		{Name: "the examination", Run: e.examiner.Run},
 		{Name: "the alerts' loop", Run: alerts.Run},
@@ -130,8 +130,8 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 		return err
 	}
 	l := control.Loop{
-		Store: e.store, Logger: e.cfg.Logger, Strategy: strategist{e.cfg.Strategy, e.Member.Failed},
-		Follower: e.dispatcher, Asker: e.asker(), Planned: e.timings.Planned,
+		Store: e.store, Logger: e.cfg.Logger, Strategy: reportingStrategy{e.cfg.Strategy, e.Member.Failed},
+		Follower: e.dispatcher, Asker: e.newProber(), Planned: e.timings.Planned,
 		Ready: func() {
 			e.serving.Store(ctx.Err() == nil) // the leadership may have ended meanwhile
 			e.markReady()
@@ -140,7 +140,7 @@ func (e *Engine) control(ctx context.Context, r *loop.Run) error {
 	return l.Run(ctx, r)
 }
 
-func (e *Engine) asker() *probe.Asker {
+func (e *Engine) newProber() *probe.Asker {
 	return &probe.Asker{
 		Exec: e.dispatcher.ExecInTask, Traffic: e.dispatcher.Traffic,
 		Address: func(ctx context.Context, service string, port uint32) (string, error) {
@@ -150,19 +150,21 @@ func (e *Engine) asker() *probe.Asker {
 	}
 }
 
-func (e *Engine) autoscaler() *scaleloop.Loop {
+func (e *Engine) newAutoscaler() *scaleloop.Loop {
 	return &scaleloop.Loop{
-		Store: e.store, Ask: e.dispatcher.Ask, Probe: e.asker().Value, Logger: e.cfg.Logger,
+		Store: e.store, Ask: e.dispatcher.Ask, Probe: e.newProber().Value, Logger: e.cfg.Logger,
 		Policies:        cmp.Or(e.cfg.Policies, e.cfg.Strategy),
 		SuspectPolicies: cmp.Or(e.cfg.SuspectPolicies, e.cfg.Strategy),
 	}
 }
 
-func (e *Engine) notifier() *webhook.Loop {
+func (e *Engine) newNotifier() *webhook.Loop {
 	return &webhook.Loop{
 		Store: e.store, Since: e.history.Since, Key: e.key, Client: &http.Client{}, Logger: e.cfg.Logger,
-		// Failed deliveries may come in large numbers, so the history is told to drop repetitions.
-		Note: func(failed *api.Event) { e.history.Note(true, failed) },
+		Note: func(failed *api.Event) {
+			const dropRepeats = true // failed deliveries may come in large numbers
+			e.history.Note(dropRepeats, failed)
+		},
 	}
 }
 
@@ -186,14 +188,14 @@ func (e *Engine) scheduleBackups(ctx context.Context, r *loop.Run) error {
 	})
 }
 
-// strategist tells the membership when a strategy couldn't be run at all. If this host is to blame, that marks the
-// engine as unfit to lead.
-type strategist struct {
+// reportingStrategy tells the membership when a strategy couldn't be run at all. If this host is to blame, that marks
+// the engine as unfit to lead.
+type reportingStrategy struct {
 	rollout.Strategy
 	failed func(error) bool // Member.Failed; its result only matters to handlers, whose clients can retry
 }
 
-func (s strategist) Next(q rollout.Question) (*api.Op, error) {
+func (s reportingStrategy) Next(q rollout.Question) (*api.Op, error) {
 	op, err := s.Strategy.Next(q)
 	if errors.Is(err, rollout.ErrUnasked) {
 		s.failed(err)

@@ -14,8 +14,8 @@ import (
 	"orch/engine/monitor/metrics"
 )
 
-// exporter returns the exporter of this engine's metrics and, while it leads, of those of the cluster.
-func (e *Engine) exporter() *metrics.Exporter {
+// newExporter returns the exporter of this engine's metrics and, while it leads, of the cluster's.
+func (e *Engine) newExporter() *metrics.Exporter {
 	own := func() metrics.Engine {
 		return metrics.Engine{
 			Version: e.cfg.Version, Leads: e.store.Leads(), Unfit: e.Member.WhyUnfit(),
@@ -47,8 +47,8 @@ func (e *Engine) serveReadiness(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// examinerOf returns the loop that examines the cluster through the handlers of its API.
-func (e *Engine) examinerOf(server *clusterapi.Server) *examiner.Loop {
+// newExaminer returns the loop that examines the cluster through the handlers of its API.
+func (e *Engine) newExaminer(server *clusterapi.Server) *examiner.Loop {
 	history := func() []*api.Event {
 		all, _, _ := e.history.Since(0)
 		return all
