@@ -28,17 +28,17 @@ const (
 	maxWithdrawals = 8
 )
 
-// Wildcard reports whether a host name is one such as "*.example.com", which CAs only verify by DNS.
-func Wildcard(name string) bool { return strings.HasPrefix(name, "*.") }
+// IsWildcard reports whether a host name is one such as "*.example.com", which CAs only verify by DNS.
+func IsWildcard(name string) bool { return strings.HasPrefix(name, "*.") }
 
 // Challenges returns the types of challenges that the cluster can answer for the next order of a name, the preferred
 // one first. c may be nil. It returns none for a wildcard if the cluster can't change DNS.
 func Challenges(s *api.RouteSettings, name string, c *api.Certificate) []string {
 	all := []string{api.ChallengeHTTP, api.ChallengeALPN}
 	switch {
-	case s.GetDns() == nil && Wildcard(name):
+	case s.GetDns() == nil && IsWildcard(name):
 		return nil
-	case Wildcard(name):
+	case IsWildcard(name):
 		return []string{api.ChallengeDNS}
 	case s.GetDns() != nil:
 		all = append([]string{api.ChallengeDNS}, all...)
@@ -75,23 +75,17 @@ func Record(name string, o *api.CertificateOrder) *api.DnsRecord {
 	}
 }
 
-// Unneeded returns the records of a name that its order doesn't need.
-func Unneeded(c *api.Certificate) []*api.DnsRecord {
+// UnneededRecords returns the records of a name that its order doesn't need.
+func UnneededRecords(c *api.Certificate) []*api.DnsRecord {
 	needed := Record(c.GetName(), c.GetOrder()).GetValue()
 	return slices.DeleteFunc(slices.Clone(c.GetRecords()), func(r *api.DnsRecord) bool { return r.Value == needed })
 }
 
-// planWithdrawal plans the removal of a name's unneeded TXT records, unless they wait for a retry. If it returns true,
-// the caller plans nothing else for the name. The removal has to come before a new order, which may need the very same
-// record.
-func (p *planner) planWithdrawal(c *api.Certificate) bool {
-	for _, r := range Unneeded(c) {
-		if p.hasPassedElseWake(r.Failure.GetRetryAt()) {
-			p.addStep(Step{Withdraw, c.Name, ""})
-			return true
-		}
-	}
-	return false
+// mayWithdrawElseWake reports whether a name has an unneeded TXT record whose removal isn't waiting for a retry.
+func (p *planner) mayWithdrawElseWake(c *api.Certificate) bool {
+	return slices.ContainsFunc(UnneededRecords(c), func(r *api.DnsRecord) bool {
+		return p.hasPassedElseWake(r.Failure.GetRetryAt())
+	})
 }
 
 // Published returns the row of a name after the record of its order was created.
@@ -110,17 +104,29 @@ func Published(c *api.Certificate, now time.Time) *api.Certificate {
 	return c
 }
 
-// Awaited returns the row of a name after its record was looked for. visible says that all servers of the zone have the
-// record, and silent that none could be asked. It returns nil if the leader should look again later. After the timeout,
-// it sets Order.Visible regardless, so that the CA is asked to validate.
-func Awaited(c *api.Certificate, visible, silent bool, now time.Time) *api.Certificate {
-	timeout := propagationTimeout
-	if silent {
-		timeout = unreachableZoneTimeout
+// Propagation is how far a new TXT record has spread among the servers of its zone.
+type Propagation int
+
+const (
+	Propagating     Propagation = iota // some server doesn't have it yet
+	Propagated                         // all servers that answer have it
+	ZoneUnreachable                    // no server answers
+)
+
+// AwaitsRecord reports whether the leader should look for an order's record again before it asks the CA to validate.
+func AwaitsRecord(o *api.CertificateOrder, p Propagation, now time.Time) bool {
+	waited := now.Sub(o.GetPublishedAt().AsTime())
+	switch p {
+	case Propagating:
+		return waited < propagationTimeout
+	case ZoneUnreachable:
+		return waited < unreachableZoneTimeout
 	}
-	if !visible && now.Sub(c.GetOrder().GetPublishedAt().AsTime()) < timeout {
-		return nil
-	}
+	return false
+}
+
+// Awaited returns the row of a name after the wait for its record has ended, even if by a timeout.
+func Awaited(c *api.Certificate) *api.Certificate {
 	c = proto.CloneOf(c)
 	if c.Order != nil {
 		c.Order.Visible = true

@@ -69,7 +69,8 @@ func TestChallengesByDNS(t *testing.T) {
 		all := Challenges(with, host, c)
 		used = append(used, all[0])
 		c.Order = &api.CertificateOrder{Challenge: all[0]}
-		if c = Failed(c, first, &Problem{Over: true, Unproven: true}, start); len(all) != 3 || c.Order != nil {
+		c = Failed(c, first, &Problem{EndsOrder: true, ChallengeFailed: true}, start)
+		if len(all) != 3 || c.Order != nil {
 			t.Errorf("%v, then %v", all, c)
 		}
 	}
@@ -104,16 +105,16 @@ func TestRecord(t *testing.T) {
 func TestBounds(t *testing.T) {
 	c := &api.Certificate{Name: wildcard, Order: &api.CertificateOrder{PublishedAt: at(0)}}
 	for _, tc := range []struct {
-		visible, silent bool
-		after           time.Duration
-		goes            bool
+		propagation Propagation
+		after       time.Duration
+		goes        bool
 	}{
-		{true, false, 0, true}, {false, false, 4 * time.Minute, false}, {false, false, 5 * time.Minute, true},
-		{false, true, 20 * time.Second, false}, {false, true, 30 * time.Second, true},
+		{Propagated, 0, true}, {Propagating, 4 * time.Minute, false}, {Propagating, 5 * time.Minute, true},
+		{ZoneUnreachable, 20 * time.Second, false}, {ZoneUnreachable, 30 * time.Second, true},
 	} {
-		next := Awaited(c, tc.visible, tc.silent, start.Add(tc.after))
-		if (next != nil) != tc.goes || next != nil && !next.Order.Visible {
-			t.Errorf("%+v: %v", tc, next)
+		goes := !AwaitsRecord(c.Order, tc.propagation, start.Add(tc.after))
+		if goes != tc.goes || !Awaited(c).Order.Visible {
+			t.Errorf("%+v: %v", tc, goes)
 		}
 	}
 	r := &api.DnsRecord{Name: "n", Value: "v"}
@@ -150,7 +151,7 @@ func TestStatusByDNS(t *testing.T) {
 		"ordered": {row, false, "creating the TXT record _acme-challenge.shop.test."},
 		"published": {published, false,
 			"waiting until all servers of the zone have its TXT record _acme-challenge.shop.test."},
-		"visible": {Awaited(published, true, false, start), false,
+		"visible": {Awaited(published), false,
 			"a.test verifies that this cluster serves the name"},
 	} {
 		w := world{tls: api.TLSAcme, name: wildcard, dns: !tc.fixed, issuers: []*api.Issuer{{Id: first, Account: "1"}}}

@@ -72,11 +72,10 @@ type Plan struct {
 
 // Next returns what is to be done. applied is the epoch of the endpoint table that all nodes which are up have applied.
 func Next(v state.View, applied uint64, now time.Time) Plan {
-	// The version is the command set that all engines know. It is 0 until the cluster is created.
-	if known := v.Cluster().GetVersion(); known > 0 && known < certificatesSince {
-		return Plan{} // some engine is too old to apply the changes
+	if hasEngineBefore(v, certificatesSince) {
+		return Plan{}
 	}
-	p := &planner{view: v, settings: state.WithRouteDefaults(v.RouteSettings()), applied: applied, now: now}
+	p := &planner{view: v, settings: state.WithRouteDefaults(v.RouteSettings()), appliedByNodes: applied, now: now}
 	wanted := Names(v)
 	for _, c := range v.Certificates() {
 		if wanted[c.Name] == "" {
@@ -96,15 +95,21 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 	return p.Plan
 }
 
-// planner is the working set of one call of Next. Its methods that test a time, such as needsNewCertificate and mayAsk,
-// also make the plan wake at that time if it is still ahead.
+// hasEngineBefore reports whether some engine is too old for a command set.
+func hasEngineBefore(v state.View, set uint32) bool {
+	known := v.Cluster().GetVersion() // 0 until the cluster is created
+	return known > 0 && known < set
+}
+
+// planner is the working set of one call of Next. If only the time makes a method named ...ElseWake return false, it
+// has the plan wake when that changes.
 type planner struct {
 	Plan
-	view     state.View
-	settings *api.RouteSettings
-	applied  uint64
-	now      time.Time
-	busy     int // names in progress
+	view            state.View
+	settings        *api.RouteSettings
+	appliedByNodes  uint64 // an epoch of the endpoint table
+	now             time.Time
+	namesInProgress int
 }
 
 func (p *planner) wake(at time.Time) {
@@ -132,7 +137,8 @@ func (p *planner) addStep(s Step) {
 // planUnused marks a certificate that no route has any more, and deletes it later. A row outlives its TXT records,
 // because nothing else says that they have to be removed.
 func (p *planner) planUnused(c *api.Certificate) {
-	if p.planWithdrawal(c) {
+	if p.mayWithdrawElseWake(c) {
+		p.addStep(Step{Kind: Withdraw, Name: c.Name})
 		return
 	}
 	remove := &api.Certify{Certificate: c, Remove: true}
@@ -153,126 +159,11 @@ func (p *planner) planUnused(c *api.Certificate) {
 	}
 }
 
-// planName plans the next step for a host name, whose certificate may come from these issuers.
-func (p *planner) planName(name string, issuers []string) {
-	c := p.view.Certificate(name)
-	if c.GetUnusedSince() != nil { // a route has the name again
-		c = proto.CloneOf(c)
-		c.UnusedSince = nil
-		p.Changes = append(p.Changes, &api.Certify{Certificate: c})
-		return // the change wakes the loop, which then plans with the new row
-	}
-	if p.planWithdrawal(c) {
-		return // old TXT records are removed first, unless that has failed and waits for a retry
-	}
-	if !p.needsNewCertificate(c, issuers) {
-		return
-	}
-	needsPublicCA := !slices.Contains(issuers, api.TLSInternal)
-	if needsPublicCA && p.view.IsRehearsal() {
-		return // a rehearsal orders nothing, so the name must not count as busy
-	}
-	if p.busy >= maxInProgress {
-		return // one of the others will change the state when it is done
-	}
-	if needsPublicCA && len(Challenges(p.settings, name, c)) == 0 {
-		return // a wildcard has to wait until the settings have a way to change DNS
-	}
-	if p.mayContinueOrder(c, issuers) {
-		p.busy++
-		p.continueOrder(c)
-		return
-	}
-	// The first issuer that isn't pausing after a failure gets a new order. If all are, mayAsk has set the time to
-	// wake.
-	for _, id := range issuers {
-		if p.mayAsk(c, id) {
-			p.busy++
-			p.planNewOrder(name, id)
-			return
-		}
-	}
-}
-
-// needsNewCertificate reports whether a name lacks a usable certificate from one of its issuers, or is due for renewal.
-// c may be nil.
-func (p *planner) needsNewCertificate(c *api.Certificate, issuers []string) bool {
-	if !isIssued(c) || !slices.Contains(issuers, c.Issuer) {
-		return true
-	}
-	return p.isPostdated(c) || p.hasPassedElseWake(c.RenewsAt)
-}
-
-// mayContinueOrder reports whether a name has an order that can go on now. c may be nil.
-func (p *planner) mayContinueOrder(c *api.Certificate, issuers []string) bool {
-	o := c.GetOrder()
-	if o == nil || !slices.Contains(issuers, o.Issuer) {
-		return false
-	}
-	return p.mayAsk(c, o.Issuer) && p.now.Before(o.CreatedAt.AsTime().Add(orderLife))
-}
-
-// continueOrder plans the next step of a name's order.
-func (p *planner) continueOrder(c *api.Certificate) {
-	o := c.Order
-	needsProof := o.Token != ""
-	usesDNS := o.Challenge == api.ChallengeDNS
-	// The CA may reach any node, so all of them should know the answer to the challenge first.
-	// They do once they have applied the endpoint table up to c.Epoch, the log entry that last changed the row.
-	awaitsNodes := p.applied < c.Epoch && p.now.Before(o.CreatedAt.AsTime().Add(challengeSpreadTimeout))
-	switch {
-	case !needsProof || o.AcceptedAt != nil:
-		p.addStep(Step{Complete, c.Name, o.Issuer})
-	case usesDNS && o.PublishedAt == nil:
-		p.addStep(Step{Publish, c.Name, o.Issuer})
-	case usesDNS && !o.Visible:
-		p.addStep(Step{Await, c.Name, o.Issuer})
-	case !usesDNS && awaitsNodes:
-		p.wake(p.now.Add(nodePollInterval))
-	default:
-		p.addStep(Step{Accept, c.Name, o.Issuer})
-	}
-}
-
-// mayAsk reports whether an issuer may be asked for a certificate now.
-func (p *planner) mayAsk(c *api.Certificate, issuer string) bool {
-	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.mayRetry(i.GetFailure()) {
-		return false // the registration of the account has failed
-	}
-	return p.mayRetry(failureWith(c, issuer))
-}
-
-// mayRetry reports whether the pause after a failure is over, or was set by a clock that was wrong. f may be nil.
-func (p *planner) mayRetry(f *api.CertificateFailure) bool {
-	return state.IsMisdated(f.GetAt().AsTime(), p.now) || p.hasPassedElseWake(f.GetRetryAt())
-}
-
-// isPostdated reports whether the cluster has signed a certificate while its clock was ahead, so that clients take it
-// for not yet valid.
-func (p *planner) isPostdated(c *api.Certificate) bool {
-	// The hour is ca.Backdated: a certificate is valid from that long before it was signed.
-	return c.Issuer == api.TLSInternal && c.ExpiresAt.AsTime().Sub(p.now) > InternalLife+time.Hour
-}
-
-// planNewOrder plans the next step towards a certificate from an issuer.
-func (p *planner) planNewOrder(name, issuer string) {
-	switch i := p.view.Issuer(issuer); {
-	case i == nil:
-		p.addStep(Step{Kind: Create, Issuer: issuer})
-	case issuer == api.TLSInternal:
-		p.addStep(Step{Sign, name, issuer})
-	case i.Account == "":
-		p.addStep(Step{Kind: Register, Issuer: issuer})
-	default:
-		p.addStep(Step{Order, name, issuer})
-	}
-}
-
 // planContacts plans to change the contact of the accounts that have another one than the settings.
 func (p *planner) planContacts() {
 	for _, d := range p.settings.Directories {
 		i := p.view.Issuer(d.Url)
-		if i.GetAccount() != "" && i.Email != p.settings.Email && p.mayRetry(i.Failure) {
+		if i.GetAccount() != "" && i.Email != p.settings.Email && p.mayRetryElseWake(i.Failure) {
 			p.addStep(Step{Kind: Register, Issuer: d.Url})
 		}
 	}

@@ -237,7 +237,7 @@ func TestChallenges(t *testing.T) {
 	}
 	var all []string
 	for range 3 {
-		c = Failed(c, first, &Problem{Over: true, Unproven: true}, start)
+		c = Failed(c, first, &Problem{EndsOrder: true, ChallengeFailed: true}, start)
 		all = append(all, c.Challenge)
 	}
 	if want := []string{api.ChallengeALPN, "", api.ChallengeALPN}; !slices.Equal(all, want) ||
@@ -251,7 +251,7 @@ func TestRenewalIsSpread(t *testing.T) {
 	const life = 90 * 24 * time.Hour
 	seen := map[time.Time]bool{}
 	for i := range 100 {
-		at := renewal(fmt.Sprintf("n%d.test", i), start, start.Add(life))
+		at := defaultRenewal(fmt.Sprintf("n%d.test", i), start, start.Add(life))
 		if part := float64(at.Sub(start)) / float64(life); part < 0.61 || part > 0.67 {
 			t.Errorf("renewed after %.2f of its life", part)
 		}

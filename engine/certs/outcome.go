@@ -18,11 +18,11 @@ import (
 
 // Problem is why a step failed.
 type Problem struct {
-	Reason     string        // in the CA's words
-	RetryAfter time.Duration // that the CA asks for; 0: nothing
-	Over       bool          // the order can't be completed any more
-	Unproven   bool          // the CA couldn't verify that the name is the cluster's
-	NoAccount  bool          // the CA doesn't know the cluster's account
+	Reason          string        // in the CA's words
+	RetryAfter      time.Duration // that the CA asks for; 0: nothing
+	EndsOrder       bool          // the order can't be completed any more
+	ChallengeFailed bool          // the CA couldn't verify that the name is the cluster's
+	NoAccount       bool          // the CA doesn't know the cluster's account
 }
 
 // Error implements error.
@@ -58,10 +58,10 @@ func Failed(c *api.Certificate, issuer string, p *Problem, now time.Time) *api.C
 	f := nextFailure(failureWith(c, issuer), issuer, p, now)
 	c.Failures = slices.DeleteFunc(c.Failures, func(old *api.CertificateFailure) bool { return old.Issuer == issuer })
 	c.Failures = append(c.Failures, f)
-	if p.Unproven { // this reads the order, so it comes before that is dropped
+	if p.ChallengeFailed { // this reads the order, so it comes before that is dropped
 		c.Challenge = challengeAfter(c) // the next order tries another type of challenge
 	}
-	if p.Over {
+	if p.EndsOrder {
 		c.Order = nil
 	}
 	return c
@@ -102,10 +102,11 @@ func Ordered(c *api.Certificate, o *api.CertificateOrder, now time.Time) *api.Ce
 func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api.Certificate, error) {
 	leaf, err := parseLeaf(chain)
 	if err != nil {
-		return nil, &Problem{Reason: fmt.Sprintf("the certificate that it issued is invalid: %v", err), Over: true}
+		return nil, &Problem{Reason: fmt.Sprintf("the certificate that it issued is invalid: %v", err), EndsOrder: true}
 	}
 	if !slices.Contains(leaf.DNSNames, c.Name) {
-		return nil, &Problem{Reason: fmt.Sprintf("the certificate that it issued is for %q", leaf.DNSNames), Over: true}
+		reason := fmt.Sprintf("the certificate that it issued is for %q", leaf.DNSNames)
+		return nil, &Problem{Reason: reason, EndsOrder: true}
 	}
 	// The order and the failures end here. The type of challenge stays for the renewal, the TXT records have yet to be
 	// removed, and the epoch guards the commit.
@@ -113,7 +114,7 @@ func Issued(c *api.Certificate, issuer string, chain [][]byte, key []byte) (*api
 		Name: c.Name, Chain: chain, Key: key, Issuer: issuer, Challenge: c.Challenge, Epoch: c.Epoch,
 		Records:   c.Records,
 		ExpiresAt: timestamppb.New(leaf.NotAfter),
-		RenewsAt:  timestamppb.New(renewal(c.Name, leaf.NotBefore, leaf.NotAfter)),
+		RenewsAt:  timestamppb.New(defaultRenewal(c.Name, leaf.NotBefore, leaf.NotAfter)),
 	}, nil
 }
 
@@ -126,9 +127,9 @@ func parseLeaf(chain [][]byte) (*x509.Certificate, error) {
 	return x509.ParseCertificate(der)
 }
 
-// renewal returns when a certificate is renewed: after two thirds of its life, up to a twentieth of it earlier, so that
-// names which got their certificates together don't stay together.
-func renewal(name string, from, until time.Time) time.Time {
+// defaultRenewal returns when a certificate is renewed: after two thirds of its life, up to a twentieth of it earlier,
+// so that names which got their certificates together don't stay together.
+func defaultRenewal(name string, from, until time.Time) time.Time {
 	life := until.Sub(from)
 	return from.Add(life*2/3 - jitter(name, life/20)).Truncate(time.Second)
 }

@@ -16,7 +16,7 @@ import (
 func Statuses(v state.View, now time.Time) map[string]*api.CertificateStatus {
 	all := map[string]*api.CertificateStatus{}
 	// A name has its own certificate, whose source is TLSAcme or TLSInternal, or is covered by a wildcard's.
-	own, covered := names(v)
+	own, covered := splitByWildcard(v)
 	for name, source := range own {
 		all[name] = status(v, name, source, now)
 	}
@@ -40,7 +40,7 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 		s.Digest = sum[:]
 	}
 	needsCertificate := !isIssued(c) || !c.RenewsAt.AsTime().After(now)
-	last, next := lastFailure(v, c, issuerIDs)
+	last, retryAt := lastFailure(v, c, issuerIDs)
 	o := c.GetOrder()
 	// A failure is only shown until the next order is placed.
 	isFailing := last != nil && (o == nil || last.At.AsTime().After(o.CreatedAt.AsTime()))
@@ -51,8 +51,8 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 	case isFailing:
 		s.State = api.CertificateFailing
 		s.Reason = fmt.Sprintf("%s: %s", CA(last.Issuer), last.Reason)
-		if next.AsTime().After(now) {
-			s.RetryAt = next
+		if retryAt.AsTime().After(now) {
+			s.RetryAt = retryAt
 		}
 	case isIssued(c) && c.ExpiresAt.AsTime().After(now):
 		s.State = api.CertificateValid
@@ -84,9 +84,9 @@ func orderText(name string, o *api.CertificateOrder) string {
 
 // lastFailure returns the last failure on the way to a certificate, and the time of the next attempt; unset: now.
 func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
-	last *api.CertificateFailure, next *timestamppb.Timestamp,
+	last *api.CertificateFailure, retryAt *timestamppb.Timestamp,
 ) {
-	isDueNow := false
+	mayRetryNow := false
 	for _, id := range issuerIDs {
 		i := v.Issuer(id)
 		f := failureWith(c, id)
@@ -94,7 +94,7 @@ func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
 			f = i.Failure // the registration has failed
 		}
 		if f.GetRetryAt() == nil { // the issuer hasn't failed, or an operator has asked for a retry
-			isDueNow = true
+			mayRetryNow = true
 		}
 		if f == nil {
 			continue
@@ -102,14 +102,14 @@ func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
 		if last == nil || f.At.AsTime().After(last.At.AsTime()) {
 			last = f
 		}
-		if next == nil || f.RetryAt.AsTime().Before(next.AsTime()) {
-			next = f.RetryAt
+		if retryAt == nil || f.RetryAt.AsTime().Before(retryAt.AsTime()) {
+			retryAt = f.RetryAt
 		}
 	}
-	if isDueNow {
-		next = nil
+	if mayRetryNow {
+		retryAt = nil
 	}
-	return last, next
+	return last, retryAt
 }
 
 // CA returns the name of an issuer for people: the host of its directory.

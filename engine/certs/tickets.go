@@ -25,9 +25,8 @@ const (
 
 // planTickets plans to create, rotate or remove the keys of session tickets.
 func (p *planner) planTickets() {
-	// The version is the command set that all engines know. It is 0 until the cluster is created.
-	if known := p.view.Cluster().GetVersion(); known > 0 && known < ticketsSince {
-		return // some engine is too old to store them
+	if hasEngineBefore(p.view, ticketsSince) {
+		return
 	}
 	if isRotationDue(p.view, p.now) {
 		p.addStep(Step{Kind: Rotate})

@@ -48,7 +48,7 @@ func Polled(o *api.CertificateOrder, p Progress, now time.Time) (pause time.Dura
 	if p.Reason != "" {
 		reason += ": " + p.Reason
 	}
-	return 0, &Problem{Reason: reason, Over: true, Unproven: true}
+	return 0, &Problem{Reason: reason, EndsOrder: true, ChallengeFailed: true}
 }
 
 // Retrying returns the row of a name whose CA has failed to validate it for this reason, and keeps trying.

@@ -25,26 +25,26 @@ type Window struct {
 
 const (
 	// A CA is asked again after the pause that it asks for, within these bounds.
-	minAskInterval = 6 * time.Hour
-	maxAskInterval = 24 * time.Hour
+	minWindowPoll = 6 * time.Hour
+	maxWindowPoll = 24 * time.Hour
 	// maxURLLength limits what is stored of a CA's response.
 	maxURLLength = 1000
 )
 
-// Asks has the times before which a CA isn't asked for its suggestion, by host name. Only the leader knows them.
-type Asks map[string]time.Time
+// PollSchedule says by host name when its CA is next asked for a window. Only the leader has one.
+type PollSchedule map[string]time.Time
 
 // Next returns the host name whose CA is asked next, and when. It returns "" if there is none. A name that is new to
-// the leader gets its turn within minAskInterval, at a time of the day that is the same for each leader. So many names
+// the leader gets its turn within minWindowPoll, at a time of the day that is the same for each leader. So many names
 // are spread, and none is left out if the leader changes often.
-// Next stores those first turns in a, and forgets the names that no route has any more.
-func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
+// Next stores those first turns in the schedule, and forgets the names that no route has any more.
+func (schedule PollSchedule) Next(v state.View, now time.Time) (name string, at time.Time) {
 	if v.IsRehearsal() { // a cluster that was restored as a test contacts no CA
 		return "", time.Time{}
 	}
 	all := Names(v)
 	directories := issuers(state.WithRouteDefaults(v.RouteSettings()), api.TLSAcme)
-	maps.DeleteFunc(a, func(name string, _ time.Time) bool { return all[name] == "" })
+	maps.DeleteFunc(schedule, func(name string, _ time.Time) bool { return all[name] == "" })
 	for _, n := range slices.Sorted(maps.Keys(all)) {
 		c := v.Certificate(n)
 		if !isIssued(c) || !slices.Contains(directories, c.Issuer) {
@@ -53,11 +53,11 @@ func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 		if !c.RenewsAt.AsTime().After(now) {
 			continue // it is being renewed already
 		}
-		if a[n].IsZero() {
-			a[n] = firstTurn(n, now)
+		if schedule[n].IsZero() {
+			schedule[n] = firstTurn(n, now)
 		}
-		if name == "" || a[n].Before(at) {
-			name, at = n, a[n]
+		if name == "" || schedule[n].Before(at) {
+			name, at = n, schedule[n]
 		}
 	}
 	return name, at
@@ -65,16 +65,16 @@ func (a Asks) Next(v state.View, now time.Time) (name string, at time.Time) {
 
 // firstTurn returns the next of the fixed times of day that belong to a name.
 func firstTurn(name string, now time.Time) time.Time {
-	turn := now.Truncate(minAskInterval).Add(jitter(name, minAskInterval))
+	turn := now.Truncate(minWindowPoll).Add(jitter(name, minWindowPoll))
 	if turn.Before(now) {
-		return turn.Add(minAskInterval)
+		return turn.Add(minWindowPoll)
 	}
 	return turn
 }
 
-// Asked notes that a CA was asked, and after which pause it wants to be asked again; 0: it didn't say.
-func (a Asks) Asked(name string, pause time.Duration, now time.Time) {
-	a[name] = now.Add(min(max(pause, minAskInterval), maxAskInterval))
+// NotePoll notes that a CA was asked, and after which pause it wants to be asked again; 0: it didn't say.
+func (schedule PollSchedule) NotePoll(name string, pause time.Duration, now time.Time) {
+	schedule[name] = now.Add(min(max(pause, minWindowPoll), maxWindowPoll))
 }
 
 // Suggested returns the row of a name after its CA has suggested a window for the renewal of its certificate. It
@@ -96,7 +96,7 @@ func Suggested(c *api.Certificate, w Window) *api.Certificate {
 	c = proto.CloneOf(c)
 	c.RenewsAt, c.Explanation = timestamppb.New(at), ""
 	// Operators are told if the whole window is before the time that the cluster would have chosen by itself.
-	c.RenewsEarly = w.Until.Before(renewal(c.Name, leaf.NotBefore, leaf.NotAfter))
+	c.RenewsEarly = w.Until.Before(defaultRenewal(c.Name, leaf.NotBefore, leaf.NotAfter))
 	if isWebLink(w.Explanation) {
 		c.Explanation = w.Explanation
 	}

@@ -106,17 +106,17 @@ func TestAsks(t *testing.T) {
 	}
 	w.certificates[7].Issuer = api.TLSInternal
 	w.certificates[8].Chain = nil
-	v, asks, seen, now := w.view(t), Asks{}, map[string]time.Time{}, start.Add(time.Hour)
+	v, asks, seen, now := w.view(t), PollSchedule{}, map[string]time.Time{}, start.Add(time.Hour)
 	for range 48 {
 		name, at := asks.Next(v, now)
-		if _, when := (Asks{}).Next(v, at); !when.Equal(at) {
+		if _, when := (PollSchedule{}).Next(v, at); !when.Equal(at) {
 			t.Errorf("another leader would not ask for %s at %s, but at %s", name, at, when)
 		}
 		if !seen[name].IsZero() || at.Before(now) || at.After(start.Add(7*time.Hour)) {
 			t.Fatalf("%s at %s, after %s", name, at, seen[name])
 		}
 		seen[name], now = at, at
-		asks.Asked(name, 0, now)
+		asks.NotePoll(name, 0, now)
 	}
 	if spread := now.Sub(start.Add(time.Hour)); spread < 4*time.Hour || !seen[names[7]].IsZero() {
 		t.Errorf("all were asked within %s: %v", spread, seen)
@@ -124,8 +124,8 @@ func TestAsks(t *testing.T) {
 	for pause, want := range map[time.Duration]time.Duration{
 		0: 6 * time.Hour, time.Minute: 6 * time.Hour, 12 * time.Hour: 12 * time.Hour, 30 * day: day,
 	} {
-		asks := Asks{}
-		if asks.Asked(host, pause, start); asks[host].Sub(start) != want {
+		asks := PollSchedule{}
+		if asks.NotePoll(host, pause, start); asks[host].Sub(start) != want {
 			t.Errorf("Retry-After %s: again after %s, want %s", pause, asks[host].Sub(start), want)
 		}
 	}

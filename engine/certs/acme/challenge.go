@@ -96,7 +96,7 @@ func validation(ctx context.Context, client *acme.Client, order *acme.Order) (ce
 			p := describe(c.Error)
 			willRetry := authz.Status == acme.StatusPending && c.Status == acme.StatusProcessing
 			if !willRetry {
-				p.Over, p.Unproven = true, true // so the next attempt is a new order, with another type of challenge
+				p.EndsOrder, p.ChallengeFailed = true, true
 				return certs.Progress{}, p
 			}
 			progress.Reason = p.Reason

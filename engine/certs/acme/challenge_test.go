@@ -104,7 +104,7 @@ func TestAcceptedMeanwhile(t *testing.T) {
 // A CA that retries adds an error to the challenge after each attempt, and keeps it processing until it gives up (RFC
 // 8555, section 8.2).
 func TestChallengeWithAnError(t *testing.T) {
-	over := &certs.Problem{Reason: "timeout", Over: true, Unproven: true}
+	over := &certs.Problem{Reason: "timeout", EndsOrder: true, ChallengeFailed: true}
 	for _, tc := range []struct {
 		order, names, challenge string
 		reason                  string

@@ -33,7 +33,7 @@ func orderProblem(err error) error {
 		return nil
 	}
 	p := describe(err)
-	p.Over = endsOrder(err)
+	p.EndsOrder = endsOrder(err)
 	return p
 }
 

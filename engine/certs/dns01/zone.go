@@ -14,7 +14,7 @@ import (
 
 // Client implements issuer.DNS and may be used concurrently.
 type Client struct {
-	Resolvers []string // HOST:PORT; empty: those of the host
+	Resolvers []string // HOST:PORT; empty: the host's
 	Port      string   // of the zones' servers; empty: 53
 }
 
@@ -34,7 +34,7 @@ func (c Client) Remove(ctx context.Context, s *api.DnsSettings, r *api.DnsRecord
 	return c.update(ctx, s, r, (*dns.Msg).Remove)
 }
 
-// ttl is that of new records, in seconds. They are needed only once.
+// ttl is the TTL of new records, in seconds. They are needed only once.
 const ttl = 60
 
 // update sends a dynamic update of one record. If its name is an alias (CNAME), it changes what that leads to.

@@ -13,7 +13,7 @@ import (
 )
 
 func (l *Loop) commitCertificate(ctx context.Context, name, issuer string, chain [][]byte, key []byte) error {
-	err := l.change(ctx, name, func(c *api.Certificate) (*api.Certificate, error) {
+	err := l.changeCertificate(ctx, name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Issued(c, issuer, chain, key)
 	})
 	if err == nil {
@@ -38,14 +38,14 @@ func (l *Loop) commitFailure(ctx context.Context, step certs.Step, p *certs.Prob
 			return err
 		}
 	}
-	return l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Failed(c, step.Issuer, p, time.Now()), nil
 	})
 }
 
-// change commits the row that `to` computes from the current row of a name. The row's Epoch makes the log refuse it as
-// stale if it has changed in the meantime, for example through `orch route retry`. Then `to` is called again.
-func (l *Loop) change(
+// changeCertificate commits the row that `to` computes from the current row of a name. If the row has changed in the
+// meantime, for example through `orch route retry`, the log refuses it as stale, and `to` is called again.
+func (l *Loop) changeCertificate(
 	ctx context.Context, name string, to func(*api.Certificate) (*api.Certificate, error),
 ) error {
 	for {
@@ -63,7 +63,7 @@ func (l *Loop) change(
 	}
 }
 
-// changeIssuer is change for the row of an issuer.
+// changeIssuer is changeCertificate for the row of an issuer.
 func (l *Loop) changeIssuer(ctx context.Context, id string, to func(*api.Issuer) *api.Issuer) error {
 	for {
 		if err := l.propose(ctx, &api.Certify{Issuer: to(l.Store.View().Issuer(id))}); !isStale(err) {

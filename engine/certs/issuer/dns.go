@@ -27,8 +27,8 @@ const recordPollInterval = 2 * time.Second
 
 var errNoDNS = errors.New("the settings of routes have no way to change DNS any more")
 
-// dns returns how to change DNS, with the key in clear.
-func (l *Loop) dns() (*api.DnsSettings, error) {
+// dnsSettings returns how to change DNS, with the key in clear.
+func (l *Loop) dnsSettings() (*api.DnsSettings, error) {
 	s := l.Store.View().RouteSettings().GetDns()
 	if s == nil {
 		return nil, errNoDNS
@@ -47,7 +47,7 @@ func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 	if r == nil {
 		return nil // the order was replaced meanwhile
 	}
-	s, err := l.dns()
+	s, err := l.dnsSettings()
 	if err != nil && !errors.Is(err, errNoDNS) {
 		return err // the key can't be opened, which is this engine's fault and not the order's
 	}
@@ -55,20 +55,19 @@ func (l *Loop) publish(ctx context.Context, step certs.Step) error {
 		err = l.DNS.Create(ctx, s, r)
 	}
 	if err != nil {
-		// This also covers errNoDNS. The order ends (Over) as if the CA had failed to verify the name (Unproven), so
-		// that the next one tries another challenge.
+		// The next order tries another type of challenge.
 		return &certs.Problem{
-			Reason: fmt.Sprintf("it asks for a TXT record %s, which can't be created: %v", r.Name, err),
-			Over:   true, Unproven: true,
+			Reason:    fmt.Sprintf("it asks for a TXT record %s, which can't be created: %v", r.Name, err),
+			EndsOrder: true, ChallengeFailed: true,
 		}
 	}
-	return l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Published(c, time.Now()), nil
 	})
 }
 
 // await checks once whether the servers of the zone have the record of an order. If not, it returns the pause before
-// the next check. certs.Awaited decides when to stop waiting.
+// the next check.
 func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration, err error) {
 	c := l.Store.View().Certificate(step.Name)
 	r := certs.Record(step.Name, c.GetOrder())
@@ -76,34 +75,39 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 		return 0, nil // the order was replaced meanwhile
 	}
 	visible, err := l.DNS.Visible(ctx, r)
-	isZoneSilent := err != nil
+	propagation := certs.Propagating
+	if visible {
+		propagation = certs.Propagated
+	} else if err != nil {
+		propagation = certs.ZoneUnreachable
+	}
 	if ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
-	if certs.Awaited(c, visible, isZoneSilent, time.Now()) == nil {
+	if certs.AwaitsRecord(c.Order, propagation, time.Now()) {
 		return recordPollInterval, nil
 	}
 	if !visible {
 		l.Logger.Warn("not all servers of a zone have a new TXT record; the CA is asked nevertheless",
 			"record", r.Name, "error", err)
 	}
-	return 0, l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return 0, l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		// The row may have changed during the lookup, so the decision is made again for the current one.
-		if next := certs.Awaited(c, visible, isZoneSilent, time.Now()); next != nil {
-			return next, nil
+		if certs.AwaitsRecord(c.Order, propagation, time.Now()) {
+			return c, nil
 		}
-		return c, nil
+		return certs.Awaited(c), nil
 	})
 }
 
 // withdraw removes the records of a name that no order needs any more.
 func (l *Loop) withdraw(ctx context.Context, name string) error {
 	// Without a way to change DNS, each removal counts as failed, so that the records are abandoned in the end.
-	s, settingsErr := l.dns()
+	s, settingsErr := l.dnsSettings()
 	if settingsErr != nil && !errors.Is(settingsErr, errNoDNS) {
 		return settingsErr
 	}
-	for _, r := range certs.Unneeded(l.Store.View().Certificate(name)) {
+	for _, r := range certs.UnneededRecords(l.Store.View().Certificate(name)) {
 		failure := settingsErr
 		if failure == nil {
 			failure = l.DNS.Remove(ctx, s, r)
@@ -112,7 +116,7 @@ func (l *Loop) withdraw(ctx context.Context, name string) error {
 			return ctx.Err()
 		}
 		abandoned := false
-		err := l.change(ctx, name, func(c *api.Certificate) (next *api.Certificate, _ error) {
+		err := l.changeCertificate(ctx, name, func(c *api.Certificate) (next *api.Certificate, _ error) {
 			next, abandoned = certs.Withdrawn(c, r, failure, time.Now())
 			return next, nil
 		})

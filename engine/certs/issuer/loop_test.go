@@ -358,7 +358,7 @@ func lostAt(t *testing.T, name string, at int, after bool) (was bool) {
 		m, a, key := newMemory(), newAuthority(t), seal.NewKey()
 		zone := &records{created: map[string]time.Time{}}
 		m.declare(t, &api.RouteSpec{Host: name, Path: "/", Port: 80, Tls: api.TLSAcme})
-		if certs.Wildcard(name) {
+		if certs.IsWildcard(name) {
 			_, err := m.Propose(t.Context(), &api.Command{Kind: &api.Command_PutRouteSettings{
 				PutRouteSettings: &api.RouteSettings{Dns: &api.DnsSettings{Exec: "/bin/hook"}},
 			}})

@@ -12,7 +12,7 @@ import (
 	"orch/engine/security/ca"
 )
 
-// The cluster's own CA for host names. It isn't that of the nodes: clients that trust it for a name must not thereby
+// The cluster's own CA for host names. It isn't the nodes' CA: clients that trust it for a name must not thereby
 // trust it for anything else, and a node's certificate must not identify a web site.
 
 const rootLife = 20 * 365 * 24 * time.Hour

@@ -70,7 +70,7 @@ func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duratio
 	defer cancel()
 	switch step.Kind {
 	case certs.Create:
-		err = l.create(ctx, step.Issuer)
+		err = l.createIssuer(ctx, step.Issuer)
 	case certs.Register:
 		err = l.register(ctx, step.Issuer)
 	case certs.Sign:
@@ -95,9 +95,9 @@ func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duratio
 	return pause, err
 }
 
-// create commits a new issuer with its key. For a public CA, that is the key of the cluster's account, which is
-// committed before it is registered so that no account is lost. The cluster's own CA also gets its root certificate.
-func (l *Loop) create(ctx context.Context, id string) error {
+// createIssuer commits a new issuer with its key. For a public CA, that is the key of the cluster's account, which
+// is committed before it is registered so that no account is lost. The cluster's own CA also gets its root certificate.
+func (l *Loop) createIssuer(ctx context.Context, id string) error {
 	if l.Store.View().Issuer(id) != nil {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (l *Loop) create(ctx context.Context, id string) error {
 			return err
 		}
 	}
-	if i.Key, err = l.seal(state.IssuerKey(id), key); err != nil {
+	if i.Key, err = l.sealKey(state.IssuerKey(id), key); err != nil {
 		return err
 	}
 	return l.propose(ctx, &api.Certify{Issuer: i})
@@ -135,7 +135,7 @@ func (l *Loop) register(ctx context.Context, id string) error {
 // sign issues a certificate from the cluster's own CA, which needs no order.
 func (l *Loop) sign(ctx context.Context, name string) error {
 	i := l.Store.View().Issuer(api.TLSInternal)
-	signer, err := l.open(state.IssuerKey(i.GetId()), i.GetKey())
+	signer, err := l.openKey(state.IssuerKey(i.GetId()), i.GetKey())
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (l *Loop) sign(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	sealed, err := l.seal(state.CertificateKey(name), key)
+	sealed, err := l.sealKey(state.CertificateKey(name), key)
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (l *Loop) order(ctx context.Context, step certs.Step) error {
 	if err != nil {
 		return err
 	}
-	sealed, err := l.seal(state.CertificateKey(step.Name), key)
+	sealed, err := l.sealKey(state.CertificateKey(step.Name), key)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (l *Loop) order(ctx context.Context, step certs.Step) error {
 		return err
 	}
 	o.Issuer, o.Key = step.Issuer, sealed
-	return l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Ordered(c, o, time.Now()), nil
 	})
 }
@@ -193,7 +193,7 @@ func (l *Loop) accept(ctx context.Context, step certs.Step) error {
 	if err := l.CAs.Accept(ctx, a, o); err != nil {
 		return err
 	}
-	return l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Accepted(c, time.Now()), nil
 	})
 }
@@ -210,7 +210,7 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 	if err != nil {
 		return 0, err
 	}
-	key, err := l.open(state.CertificateKey(step.Name), o.Key)
+	key, err := l.openKey(state.CertificateKey(step.Name), o.Key)
 	if err != nil {
 		return 0, err
 	}
@@ -234,7 +234,7 @@ func (l *Loop) complete(ctx context.Context, step certs.Step) (pause time.Durati
 	if progress.Reason == o.ValidationError {
 		return pause, nil // there is nothing new to commit
 	}
-	return pause, l.change(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
+	return pause, l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
 		return certs.Retrying(c, progress.Reason), nil
 	})
 }
@@ -260,12 +260,12 @@ func (l *Loop) account(v state.View, id string) (Account, error) {
 	if a.Directory == nil {
 		return a, fmt.Errorf("the CA %s is no longer in the settings", id)
 	}
-	key, err := l.open(state.IssuerKey(id), i.GetKey())
+	key, err := l.openKey(state.IssuerKey(id), i.GetKey())
 	a.Key = key
 	return a, err
 }
 
-func (l *Loop) seal(name string, key *ecdsa.PrivateKey) ([]byte, error) {
+func (l *Loop) sealKey(name string, key *ecdsa.PrivateKey) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
@@ -273,7 +273,7 @@ func (l *Loop) seal(name string, key *ecdsa.PrivateKey) ([]byte, error) {
 	return l.Key.Seal(name, der)
 }
 
-func (l *Loop) open(name string, sealed []byte) (*ecdsa.PrivateKey, error) {
+func (l *Loop) openKey(name string, sealed []byte) (*ecdsa.PrivateKey, error) {
 	der, err := l.Key.Open(name, sealed)
 	if err != nil {
 		return nil, err

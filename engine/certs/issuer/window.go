@@ -16,12 +16,12 @@ import (
 
 // followWindows asks the CAs, one after the other, when they want their certificates to be renewed, until ctx ends.
 func (l *Loop) followWindows(ctx context.Context) {
-	asks := certs.Asks{} // when to ask about each name next
+	schedule := certs.PollSchedule{}
 	for ctx.Err() == nil {
 		now := time.Now()
-		name, at := asks.Next(l.Store.View(), now)
+		name, at := schedule.Next(l.Store.View(), now)
 		if name != "" && !at.After(now) {
-			asks.Asked(name, l.askWindow(ctx, name), time.Now())
+			schedule.NotePoll(name, l.askWindow(ctx, name), time.Now())
 			continue
 		}
 		pause := maxIdle // nothing wakes this goroutine, so it has to look for new certificates by itself
@@ -33,7 +33,7 @@ func (l *Loop) followWindows(ctx context.Context) {
 }
 
 // askWindow asks a CA when it wants the certificate of a host name to be renewed, and commits the answer. It returns
-// the pause that the CA asks for, or 0; Asks.Asked enforces a minimum. After a failure, the time of the renewal stays.
+// the pause that the CA asks for, or 0; NotePoll enforces a minimum. After a failure, the time of the renewal stays.
 func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -55,13 +55,13 @@ func (l *Loop) askWindow(ctx context.Context, name string) (pause time.Duration)
 	return pause
 }
 
-// commitWindow commits the time of renewal that a CA has suggested, unless the row has it already. about is the row as
+// commitWindow commits the time of renewal that a CA has suggested, unless the row has it already. polled is the row as
 // it was when the CA was asked.
-func (l *Loop) commitWindow(ctx context.Context, about *api.Certificate, w certs.Window) error {
+func (l *Loop) commitWindow(ctx context.Context, polled *api.Certificate, w certs.Window) error {
 	for {
-		c := l.Store.View().Certificate(about.Name)
-		if len(c.GetChain()) == 0 || !bytes.Equal(c.Chain[0], about.Chain[0]) ||
-			!proto.Equal(c.RenewsAt, about.RenewsAt) {
+		c := l.Store.View().Certificate(polled.Name)
+		if len(c.GetChain()) == 0 || !bytes.Equal(c.Chain[0], polled.Chain[0]) ||
+			!proto.Equal(c.RenewsAt, polled.RenewsAt) {
 			return nil // meanwhile, it was renewed, or an operator has asked for that
 		}
 		next := certs.Suggested(c, w)
