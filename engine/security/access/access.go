@@ -42,42 +42,48 @@ func Check(v state.View, id ca.Identity, procedure string) error {
 	return checkOperator(v, id, need)
 }
 
-// refuse returns an error for the caller. reason is a value of api.ReasonHeader, or empty.
+// refuse returns an error for the caller. reason is a value of api.ReasonHeader, on which clients act.
 func refuse(code connect.Code, reason, format string, args ...any) error {
 	err := connect.NewError(code, fmt.Errorf(format, args...))
-	if reason != "" {
+	if reason != noReason {
 		err.Meta().Set(api.ReasonHeader, reason)
 	}
 	return err
 }
 
+const noReason = ""
+
+func deny(format string, args ...any) error {
+	return refuse(connect.CodePermissionDenied, noReason, format, args...)
+}
+
 func checkNode(v state.View, id ca.Identity, need api.MethodPolicy_Caller) error {
 	if id.Role != ca.Engine && id.Role != ca.Agent {
-		return refuse(connect.CodePermissionDenied, "", "this needs a node's certificate, not an operator's")
+		return deny("this needs a node's certificate, not an operator's")
 	}
 	n := v.Node(id.ID)
 	switch {
 	case n == nil && wasRemoved(v.Cluster(), id.ID):
 		return refuse(connect.CodePermissionDenied, api.ReasonRemoved, "this node was removed from the cluster")
 	case n == nil:
-		return refuse(connect.CodePermissionDenied, "",
+		return deny(
 			"the cluster doesn't know node %s: `orch cluster leave --force` on its host, then join again", id.ID)
 	case n.KeyDigest != id.Key:
-		return refuse(connect.CodePermissionDenied, "", "node %q has another key", n.Name)
+		return deny("node %q has another key", n.Name)
 	case need == api.MethodPolicy_ANY_NODE: // even with an expired certificate
 		return nil
 	case !id.Verified:
 		return refuse(connect.CodeUnauthenticated, api.ReasonRenew,
 			"the certificate of node %q has expired, or its CA was replaced", n.Name)
 	case need == api.MethodPolicy_ENGINE && n.Role != string(ca.Engine):
-		return refuse(connect.CodePermissionDenied, "", "node %q is not an engine", n.Name)
+		return deny("node %q is not an engine", n.Name)
 	}
 	return nil
 }
 
 func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) error {
 	if id.Role != ca.Operator {
-		return refuse(connect.CodePermissionDenied, "", "this needs an operator's certificate")
+		return deny("this needs an operator's certificate")
 	}
 	if id.Local {
 		return nil // whoever can open the socket of the engine's host is an admin
@@ -90,16 +96,17 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 	case need == api.MethodPolicy_ANY_OPERATOR: // even with an expired certificate
 		return nil
 	case !id.Verified && o.Login != "": // it has logged in through a provider, so it can't renew
-		return refuse(connect.CodeUnauthenticated, "", "the login of operator %q has expired: `orch login`", o.Name)
+		return refuse(connect.CodeUnauthenticated, noReason,
+			"the login of operator %q has expired: `orch login`", o.Name)
 	case !id.Verified:
 		return refuse(connect.CodeUnauthenticated, api.ReasonRenew,
 			"the certificate of operator %q has expired, or its CA was replaced", o.Name)
-	case level(o.Role) < need:
+	case highestPolicy(o.Role) < need:
 		needed := api.RoleAdmin
 		if need == api.MethodPolicy_DEPLOYER {
 			needed = api.RoleDeploy
 		}
-		return refuse(connect.CodePermissionDenied, "", "operator %q may only %s; this requires the %s role",
+		return deny("operator %q may only %s; this requires the %s role",
 			o.Name, o.Role, needed)
 	}
 	return nil
@@ -111,7 +118,7 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 func checkOperatorKey(o *api.Operator, id ca.Identity) error {
 	isCIJob := strings.HasPrefix(id.ID, state.CiHolder(""))
 	if isCIJob && (o == nil || !id.Verified) {
-		return refuse(connect.CodeUnauthenticated, "",
+		return refuse(connect.CodeUnauthenticated, noReason,
 			"this CI login has expired or was revoked: `orch login --ci` logs in with a new token")
 	}
 	if o == nil {
@@ -119,25 +126,26 @@ func checkOperatorKey(o *api.Operator, id ca.Identity) error {
 	}
 	isOtherLogin := slices.Contains(o.OtherKeys, id.Key)
 	if isOtherLogin && !id.Verified {
-		return refuse(connect.CodeUnauthenticated, "", "this login of operator %q has expired: log in again", o.Name)
+		return refuse(connect.CodeUnauthenticated, noReason,
+			"this login of operator %q has expired: log in again", o.Name)
 	}
 	if isOtherLogin || o.KeyDigest == id.Key {
 		return nil
 	}
 	if o.Login != "" {
-		return refuse(connect.CodePermissionDenied, "",
+		return deny(
 			"operator %q has logged in elsewhere since: `orch login`", o.Name)
 	}
 	return refuseUnknownOperator(id)
 }
 
 func refuseUnknownOperator(id ca.Identity) error {
-	return refuse(connect.CodePermissionDenied, "",
+	return deny(
 		"operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
 }
 
-// level returns the most that an operator's role allows. Each of the three includes those with lower numbers.
-func level(role string) api.MethodPolicy_Caller {
+// highestPolicy returns the most that an operator's role allows. Each of the three includes those with lower numbers.
+func highestPolicy(role string) api.MethodPolicy_Caller {
 	switch role {
 	case api.RoleAdmin:
 		return api.MethodPolicy_ADMIN

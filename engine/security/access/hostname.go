@@ -15,94 +15,11 @@ import (
 )
 
 // No row says which stack had a host name first. So a new route needs the consent of the stacks whose requests it takes
-// and, if its own stack is new to the name, that of one stack that has the name.
+// and, if its own stack is new to the name, the consent of one stack that has the name.
 //
 // For example, stack shop has a route for example.com/. An operator who is limited to stack blog adds a route for
 // example.com/blog, which takes requests from shop. That is refused unless shop's route has blog in share_with. A stack
 // that the operator may change always consents, and that includes the stack with the new route.
-
-// claim is the requests that a route of a stack takes for one of its host names.
-type claim struct {
-	stack, name string
-	route       *api.RouteSpec
-}
-
-// takesAllPaths reports whether the claim leaves no path to other routes. That is so for a name that is redirected,
-// and for TLS passthrough, with which nodes don't see the paths.
-func (c claim) takesAllPaths() bool {
-	isRedirect := c.name != c.route.Host
-	return isRedirect || !spec.SeesRequests(c.route)
-}
-
-func (c claim) path() string {
-	if c.takesAllPaths() {
-		return "/"
-	}
-	return c.route.Path
-}
-
-// matches reports whether the claim's path matches all requests that another one's does. The path /api matches /api and
-// /api/v1. With RouteSpec.Prefix, it also matches /apis.
-func (c claim) matches(other claim) bool {
-	rest, ok := strings.CutPrefix(other.path(), c.path())
-	if !ok {
-		return false
-	}
-	if c.path() == "/" || c.route.Prefix {
-		return true
-	}
-	if rest == "" {
-		return !other.route.Prefix // as a prefix, the same path matches more
-	}
-	return strings.HasPrefix(rest, "/")
-}
-
-// repeats reports whether the claim takes no more than an earlier one.
-func (c claim) repeats(old claim) bool {
-	if c.name != old.name || c.path() != old.path() {
-		return false
-	}
-	if c.takesAllPaths() && !old.takesAllPaths() {
-		return false // the earlier route for "/" left the longer paths to other routes
-	}
-	return old.matches(c)
-}
-
-func claimsIn(stack string, services ...*api.ServiceSpec) (all []claim) {
-	for _, svc := range services {
-		for _, r := range svc.GetRoutes() {
-			for _, name := range spec.RouteNames(r) {
-				all = append(all, claim{stack, name, r})
-			}
-		}
-	}
-	return all
-}
-
-// claimsOf returns the claims of a stack, stopped or not. They include those that it can get without another release:
-// from a queued one, by a retry, or by the rollback of a failed one.
-func claimsOf(v state.View, st *api.Stack) (all []claim) {
-	if st == nil || st.Removed {
-		return nil
-	}
-	all = claimsIn(st.Name, v.PossibleSpecs(st.Name)...)
-	for _, r := range v.Releases(st.Name) {
-		if r.Number == st.Release || r.Number == st.StableRelease {
-			all = append(all, claimsIn(st.Name, r.Spec.GetServices()...)...)
-		}
-	}
-	return all
-}
-
-// newClaims returns the claims of a stack's next release that the stack doesn't have yet.
-func newClaims(v state.View, next *api.StackSpec) []claim {
-	all := claimsIn(next.GetName(), next.GetServices()...)
-	if len(all) == 0 {
-		return nil
-	}
-	had := claimsOf(v, v.Stack(next.Name))
-	return slices.DeleteFunc(all, func(c claim) bool { return slices.ContainsFunc(had, c.repeats) })
-}
 
 // MayRoute returns an error if a stack's next release takes requests of a stack that the operator may not change, and
 // that doesn't share the host name. The routes that the stack has already need no permission.
@@ -146,7 +63,7 @@ func hostNamesFor(v state.View, id ca.Identity) hostNames {
 		mayChange: func(stack string) bool { return MayChange(v, id, stack) == nil },
 	}
 	for _, st := range v.Stacks() {
-		for _, c := range claimsOf(v, st) {
+		for _, c := range possibleClaims(v, st) {
 			if h.claims[c.name] == nil {
 				h.names = append(h.names, c.name)
 			}
@@ -158,60 +75,66 @@ func hostNamesFor(v state.View, id ca.Identity) hostNames {
 
 // objections returns the claims that stand in the way of a new one.
 func (h hostNames) objections(c claim) []claim {
-	_, domain, _ := strings.Cut(c.name, ".")
-	onName := h.claims[c.name]
-	onWildcard := h.claims["*."+domain]
-
-	// Every stack that would lose requests has to consent.
-	losers := losersTo(c, onName)
-	if len(losers) == 0 { // nodes turn to the wildcard if no route for the name matches
-		losers = losersTo(c, onWildcard)
-	}
-	var all []claim
-	for _, loser := range losers {
-		if !h.consents(loser, c.stack) {
-			all = append(all, loser)
-		}
-	}
-
-	// Even for a path that nobody serves, one of the stacks that have the name has to consent. If none has it, this
-	// adds no objection.
-	holders := onName
-	if len(holders) == 0 {
-		holders = onWildcard
-	}
-	if !h.anyConsents(holders, c.stack) {
-		all = append(all, holders...)
-	}
-
-	// A stack's first route for a wildcard gets the unmatched requests of each name below it, so these count too.
-	hasName := slices.ContainsFunc(onName, func(holder claim) bool { return holder.stack == c.stack })
-	if strings.HasPrefix(c.name, "*.") && !hasName {
-		for _, name := range h.names {
-			if spec.Covers(c.name, name) && !h.anyConsents(h.claims[name], c.stack) {
-				all = append(all, h.claims[name]...)
-			}
-		}
-	}
-	return all
+	return slices.Concat(h.objectingLosers(c), h.objectingOwners(c), h.objectingBelowWildcard(c))
 }
 
-func (h hostNames) anyConsents(holders []claim, stack string) bool {
-	return slices.ContainsFunc(holders, func(holder claim) bool { return h.consents(holder, stack) })
+// objectingLosers applies the rule that every stack that would lose requests has to consent.
+func (h hostNames) objectingLosers(c claim) (objecting []claim) {
+	losers := losersTo(c, h.claims[c.name])
+	if len(losers) == 0 { // nodes turn to the wildcard if no route for the name matches
+		losers = losersTo(c, h.claims[c.wildcard()])
+	}
+	for _, loser := range losers {
+		if !h.consents(loser, c.stack) {
+			objecting = append(objecting, loser)
+		}
+	}
+	return objecting
+}
+
+// objectingOwners applies the rule that one of the stacks that have a name has to consent, even for an unused path.
+func (h hostNames) objectingOwners(c claim) []claim {
+	owners := h.claims[c.name]
+	if len(owners) == 0 {
+		owners = h.claims[c.wildcard()]
+	}
+	if h.anyConsents(owners, c.stack) {
+		return nil
+	}
+	return owners
+}
+
+// objectingBelowWildcard applies the rule for a stack's first route for *.example.com. That gets the unmatched requests
+// for shop.example.com, so one owner of each such name has to consent.
+func (h hostNames) objectingBelowWildcard(c claim) (objecting []claim) {
+	hasName := slices.ContainsFunc(h.claims[c.name], func(owner claim) bool { return owner.stack == c.stack })
+	if !strings.HasPrefix(c.name, "*.") || hasName {
+		return nil
+	}
+	for _, name := range h.names {
+		if spec.Covers(c.name, name) && !h.anyConsents(h.claims[name], c.stack) {
+			objecting = append(objecting, h.claims[name]...)
+		}
+	}
+	return objecting
+}
+
+func (h hostNames) anyConsents(owners []claim, stack string) bool {
+	return slices.ContainsFunc(owners, func(owner claim) bool { return h.consents(owner, stack) })
 }
 
 // consents reports whether the stack of a claim lets another stack use its host name: the operator may change it
 // anyway, or one of its routes for that name has the other stack in share_with.
-func (h hostNames) consents(holder claim, stack string) bool {
-	if h.mayChange(holder.stack) {
+func (h hostNames) consents(owner claim, stack string) bool {
+	if h.mayChange(owner.stack) {
 		return true
 	}
-	return slices.ContainsFunc(h.claims[holder.name], func(c claim) bool {
-		return c.stack == holder.stack && spec.SharesWith(c.route, stack)
+	return slices.ContainsFunc(h.claims[owner.name], func(c claim) bool {
+		return c.stack == owner.stack && spec.SharesWith(c.route, stack)
 	})
 }
 
-// losersTo returns those of the claims on one name that would lose requests to c.
+// losersTo returns the claims on one name that would lose requests to c.
 func losersTo(c claim, claims []claim) (losers []claim) {
 	if c.takesAllPaths() {
 		return claims
@@ -219,12 +142,12 @@ func losersTo(c claim, claims []claim) (losers []claim) {
 	// A request goes to the matching route with the longest path.
 	longest := 0
 	for _, other := range claims {
-		if other.matches(c) {
+		if other.coversPathOf(c) {
 			longest = max(longest, len(other.path()))
 		}
 	}
 	for _, other := range claims {
-		getsRequestsNow := other.matches(c) && len(other.path()) == longest
+		getsRequestsNow := other.coversPathOf(c) && len(other.path()) == longest
 		// A route with the same path loses requests too, even if c matches more because it is a prefix.
 		if getsRequestsNow || other.path() == c.path() {
 			losers = append(losers, other)

@@ -16,7 +16,7 @@ func Allows(role string, patterns []string, procedure string, stacks ...string) 
 		return false
 	}
 	// Policies are compared by their numbers. ANY_OPERATOR has a higher one than ADMIN, although it needs no role.
-	if need != api.MethodPolicy_ANY_OPERATOR && level(role) < need {
+	if need != api.MethodPolicy_ANY_OPERATOR && highestPolicy(role) < need {
 		return false
 	}
 	if len(stacks) == 0 {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"orch/engine/api"
 	"orch/engine/security/ca"
 	"orch/engine/spec"
@@ -38,7 +36,7 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 		return nil // nodes, and users of an engine's socket, are never limited to stacks
 	}
 	if v.Operator(id.ID) == nil { // it was removed, or has expired, since its request was admitted
-		return refuse(connect.CodePermissionDenied, "", "operator %q is no longer known to the cluster", id.ID)
+		return deny("operator %q is no longer known to the cluster", id.ID)
 	}
 	patterns := v.Operator(id.ID).GetStacks()
 	if Covers(patterns, stack) {
@@ -48,7 +46,7 @@ func MayChange(v state.View, id ca.Identity, stack string) error {
 	if stack == wholeCluster {
 		what = "what belongs to the whole cluster"
 	}
-	return refuse(connect.CodePermissionDenied, "", "operator %q may only change the stacks %s, not %s",
+	return deny("operator %q may only change the stacks %s, not %s",
 		id.ID, strings.Join(patterns, ", "), what)
 }
 
