@@ -20,9 +20,6 @@ import (
 // A release is confined if an operator who is limited to stacks has given its playbook. Release.ConfinedTo then names
 // the holder whose grants apply, such as "url:https://hooks.example.com". A request may stem from any of the releases
 // that are in effect, so all of them have to allow it. An unconfined release allows everything.
-//
-// When a cluster is upgraded from an orch without grants, each holder inherits the grants for what its stacks use
-// already. Until those are stored, grants.Upgrade computes them, and needs the cluster's key to read webhooks' URLs.
 
 // Probe returns an error if a probe of a service may not request an address, which may have placeholders (api.Url).
 func Probe(v state.View, service, address string) error {
@@ -31,9 +28,18 @@ func Probe(v state.View, service, address string) error {
 	if r := v.Release(stack, v.Service(service).GetRelease()); r != nil {
 		releases = append(releases, r) // the current release may not have reached the service yet
 	}
+	if len(releases) == 0 {
+		return errRemoved
+	}
+	reach := probeReach(stack, address)
+	if reach == nil {
+		return nil
+	}
 	// Without the key, a probe can't use the grants that an upgrade in progress derives from webhooks.
-	return check(v, seal.Key{}, releases, probeReach(stack, address))
+	return checkGrants(v, seal.Key{}, holdersOf(releases), reach)
 }
+
+var errRemoved = errors.New("its stack has been removed")
 
 // probeReach returns what a probe reaches, or nil if that is a service of its own stack.
 func probeReach(stack, address string) *api.Reach {
@@ -68,23 +74,33 @@ func Webhook(v state.View, key seal.Key, h *api.Webhook, address *url.URL) error
 		return nil
 	}
 	releases := releasesInEffect(v, h.Stack)
-	// A limited operator can set the secret with the URL without a release. A made-up release has check apply that
-	// operator's grants, too. An empty list stays empty, because it means that the stack was removed.
-	if holder := v.CurrentSecret(spec.SplitServiceID(h.Secret)).GetConfinedTo(); holder != "" && len(releases) > 0 {
-		releases = append(releases, &api.Release{ConfinedTo: holder})
+	if len(releases) == 0 {
+		return errRemoved
 	}
-	return Notify(v, key, releases, address)
+	holders := holdersOf(releases)
+	// A limited operator can set the secret with the URL without a release.
+	if setBy := v.CurrentSecret(spec.SplitServiceID(h.Secret)).GetConfinedTo(); setBy != "" {
+		holders = append(holders, setBy)
+	}
+	return checkWebhookURL(v, key, holders, address)
 }
 
 // Notify is like Webhook for a notify() of the given releases, which need not be committed.
 func Notify(v state.View, key seal.Key, releases []*api.Release, address *url.URL) error {
-	if check(v, key, releases, &api.Reach{Grant: confine.URLGrant(address.String())}) == nil {
+	if len(releases) == 0 {
+		return errRemoved
+	}
+	return checkWebhookURL(v, key, holdersOf(releases), address)
+}
+
+func checkWebhookURL(v state.View, key seal.Key, holders []string, address *url.URL) error {
+	if checkGrants(v, key, holders, &api.Reach{Grant: confine.URLGrant(address.String())}) == nil {
 		return nil
 	}
 	// The error comes from a second check without the path, which may be a token. That one fails too, because a grant
 	// for the origin would have covered the path.
 	origin := url.URL{Scheme: address.Scheme, Host: address.Host}
-	return check(v, key, releases, &api.Reach{
+	return checkGrants(v, key, holders, &api.Reach{
 		Grant: confine.URLGrant(origin.String()), What: "has a webhook for a URL outside the cluster",
 	})
 }
@@ -105,21 +121,24 @@ func releasesInEffect(v state.View, stack string) []*api.Release {
 	return []*api.Release{newest}
 }
 
-// check returns an error unless each confined release has a holder whose current grants allow a reach. A nil reach
-// needs no grant.
-func check(v state.View, key seal.Key, releases []*api.Release, reach *api.Reach) error {
-	if len(releases) == 0 {
-		return errors.New("its stack has been removed")
-	}
+// holdersOf returns the holders that releases are confined to.
+func holdersOf(releases []*api.Release) (holders []string) {
 	for _, r := range releases {
-		if r.ConfinedTo == "" || reach == nil {
+		if r.ConfinedTo != "" {
+			holders = append(holders, r.ConfinedTo)
+		}
+	}
+	return holders
+}
+
+// checkGrants returns an error unless the current grants of each holder allow a reach.
+func checkGrants(v state.View, key seal.Key, holders []string, reach *api.Reach) error {
+	for _, holder := range holders {
+		if isOwnService(v, holder, reach.Grant) {
 			continue
 		}
-		if isOwnService(v, r.ConfinedTo, reach.Grant) {
-			continue
-		}
-		granted := grants.Upgrade{Key: key}.Allowance(v, r.ConfinedTo).GetGrants()
-		if err := confine.Refuse(r.ConfinedTo, granted, []*api.Reach{reach}); err != nil {
+		granted := grants.Upgrade{Key: key}.Allowance(v, holder).GetGrants()
+		if err := confine.Refuse(holder, granted, []*api.Reach{reach}); err != nil {
 			return fmt.Errorf("not allowed: %w", err)
 		}
 	}
