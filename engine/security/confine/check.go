@@ -10,8 +10,6 @@ import (
 	"orch/internal/shellwords"
 )
 
-// A reach is a part of a stack that accesses a host, another stack or an address outside the cluster.
-
 // listedReaches is how many reaches a refusal describes.
 const listedReaches = 20
 

@@ -58,7 +58,8 @@ func (c *limitCheck) checkStackCount() {
 	limit := c.allowance.Stacks
 	count := len(c.usage.Stacks)
 	if limit > 0 && c.old == nil && count >= int(limit) {
-		c.add("", "the limit on the number of stacks is %d, and %d exist: remove one with `orch stack rm`, or %s",
+		c.add(c.next.Origin,
+			"the limit on the number of stacks is %d, and %d exist: remove one with `orch stack rm`, or %s",
 			limit, count, howToRaise(c.allowance, "--stacks", fmt.Sprint(count+1)))
 	}
 }
@@ -71,10 +72,10 @@ func (c *limitCheck) checkTTL() {
 	ttl := c.next.Ttl.AsDuration()
 	switch {
 	case ttl <= 0:
-		c.add("", "the stack needs a ttl of at most %s: add ttl = %[1]q to stack(), or %s",
+		c.add(c.next.Origin, "the stack needs a ttl of at most %s: add ttl = %[1]q to stack(), or %s",
 			limit, howToRaise(c.allowance, "--ttl", "0"))
 	case ttl > limit:
-		c.add("", "the stack's ttl is %s, and the limit is %s: shorten it, or %s",
+		c.add(c.next.Origin, "the stack's ttl is %s, and the limit is %s: shorten it, or %s",
 			ttl, limit, howToRaise(c.allowance, "--ttl", ttl.String()))
 	}
 }
@@ -148,8 +149,9 @@ func (c *limitCheck) checkTotalMemory() {
 	if c.usage.Consoles > 0 {
 		rest += " and open consoles"
 	}
-	c.add("", "the stack's tasks may use %s of memory and the other %s %s, and the limit for all is %s: lower "+
-		"memory_limit or replicas, or %s",
+	c.add(c.next.Origin,
+		"the stack's tasks may use %s of memory and the other %s %s, and the limit for all is %s: lower "+
+			"memory_limit or replicas, or %s",
 		size(own), rest, size(others), size(limit), howToRaiseMemory(c.allowance, own+others))
 }
 

@@ -19,40 +19,40 @@ func Reaches(s *api.StackSpec, reserved ...uint32) []*api.Reach {
 	references := spec.References(s)
 	for _, svc := range s.GetServices() {
 		f.service, f.origin = svc.Name, svc.Origin
-		f.ports(svc, reserved)
-		f.task(svc.Task)
-		f.images(currentOrigin, svc.Task)
-		f.labels(currentOrigin, svc.Labels)
-		f.aliases(svc)
-		f.outbound(svc)
+		f.scanPorts(svc, reserved)
+		f.scanTask(svc.Task)
+		f.scanImages(currentOrigin, svc.Task)
+		f.scanLabels(currentOrigin, svc.Labels)
+		f.scanAliases(svc)
+		f.scanOutbound(svc)
 		for _, r := range references {
 			if r.Service == svc.Name {
-				f.reference(r.Origin, r.To)
+				f.addReference(r.Origin, r.To)
 			}
 		}
 	}
-	f.unusedDeclarations()
+	f.scanUnusedDeclarations()
 	return f.all
 }
 
-// unusedDeclarations examines the networks, volumes and secrets that no task has used, and all configs. They count as
+// scanUnusedDeclarations checks the networks, volumes and secrets that no task has used, and all configs. They count as
 // well: routes and notify() read secrets, and a subnet is reserved at once.
-func (f *finder) unusedDeclarations() {
+func (f *finder) scanUnusedDeclarations() {
 	s := f.stack
 	f.service, f.origin = "", s.GetOrigin()
 	for _, n := range s.GetNetworks() {
-		if !f.used[n] {
-			f.network(n)
+		if !f.scanned[n] {
+			f.scanNetwork(n)
 		}
 	}
 	for _, v := range s.GetVolumes() {
-		if !f.used[v] {
-			f.volume(v)
+		if !f.scanned[v] {
+			f.scanVolume(v)
 		}
 	}
 	for _, x := range s.GetSecrets() {
-		if !f.used[x] {
-			f.secret(x)
+		if !f.scanned[x] {
+			f.scanSecret(x)
 		}
 	}
 	for _, c := range s.GetConfigs() {
@@ -66,14 +66,14 @@ func (f *finder) unusedDeclarations() {
 func TaskReaches(s *api.StackSpec, service string, t *api.TaskSpec) []*api.Reach {
 	f := newFinder(s)
 	f.service, f.origin = service, spec.Find(s.GetServices(), service).GetOrigin()
-	f.task(t)
+	f.scanTask(t)
 	return f.all
 }
 
 // VolumeReaches returns what a volume of a stack reaches.
 func VolumeReaches(s *api.StackSpec, v *api.VolumeSpec) []*api.Reach {
 	f := newFinder(s)
-	f.volume(v)
+	f.scanVolume(v)
 	return f.all
 }
 
@@ -89,11 +89,11 @@ func Grants(reaches []*api.Reach) []string {
 	return slices.Compact(all)
 }
 
-// finder collects the reaches of a stack. Its methods are named for the part of the specification that they examine.
+// finder collects the reaches of a stack.
 type finder struct {
 	stack           *api.StackSpec
 	service, origin string       // of the part that is being examined
-	used            map[any]bool // the networks, volumes and secrets of tasks
+	scanned         map[any]bool // networks, volumes and secrets
 	seen            map[reachKey]*api.Reach
 	all             []*api.Reach
 }
@@ -105,7 +105,7 @@ type reachKey struct {
 }
 
 func newFinder(s *api.StackSpec) *finder {
-	return &finder{stack: s, used: map[any]bool{}, seen: map[reachKey]*api.Reach{}}
+	return &finder{stack: s, scanned: map[any]bool{}, seen: map[reachKey]*api.Reach{}}
 }
 
 const (
@@ -133,9 +133,9 @@ func (f *finder) add(origin, grant, format string, args ...any) *api.Reach {
 	return f.seen[key]
 }
 
-// fill replaces the placeholders for the names of the stack and the service. The playbook's author chooses those names,
-// so a grant for a path with such a placeholder would let the author choose the folder.
-func (f *finder) fill(text string) string {
+// fillNames replaces the placeholders for the names of the stack and the service. The playbook's author chooses those
+// names, so a grant for a path with such a placeholder would let the author choose the folder.
+func (f *finder) fillNames(text string) string {
 	text = strings.ReplaceAll(text, api.TaskPlaceholder("stack"), f.stack.GetName())
 	if f.service == "" {
 		return text
@@ -145,9 +145,9 @@ func (f *finder) fill(text string) string {
 
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// secret examines a secret. s is nil if a task names one that the stack doesn't declare.
-func (f *finder) secret(s *api.SecretSpec) {
-	f.used[s] = true
+// scanSecret checks a secret. s is nil if a task names one that the stack doesn't declare.
+func (f *finder) scanSecret(s *api.SecretSpec) {
+	f.scanned[s] = true
 	if spec.IsClusterSecret(s) {
 		f.add(s.Origin, "secret:"+s.Name, "reads the cluster's secret %q", s.Name)
 	}
@@ -156,13 +156,13 @@ func (f *finder) secret(s *api.SecretSpec) {
 // descriptiveLabels are the prefixes of the labels with a namespace that no program acts on.
 var descriptiveLabels = []string{"org.opencontainers.", "org.label-schema.", "app.kubernetes.io/", "com.example."}
 
-// labels examines labels that Docker shows to other programs, such as Traefik. These use a namespace with a dot, except
-// for caddy-docker-proxy ("caddy", "caddy_0") and autoheal.
-func (f *finder) labels(origin string, labels map[string]string) {
+// scanLabels checks labels that Docker shows to other programs, such as Traefik. These use a namespace with a dot,
+// except for caddy-docker-proxy ("caddy", "caddy_0") and autoheal.
+func (f *finder) scanLabels(origin string, labels map[string]string) {
 	for _, key := range keys(labels) {
 		starts := func(prefix string) bool { return strings.HasPrefix(strings.ToLower(key), prefix) }
-		isPlain := !strings.Contains(key, ".") && !starts("caddy") && !starts("autoheal")
-		if !isPlain && !slices.ContainsFunc(descriptiveLabels, starts) {
+		isIgnoredByPrograms := !strings.Contains(key, ".") && !starts("caddy") && !starts("autoheal")
+		if !isIgnoredByPrograms && !slices.ContainsFunc(descriptiveLabels, starts) {
 			f.add(origin, "label:"+key, "sets the label %q, which other programs may obey", key)
 		}
 	}

@@ -46,13 +46,13 @@ func RegistryOf(t *api.TaskSpec) string {
 	return host
 }
 
-// images examines the images of a task and its sidecars.
-func (f *finder) images(origin string, t *api.TaskSpec) {
+// scanImages checks the images of a task and its sidecars.
+func (f *finder) scanImages(origin string, t *api.TaskSpec) {
 	if host := RegistryOf(t); host != "" {
 		f.add(origin, Registry+host, "has nodes pull an image from %s", host)
 	}
 	for _, side := range t.GetSidecars() {
-		f.images(side.Origin, side.Task)
+		f.scanImages(side.Origin, side.Task)
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 	"orch/engine/spec"
 )
 
-// network examines a network. n is nil if a task names one that the stack doesn't declare. An external network is one
+// scanNetwork checks a network. n is nil if a task names one that the stack doesn't declare. An external network is one
 // that the stack joins, but doesn't own.
-func (f *finder) network(n *api.NetworkSpec) {
-	f.used[n] = true
+func (f *finder) scanNetwork(n *api.NetworkSpec) {
+	f.scanned[n] = true
 	if n == nil {
 		return
 	}
@@ -27,11 +27,11 @@ func (f *finder) network(n *api.NetworkSpec) {
 		if n.Subnet != "" {
 			f.add(n.Origin, "subnet:"+n.Subnet, "has nodes route %s to network %q", n.Subnet, n.Name)
 		}
-		f.labels(n.Origin, n.Labels)
+		f.scanLabels(n.Origin, n.Labels)
 	}
 }
 
-func (f *finder) reference(origin, service string) {
+func (f *finder) addReference(origin, service string) {
 	f.add(origin, "service:"+service, "refers to service %q of another stack", service)
 }
 
@@ -48,9 +48,9 @@ func portGrant(port uint32, protocol string) string {
 	return fmt.Sprintf("port:%d", port)
 }
 
-// ports examines the published ports of a service. An ordinary port from 1024 up that orch publishes on all addresses
+// scanPorts checks the published ports of a service. An ordinary port from 1024 up that orch publishes on all addresses
 // needs no grant. reserved has the ports of this cluster's routes and engines.
-func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
+func (f *finder) scanPorts(svc *api.ServiceSpec, reserved []uint32) {
 	for _, p := range svc.Ports {
 		if p.Publish == 0 {
 			continue
@@ -66,17 +66,17 @@ func (f *finder) ports(svc *api.ServiceSpec, reserved []uint32) {
 		}
 	}
 	// A port that was found above has the same grant, so it is listed only once.
-	f.hostPorts(svc.Task)
+	f.scanHostPorts(svc.Task)
 }
 
-func (f *finder) hostPorts(t *api.TaskSpec) {
+func (f *finder) scanHostPorts(t *api.TaskSpec) {
 	for _, p := range t.GetHostPorts() {
 		f.add(currentOrigin, portGrant(p.Port, p.Protocol), "binds port %d of its node", p.Port)
 	}
 }
 
-// aliases examines the names that a service could take from the clients of other stacks.
-func (f *finder) aliases(svc *api.ServiceSpec) {
+// scanAliases checks the names that a service could take from the clients of other stacks.
+func (f *finder) scanAliases(svc *api.ServiceSpec) {
 	if !slices.ContainsFunc(svc.Task.GetNetworks(), f.isOpenToOtherStacks) {
 		return
 	}
@@ -106,9 +106,9 @@ func (f *finder) joinsByComposeName(svc *api.ServiceSpec) bool {
 	})
 }
 
-// outbound examines the URLs that engines and nodes request for a service. Those of strategies, of scaling policies, of
-// the functions of alerts and of notify() aren't in the specification: they are checked when they are requested.
-func (f *finder) outbound(svc *api.ServiceSpec) {
+// scanOutbound checks the URLs that engines and nodes request for a service. The URLs in strategies, scaling policies,
+// alert functions and notify() aren't in the specification: they are checked when they are requested.
+func (f *finder) scanOutbound(svc *api.ServiceSpec) {
 	for _, a := range svc.Alerts {
 		if address := a.Check.GetUrl(); address != "" {
 			f.add(a.Origin, URLGrant(address), "has the leader request a URL for alert %q", a.Name)

@@ -8,15 +8,13 @@ import (
 	"orch/engine/spec"
 )
 
-// mount examines a mount. Each call of add records a reach with the grant that it needs; nothing allows one with
-// noGrant. fill only replaces the placeholders for the stack and the service.
-func (f *finder) mount(m *api.Mount) {
-	source := f.fill(m.Source)
+func (f *finder) scanMount(m *api.Mount) {
+	source := f.fillNames(m.Source)
 	switch {
 	case m.Type == api.MountTmpfs:
 		return // it has no files of the node
 	case m.Type == api.MountVolume:
-		f.volume(spec.Find(f.stack.GetVolumes(), m.Source))
+		f.scanVolume(spec.Find(f.stack.GetVolumes(), m.Source))
 	case m.Type != api.MountBind:
 		f.add(m.Origin, noGrant, "has a mount of type %q", m.Type)
 	case m.ReadOnly && m.Create:
@@ -33,14 +31,14 @@ func (f *finder) mount(m *api.Mount) {
 // tmpfsOptions matches the harmless mount options of a tmpfs. Others, such as bind, could make it mount something else.
 var tmpfsOptions = regexp.MustCompile(`^((size|uid|gid|mode|nr_inodes)=\w+(,|$)|(noexec|nosuid|nodev|rw)(,|$))*$`)
 
-// volume examines a volume. v is nil if a task names one that the stack doesn't declare.
-func (f *finder) volume(v *api.VolumeSpec) {
-	f.used[v] = true
+// scanVolume checks a volume. v is nil if a task names one that the stack doesn't declare.
+func (f *finder) scanVolume(v *api.VolumeSpec) {
+	f.scanned[v] = true
 	if v == nil {
 		return
 	}
 	if v.External {
-		f.add(v.Origin, "volume:"+f.fill(v.Name), "uses the external volume %q", v.Name)
+		f.add(v.Origin, "volume:"+f.fillNames(v.Name), "uses the external volume %q", v.Name)
 		return
 	}
 	// `formerly` names Docker volumes from before the cluster, whose data this volume may adopt.
@@ -52,16 +50,16 @@ func (f *finder) volume(v *api.VolumeSpec) {
 			f.add(v.Origin, "volume:"+name, "takes over the Docker volume %q", name)
 		}
 	}
-	f.volumeDriver(v)
+	f.scanVolumeDriver(v)
 }
 
-// volumeDriver examines the driver of a volume, and what its options make of it.
-func (f *finder) volumeDriver(v *api.VolumeSpec) {
+// scanVolumeDriver checks the driver of a volume, and what its options make of it.
+func (f *finder) scanVolumeDriver(v *api.VolumeSpec) {
 	switch {
 	case v.Driver != "" && v.Driver != "local":
 		f.add(v.Origin, "volume-driver:"+v.Driver, "creates volume %q with the driver %q", v.Name, v.Driver)
-		f.volumeOptions(v)
-	case isPlainTmpfs(v.Options):
+		f.scanVolumeOptions(v)
+	case isHarmlessTmpfs(v.Options):
 		return // it has no files of the node
 	case api.IsBindVolume(v.Driver, v.Options):
 		folder := v.Options["device"]
@@ -71,15 +69,15 @@ func (f *finder) volumeDriver(v *api.VolumeSpec) {
 		}
 		f.add(v.Origin, grant, "mounts the node's %q as volume %q", folder, v.Name)
 	default:
-		f.volumeOptions(v)
+		f.scanVolumeOptions(v)
 	}
 }
 
-func isPlainTmpfs(options map[string]string) bool {
+func isHarmlessTmpfs(options map[string]string) bool {
 	return options["type"] == "tmpfs" && options["device"] == "tmpfs" && tmpfsOptions.MatchString(options["o"])
 }
 
-func (f *finder) volumeOptions(v *api.VolumeSpec) {
+func (f *finder) scanVolumeOptions(v *api.VolumeSpec) {
 	for _, key := range keys(v.Options) {
 		grant := optionGrant("volume-option", key, v.Options[key])
 		f.add(v.Origin, grant, "sets the option %q of volume %q", key, v.Name)

@@ -9,7 +9,7 @@ import (
 	"orch/engine/spec"
 )
 
-// The first three lists are those of the Baseline level of Kubernetes' Pod Security Standards:
+// The first three lists come from the Baseline level of Kubernetes' Pod Security Standards:
 // https://kubernetes.io/docs/concepts/security/pod-security-standards/
 var (
 	safeCapabilities = []string{
@@ -36,57 +36,56 @@ var (
 	}
 )
 
-// task examines a task and its sidecars. Most of their fields have no line of their own in the playbook. Those pass
-// currentOrigin, for which add uses the line of the service or the sidecar.
-func (f *finder) task(t *api.TaskSpec) {
+// scanTask checks a task and its sidecars.
+func (f *finder) scanTask(t *api.TaskSpec) {
 	if t == nil {
 		return
 	}
 	if t.Runtime != api.RuntimeDocker && t.Runtime != "" {
 		f.add(currentOrigin, "process", "runs as a process of its node")
 	}
-	f.privileges(t)
+	f.scanPrivileges(t)
 	for _, m := range t.Mounts {
-		f.mount(m)
+		f.scanMount(m)
 	}
 	for _, name := range t.Networks {
-		f.network(spec.Find(f.stack.GetNetworks(), name))
+		f.scanNetwork(spec.Find(f.stack.GetNetworks(), name))
 	}
 	for _, ref := range t.Secrets {
-		f.secret(spec.Find(f.stack.GetSecrets(), ref.Name))
+		f.scanSecret(spec.Find(f.stack.GetSecrets(), ref.Name))
 	}
 	for _, server := range t.Dns {
 		f.add(currentOrigin, "dns:"+server, "has its node forward DNS queries to %s", server)
 	}
-	f.log(t.Log)
+	f.scanLog(t.Log)
 	for _, side := range t.Sidecars {
-		f.sidecar(side.Origin, side.Task)
+		f.scanSidecar(side.Origin, side.Task)
 	}
 }
 
-// sidecar examines the task of a sidecar. Unlike task, it includes host ports and references to other stacks: for the
-// main task, Reaches finds those through its service.
-func (f *finder) sidecar(origin string, t *api.TaskSpec) {
+// scanSidecar checks the task of a sidecar. Unlike scanTask, it includes host ports and references to other stacks:
+// for the main task, Reaches finds those through its service.
+func (f *finder) scanSidecar(origin string, t *api.TaskSpec) {
 	outer := f.origin
 	f.origin = cmp.Or(origin, outer)
-	f.task(t)
-	f.hostPorts(t)
+	f.scanTask(t)
+	f.scanHostPorts(t)
 	for _, name := range keys(t.GetEnv()) {
 		for _, u := range api.Urls(t.Env[name]) {
 			if spec.IsInOtherStack(u.Service) {
-				f.reference(currentOrigin, u.Service)
+				f.addReference(currentOrigin, u.Service)
 			}
 		}
 	}
 	f.origin = outer
 }
 
-func (f *finder) privileges(t *api.TaskSpec) {
+func (f *finder) scanPrivileges(t *api.TaskSpec) {
 	if t.Privileged {
 		f.add(currentOrigin, "privileged", "is privileged")
 	}
-	f.namespace("pid", t.Pid)
-	f.namespace("ipc", t.Ipc)
+	f.scanNamespace("pid", t.Pid)
+	f.scanNamespace("ipc", t.Ipc)
 	for _, name := range t.CapAdd {
 		if !slices.Contains(safeCapabilities, capability(name)) {
 			f.add(currentOrigin, "cap:"+name, "adds the capability %q", name)
@@ -116,7 +115,7 @@ func (f *finder) privileges(t *api.TaskSpec) {
 	}
 }
 
-func (f *finder) namespace(kind, value string) {
+func (f *finder) scanNamespace(kind, value string) {
 	switch value {
 	case "":
 		return // the task has a namespace of its own
@@ -127,8 +126,8 @@ func (f *finder) namespace(kind, value string) {
 	}
 }
 
-// log examines a logging driver, which runs in Docker's daemon and connects from the node. A nil policy is safe.
-func (f *finder) log(l *api.LogPolicy) {
+// scanLog checks a logging driver, which runs in Docker's daemon and connects from the node. A nil policy is safe.
+func (f *finder) scanLog(l *api.LogPolicy) {
 	if !slices.Contains(safeLogDrivers, l.GetDriver()) {
 		f.add(l.Origin, "log-driver:"+l.Driver, "sends its output to the logging driver %q", l.Driver)
 	}

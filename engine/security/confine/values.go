@@ -19,9 +19,9 @@ import (
 // normal form. A covers function reports whether a granted value allows a different one; both are in normal form.
 // Allows has accepted equal values before it calls one.
 
-// isOpaque reports whether the placeholders in a path may lead out of the folder that it starts with. A node's label
+// mayEscape reports whether the placeholders in a path may lead out of the folder that it starts with. A node's label
 // may be empty, so that ".${label}." is "..", and a task's id contains a slash.
-func isOpaque(p string) bool {
+func mayEscape(p string) bool {
 	if len(api.NodeLabels(p)) > 0 {
 		return true
 	}
@@ -30,7 +30,7 @@ func isOpaque(p string) bool {
 
 func parsePath(p string) (string, error) {
 	switch {
-	case isOpaque(p):
+	case mayEscape(p):
 		// It can't be cleaned before it is filled in, so it is compared as it is. It needn't start with a slash,
 		// as a label may supply that.
 		return p, nil
@@ -45,7 +45,7 @@ func coversPath(granted, needed string) bool {
 	if granted == "/" && path.IsAbs(needed) {
 		return true // no placeholder can lead out of the root
 	}
-	return !isOpaque(needed) && strings.HasPrefix(needed, granted+"/")
+	return !mayEscape(needed) && strings.HasPrefix(needed, granted+"/")
 }
 
 // coversBind lets FOLDER/* stand for the paths directly in that folder. Except for the root, it never covers both a
@@ -55,7 +55,7 @@ func coversBind(granted, needed string) bool {
 		return path.IsAbs(needed)
 	}
 	folder, isPattern := strings.CutSuffix(granted, "/*")
-	if !isPattern || isOpaque(needed) {
+	if !isPattern || mayEscape(needed) {
 		return false
 	}
 	name, isInFolder := strings.CutPrefix(needed, folder+"/")
