@@ -26,10 +26,15 @@ type call struct {
 	policy    *api.MethodPolicy
 	request   proto.Message // nil for a stream
 
-	mu        sync.Mutex
-	described *api.AuditEntry // by the handler
-	repeats   bool            // see DescribeRepeated
-	stored    bool            // the entry is in the log
+	mu          sync.Mutex
+	description      // by the handler
+	stored      bool // the entry is in the log
+}
+
+// description is what a handler says about its next change.
+type description struct {
+	overrides    *api.AuditEntry
+	skipIfRecent bool
 }
 
 type callKey struct{}
@@ -63,18 +68,19 @@ func (Interceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect
 
 // Describe words the entry of a request's next change: the fields that e sets replace those of the method's policy.
 // Each call starts a new entry. e must not contain secrets, nor arguments or URLs that may contain one.
-func Describe(ctx context.Context, e *api.AuditEntry) { describe(ctx, e, false) }
+func Describe(ctx context.Context, e *api.AuditEntry) { describe(ctx, description{overrides: e}) }
 
 // DescribeRepeated is Describe for requests that come in large numbers, such as connections to a port. They get no
 // entry of their own while an equal one is recent.
-func DescribeRepeated(ctx context.Context, e *api.AuditEntry) { describe(ctx, e, true) }
+func DescribeRepeated(ctx context.Context, e *api.AuditEntry) {
+	describe(ctx, description{overrides: e, skipIfRecent: true})
+}
 
-func describe(ctx context.Context, e *api.AuditEntry, repeats bool) {
+func describe(ctx context.Context, d description) {
 	if c, ok := ctx.Value(callKey{}).(*call); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.described = e
-		c.repeats = repeats
+		c.description = d
 		c.stored = false
 	}
 }
@@ -91,7 +97,7 @@ func (c *call) entry(v state.View, by ca.Identity) *api.AuditEntry {
 	if by.Role == ca.Operator && !by.Local {
 		e.Ci = proto.CloneOf(v.Operator(by.ID).GetCi()) // the CI job, if the operator is one
 	}
-	proto.Merge(e, c.described)
+	proto.Merge(e, c.overrides)
 	return e
 }
 

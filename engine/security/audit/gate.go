@@ -56,7 +56,7 @@ func (g *Gate) Propose(ctx context.Context, command *api.Command) (state.Result,
 	// The lock is held during the commit, so that only one of a handler's concurrent commands carries the entry.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.repeats { // the handler has called DescribeRepeated, as for each connection to a port
+	if c.skipIfRecent {
 		g.repeating.Lock()
 		defer g.repeating.Unlock()
 	}
@@ -82,7 +82,7 @@ func (c *call) needsEntry(v state.View, e *api.AuditEntry) bool {
 	if v.Cluster().GetVersion() < state.KeepsAudit {
 		return false // not all engines know audit entries yet
 	}
-	isRepetition := c.repeats && isRecent(v, e, time.Now())
+	isRepetition := c.skipIfRecent && isRecent(v, e, time.Now())
 	return !isRepetition
 }
 

@@ -225,3 +225,17 @@ func (a *Authority) Wallet(s Subject) (*Wallet, error) {
 	}
 	return NewWallet(Credentials{Key: key, Certificate: cert, Roots: [][]byte{a.Certificate()}})
 }
+
+// Issuer returns the digest of the root that signed a certificate, or "" if none of roots did.
+func Issuer(certificate []byte, roots [][]byte) string {
+	cert, err := x509.ParseCertificate(certificate)
+	if err != nil {
+		return ""
+	}
+	for _, der := range roots {
+		if root, err := x509.ParseCertificate(der); err == nil && cert.CheckSignatureFrom(root) == nil {
+			return Digest(der)
+		}
+	}
+	return ""
+}

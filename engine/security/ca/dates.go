@@ -30,13 +30,13 @@ func roleOf(c *x509.Certificate) Role {
 func (w *Wallet) SetLeaderTime(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.leaderTime, w.heard = now, time.Now()
+	w.leaderTime, w.leaderTimeAt = now, time.Now()
 }
 
 // now returns the time by which certificates are judged: the leader's for a minute after SetLeaderTime, and otherwise
 // this host's. w.mu is held.
 func (w *Wallet) now() time.Time {
-	if since := time.Since(w.heard); since < time.Minute {
+	if since := time.Since(w.leaderTimeAt); since < time.Minute {
 		return w.leaderTime.Add(since)
 	}
 	return time.Now()

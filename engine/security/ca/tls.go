@@ -1,12 +1,9 @@
 package ca
 
 import (
-	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
-	"sync"
 	"time"
 )
 
@@ -15,81 +12,6 @@ const (
 	ProtoHTTP = "h2"
 	ProtoRaft = "orch-raft"
 )
-
-// Credentials are the key and certificate of a node or an operator, and the CAs that it trusts. All
-// certificates are DER.
-type Credentials struct {
-	Key         *ecdsa.PrivateKey
-	Certificate []byte // nil: none yet
-	Roots       [][]byte
-	Bridges     [][]byte // newer roots, signed by older ones; see Authority.Bridge
-	Engines     []string // node ids of the known engines, whose certificates are accepted after they have expired
-}
-
-// Wallet holds the credentials for new connections. They can be replaced at any time. All methods may be
-// called concurrently.
-type Wallet struct {
-	mu    sync.RWMutex
-	creds Credentials
-	pair  *tls.Certificate // immutable, only replaced; empty if there is no certificate
-	leaf  *x509.Certificate
-	roots *x509.CertPool
-	// leaderTime is a reading of the leader's clock, and heard is when it arrived, by this host's monotonic clock.
-	leaderTime, heard time.Time
-}
-
-// NewWallet returns a wallet with credentials. After an error, the wallet is empty.
-func NewWallet(c Credentials) (*Wallet, error) {
-	w := &Wallet{}
-	return w, w.Set(c)
-}
-
-// Set replaces the credentials. After an error, the old ones stay.
-func (w *Wallet) Set(c Credentials) error {
-	roots := x509.NewCertPool()
-	for _, der := range c.Roots {
-		root, err := x509.ParseCertificate(der)
-		if err != nil {
-			return fmt.Errorf("the CA's certificate can't be read: %w", err)
-		}
-		roots.AddCert(undated(root))
-	}
-	pair := &tls.Certificate{}
-	var leaf *x509.Certificate
-	if c.Certificate != nil {
-		var err error
-		if leaf, err = x509.ParseCertificate(c.Certificate); err != nil {
-			return fmt.Errorf("the certificate can't be read: %w", err)
-		}
-		if c.Key == nil || !c.Key.PublicKey.Equal(leaf.PublicKey) {
-			return errors.New("the certificate does not match the key")
-		}
-		pair = &tls.Certificate{PrivateKey: c.Key, Leaf: leaf, Certificate: [][]byte{c.Certificate}}
-		// For peers that trust another root of this cluster.
-		pair.Certificate = append(append(pair.Certificate, c.Bridges...), c.Roots...)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.creds = c
-	w.pair = pair
-	w.leaf = leaf
-	w.roots = roots
-	return nil
-}
-
-// Credentials returns the current credentials.
-func (w *Wallet) Credentials() Credentials {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	return w.creds
-}
-
-// Leaf returns the current certificate, or nil if there is none.
-func (w *Wallet) Leaf() *x509.Certificate {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	return w.leaf
-}
 
 // Server returns the configuration of an engine's port. It accepts clients with any certificate, or none: the
 // caller must check the connection with Identify.
@@ -127,7 +49,7 @@ func (w *Wallet) Client(proto string) *tls.Config {
 	}
 }
 
-// verifyServer returns an error unless a chain is that of an engine. w.mu is held.
+// verifyServer returns an error unless a chain is an engine's. w.mu is held.
 func (w *Wallet) verifyServer(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return errors.New("the engine has no certificate")
@@ -214,18 +136,4 @@ func (w *Wallet) identifyAt(s *tls.ConnectionState, now func() time.Time) Identi
 	})
 	id.Verified = err == nil && isCurrent
 	return id
-}
-
-// Issuer returns the digest of the root that signed a certificate, or "" if none of roots did.
-func Issuer(certificate []byte, roots [][]byte) string {
-	cert, err := x509.ParseCertificate(certificate)
-	if err != nil {
-		return ""
-	}
-	for _, der := range roots {
-		if root, err := x509.ParseCertificate(der); err == nil && cert.CheckSignatureFrom(root) == nil {
-			return Digest(der)
-		}
-	}
-	return ""
 }

@@ -48,7 +48,7 @@ func (t Token) Hash() []byte {
 	return sum[:]
 }
 
-// Matches reports whether hash is that of the token's secret.
+// Matches reports whether hash belongs to the token's secret.
 func (t Token) Matches(hash []byte) bool { return subtle.ConstantTimeCompare(t.Hash(), hash) == 1 }
 
 // ParseToken parses the text of a token.

@@ -122,3 +122,15 @@ func (t onlyOrigin) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return http.DefaultTransport.RoundTrip(r)
 }
+
+// Claims are the claims of a token that are strings, numbers or booleans, as text. GitLab sends some ids as numbers and
+// others as strings.
+type Claims map[string]string
+
+// Token is a verified token.
+type Token struct {
+	Claims Claims
+	// Lists are the claims that are lists, like GitLab's groups_direct. They can't identify a repository or a token.
+	Lists  map[string][]string
+	Expiry time.Time
+}

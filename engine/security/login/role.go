@@ -31,7 +31,7 @@ func Admit(s *api.LoginSettings, u *User) (role *api.LoginRole, note string, err
 		}
 		if missing.why != "" && !slices.Contains(reasons, missing.why) {
 			reasons = append(reasons, missing.why)
-			isUndecidable = isUndecidable || missing.unknown
+			isUndecidable = isUndecidable || missing.unreadable
 		}
 	}
 	switch {

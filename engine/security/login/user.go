@@ -17,28 +17,40 @@ type User struct {
 	Email   string // only if the provider says that it has verified it: elsewhere people may write what they like
 	Groups  []string
 
-	noEmail, noGroups gap
+	noEmail, noGroups absence
 }
 
-// gap explains why a user's address or groups are missing. It is zero if they aren't.
-type gap struct {
-	why     string
-	unknown bool // the provider may have them, but they couldn't be read; fails the login if they matter
+// absence explains why a user's address or groups are missing. It is zero if they aren't.
+type absence struct {
+	why        string
+	unreadable bool // the provider may have them, so this fails the login if they matter
 }
 
 type claims map[string]any
 
 func (c claims) text(name string) string { s, _ := c[name].(string); return s }
 
-// verified reports whether the provider has verified the address, and whether the claims say so either way. Entra ID
-// has its own claim for that.
-func (c claims) verified() (is, given bool) {
-	for _, name := range []string{"email_verified", "xms_edov"} {
-		if v := c[name]; v != nil {
-			return v == true || v == "true", true // some providers send a string
+// verification is what a provider says about a user's address.
+type verification int
+
+const (
+	notStated verification = iota
+	unverified
+	verified
+)
+
+func (c claims) emailVerification() verification {
+	for _, name := range []string{"email_verified", "xms_edov"} { // the second is Entra ID's
+		switch c[name] {
+		case nil:
+			continue
+		case true, "true": // some providers send a string
+			return verified
+		default:
+			return unverified
 		}
 	}
-	return false, false
+	return notStated
 }
 
 // name returns what to call the user, or "".
@@ -54,7 +66,7 @@ func (c claims) name() string {
 type sources struct {
 	token, userinfo claims
 	userinfoErr     error
-	oldClient       bool // it sent no access token, so there is no userinfo
+	noAccessToken   bool // an older client sends none, so there is no userinfo
 }
 
 func (from sources) user(s *api.LoginSettings) *User {
@@ -71,21 +83,22 @@ const googleIssuer = "https://accounts.google.com"
 
 // email returns the verified address. The address and its verification must come from the same source, because the ID
 // token and userinfo may have different addresses.
-func (from sources) email(issuer string) (string, gap) {
+func (from sources) email(issuer string) (string, absence) {
 	for _, c := range []claims{from.token, from.userinfo} {
 		address := c.text("email")
-		verified, given := c.verified()
-		if !given || address == "" {
+		if c.emailVerification() == notStated || address == "" {
 			continue
 		}
 		switch {
-		case !verified:
-			return "", gap{why: "the provider has not verified the address " + address}
+		case c.emailVerification() == unverified:
+			return "", absence{why: "the provider has not verified the address " + address}
 		case issuer == googleIssuer && from.token.text("hd") == "" && !isGmail(address):
 			// Google checked the mailbox once, when the account was created. Its owner may have left the company since.
-			return "", gap{why: address + ` is a private Google account, not one of Google Workspace (no claim "hd")`}
+			return "", absence{
+				why: address + ` is a private Google account, not one of Google Workspace (no claim "hd")`,
+			}
 		default:
-			return address, gap{}
+			return address, absence{}
 		}
 	}
 	if from.token["email"] == nil && from.userinfo["email"] == nil {
@@ -98,13 +111,13 @@ func isGmail(address string) bool {
 	return strings.HasSuffix(fold(address), "@gmail.com") || strings.HasSuffix(fold(address), "@googlemail.com")
 }
 
-func (from sources) groups(claim string) ([]string, gap) {
+func (from sources) groups(claim string) ([]string, absence) {
 	for _, c := range []claims{from.token, from.userinfo} {
 		switch value := c[claim].(type) {
 		case nil:
 			continue
 		case string:
-			return []string{value}, gap{}
+			return []string{value}, absence{}
 		case []any:
 			var groups []string
 			for _, g := range value {
@@ -112,18 +125,19 @@ func (from sources) groups(claim string) ([]string, gap) {
 					groups = append(groups, g)
 				}
 			}
-			return groups, gap{}
+			return groups, absence{}
 		default:
-			return nil, gap{why: fmt.Sprintf("the claim %q is not a list of names", claim)}
+			return nil, absence{why: fmt.Sprintf("the claim %q is not a list of names", claim)}
 		}
 	}
 	if from.token.hasGroupOverage(claim) {
-		return nil, gap{unknown: true, why: fmt.Sprintf("the provider left out the claim %q because the account is in "+
-			"too many groups (Entra ID's group overage): an admin can use app roles with --claim roles instead", claim)}
+		return nil, absence{unreadable: true, why: fmt.Sprintf(
+			"the provider left out the claim %q because the account is in too many groups "+
+				"(Entra ID's group overage): an admin can use app roles with --claim roles instead", claim)}
 	}
 	g := from.missing(fmt.Sprintf("%q", claim))
 	// All claims were read, so the groups may be under another name. The list helps an admin to find it.
-	if !g.unknown && !from.oldClient {
+	if !g.unreadable && !from.noAccessToken {
 		g.why += " (it sent " + strings.Join(from.names(), ", ") + ")"
 	}
 	return nil, g
@@ -139,16 +153,18 @@ func (c claims) hasGroupOverage(claim string) bool {
 }
 
 // missing explains the absence of a claim.
-func (from sources) missing(claim string) gap {
+func (from sources) missing(claim string) absence {
 	switch {
 	case from.userinfoErr != nil:
-		return gap{unknown: true, why: fmt.Sprintf(
+		return absence{unreadable: true, why: fmt.Sprintf(
 			"the ID token has no claim %s, and the cluster cannot read the provider's userinfo: %v",
 			claim, from.userinfoErr)}
-	case from.oldClient:
-		return gap{why: "the ID token has no claim " + claim + ", and reading userinfo needs a newer orch to log in"}
+	case from.noAccessToken:
+		return absence{
+			why: "the ID token has no claim " + claim + ", and reading userinfo needs a newer orch to log in",
+		}
 	}
-	return gap{why: "the provider sent no claim " + claim}
+	return absence{why: "the provider sent no claim " + claim}
 }
 
 // names returns the names of all claims, except those that only describe the token.

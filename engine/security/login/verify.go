@@ -49,13 +49,12 @@ func Verify(ctx context.Context, s *api.LoginSettings, r *api.LoginRequest, nonc
 	}
 	// Some providers, such as Okta, only have the groups and email_verified in userinfo. A failure to fetch that is no
 	// error here: Admit refuses the login if the role depends on it.
-	_, saysIfVerified := from.token.verified()
-	hasAllClaims := saysIfVerified && from.token[groupsClaim(s)] != nil
+	hasAllClaims := from.token.emailVerification() != notStated && from.token[groupsClaim(s)] != nil
 	if hasAllClaims || provider.UserInfoEndpoint() == "" {
 		return from.user(s), nil
 	}
 	if r.AccessToken == "" {
-		from.oldClient = true
+		from.noAccessToken = true
 	} else {
 		from.userinfo, from.userinfoErr = userinfo(ctx, provider, t, r.AccessToken)
 	}

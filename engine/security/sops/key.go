@@ -42,8 +42,12 @@ func (k Key) Recipient() string { return k.identity.Recipient().String() }
 // of age (https://age-encryption.org/v1), armored or not.
 func (k Key) Value(file []byte, path string) ([]byte, error) {
 	if path != "" {
-		return k.sops(file, path)
+		return k.decryptSOPS(file, path)
 	}
+	return k.decryptAge(file)
+}
+
+func (k Key) decryptAge(file []byte) ([]byte, error) {
 	var in io.Reader = bytes.NewReader(file)
 	if bytes.HasPrefix(bytes.TrimSpace(file), []byte(armor.Header)) {
 		in = armor.NewReader(in)

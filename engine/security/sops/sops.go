@@ -20,9 +20,9 @@ import (
 
 // document is a file of SOPS.
 type document struct {
-	values   map[string]value // by path: "db.password"
-	dataKeys []string         // the data key, encrypted with age for each recipient
-	split    bool             // the data key is split among key groups, so no single recipient can read it
+	values       map[string]value // by path: "db.password"
+	dataKeys     []string         // the data key, encrypted with age for each recipient
+	hasKeyGroups bool             // the data key is split among key groups, so no single recipient can read it
 }
 
 type value struct {
@@ -32,13 +32,13 @@ type value struct {
 
 var ciphertext = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:(\w+)\]$`)
 
-func (k Key) sops(file []byte, path string) ([]byte, error) {
-	d := parse(file)
+func (k Key) decryptSOPS(file []byte, path string) ([]byte, error) {
+	d, isSOPS := parse(file)
 	v, found := d.values[path]
 	switch {
-	case d.values == nil:
+	case !isSOPS:
 		return nil, errors.New("it is not a file of SOPS in YAML, JSON or dotenv")
-	case d.split:
+	case d.hasKeyGroups:
 		return nil, errors.New("it has several key groups, and a stack has one key: use from_command")
 	case !found:
 		return nil, fmt.Errorf("it has no value %q, only %s", path,
@@ -46,10 +46,9 @@ func (k Key) sops(file []byte, path string) ([]byte, error) {
 	case !ciphertext.MatchString(v.text):
 		return nil, fmt.Errorf("its value %q is empty or not encrypted", path)
 	}
-	// Each recipient has the data key as a file of age, which Value decrypts if it gets no path. Those that this key
-	// can't decrypt are somebody else's.
+	// The data keys that this key can't decrypt are for other recipients.
 	for _, wrapped := range d.dataKeys {
-		if key, err := k.Value([]byte(wrapped), ""); err == nil {
+		if key, err := k.decryptAge([]byte(wrapped)); err == nil {
 			plain, err := v.decrypt(key)
 			if err != nil {
 				return nil, fmt.Errorf("its value %q is corrupt, or was moved without SOPS", path)
@@ -81,8 +80,8 @@ func (v value) decrypt(key []byte) ([]byte, error) {
 	return plain, err
 }
 
-// parse reads a file of SOPS in YAML, JSON or dotenv. For any other file, the document's values are nil.
-func parse(file []byte) document {
+// parse reads a file of SOPS in YAML, JSON or dotenv.
+func parse(file []byte) (_ document, isSOPS bool) {
 	var tree struct {
 		Sops *struct {
 			Age    []struct{ Enc string }
@@ -93,12 +92,12 @@ func parse(file []byte) document {
 	if yaml.Unmarshal(file, &tree) != nil || tree.Sops == nil {
 		return parseDotenv(string(file))
 	}
-	d := document{values: map[string]value{}, split: len(tree.Sops.Groups) > 0}
+	d := document{values: map[string]value{}, hasKeyGroups: len(tree.Sops.Groups) > 0}
 	for _, recipient := range tree.Sops.Age {
 		d.dataKeys = append(d.dataKeys, recipient.Enc)
 	}
 	d.add("", "", tree.Values)
-	return d
+	return d, true
 }
 
 // add adds the values below a node. Elements of lists have numbers in their names, but not in their paths.
@@ -117,9 +116,9 @@ func (d document) add(name, path string, node any) {
 	}
 }
 
-func parseDotenv(text string) (d document) {
+func parseDotenv(text string) (d document, isSOPS bool) {
 	if !strings.Contains(text, "\nsops_version=") {
-		return d
+		return d, false
 	}
 	d.values = map[string]value{}
 	for line := range strings.Lines(text) {
@@ -128,10 +127,10 @@ func parseDotenv(text string) (d document) {
 		case strings.HasPrefix(name, "sops_age__") && strings.HasSuffix(name, "__map_enc"):
 			d.dataKeys = append(d.dataKeys, strings.ReplaceAll(text, `\n`, "\n"))
 		case strings.HasPrefix(name, "sops_key_groups__"):
-			d.split = true
+			d.hasKeyGroups = true
 		case ok && !strings.HasPrefix(name, "sops_") && !strings.HasPrefix(name, "#"):
 			d.values[name] = value{text, name + ":"}
 		}
 	}
-	return d
+	return d, true
 }
