@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
 )
 
@@ -57,4 +58,28 @@ func TestAFormerEngineCannotForward(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An operator can demote the very engine that forwards the request, even if that has only just joined.
+func TestANewEngineForwardsItsOwnDemotion(t *testing.T) {
+	leader := found(t, t.TempDir())
+	port := httptest.NewServer(http.NotFoundHandler()) // until the new engine announces its address
+	defer port.Close()
+	folder, err := datadir.Open(t.TempDir())
+	require.NoError(t, err)
+	keys, err := folder.Keys()
+	require.NoError(t, err)
+	csr, err := ca.Request(keys.Node)
+	require.NoError(t, err)
+	joined, err := leader.local.Admit(t.Context(), connect.NewRequest(&api.AdmitRequest{
+		Csr: csr, NodeId: folder.ID, Name: "n2", Role: api.RoleEngine, EngineAddress: port.Listener.Addr().String(),
+	}))
+	require.NoError(t, err)
+	require.NoError(t, folder.SetMembership(joined.Msg))
+	follower := run(t, folder)
+
+	demote := &api.UpdateNodeRequest{Node: "n2", Role: api.RoleAgent}
+	_, err = follower.local.UpdateNode(t.Context(), connect.NewRequest(demote))
+	require.NoError(t, err)
+	require.Equal(t, api.RoleAgent, leader.View().Node(folder.ID).Role)
 }
