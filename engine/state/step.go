@@ -64,7 +64,7 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 		return
 	}
 	if old.Phase == api.PhaseQueued {
-		if c.Phase == api.PhaseForward && w.Underway(c.Stack) == nil {
+		if c.Phase == api.PhaseForward && w.mayBeginQueuedRelease(st) {
 			w.beginQueuedRelease(st, old)
 		}
 		return
@@ -84,6 +84,17 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 	if c.Outcome != "" {
 		w.endRelease(r, c.Outcome, phrase.ReasonOf(r))
 	}
+}
+
+// holdsQueuedReleases is the command set since which no queued release begins in a stopped or removed stack.
+const holdsQueuedReleases = 14
+
+func (w *writer) mayBeginQueuedRelease(st *api.Stack) bool {
+	// An operator may have stopped or removed the stack since the control loop looked. The release would undo that.
+	if w.set >= holdsQueuedReleases && (st.Stopped || st.Removed) {
+		return false
+	}
+	return w.Underway(st.Name) == nil
 }
 
 // beginQueuedRelease begins a release whose predecessor has ended. The versions that came with its command weren't
