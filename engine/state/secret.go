@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -79,21 +80,27 @@ func (w *writer) returnSecrets(r *api.Release) {
 	}
 }
 
+// escapesSecretLoops is the command set since which a secret whose rotations have repeated a value returns to the value
+// in the stable release.
+const escapesSecretLoops = 14
+
 // lastProvenValue follows the rotations of a secret back from a value, past those that the rollback of r undoes: the
 // ones that came with the releases of its stack after the stable one, up to r.
-func (v View) lastProvenValue(value *api.SecretValue, r *api.Release, stable uint64) *api.SecretValue {
+func (w *writer) lastProvenValue(value *api.SecretValue, r *api.Release, stable uint64) *api.SecretValue {
 	isUndone := func(s *api.SecretValue) bool {
 		return s.ReleasedIn == r.Stack && stable < s.Release && s.Release <= r.Number
 	}
 	for value.Replaces != "" && isUndone(value) {
-		replaced := v.secretValue(value.Stack, value.Name, value.Replaces)
+		replaced := w.secretValue(value.Stack, value.Name, value.Replaces)
 		if replaced == nil { // the earlier value is no longer kept
 			return value
 		}
 		if replaced.Release >= value.Release {
-			// The secret went from A to B and back to A. That has overwritten A's earlier link, so the chain is a loop,
-			// and A is the oldest value that can be found, even if it was never proven. If the number is that of
-			// another stack's release, the walk would end at this value anyway.
+			// The secret went from A to B, C and B again. That has overwritten B's link to A, so the links form a loop.
+			if w.set >= escapesSecretLoops && isUndone(replaced) {
+				declared := spec.Find(w.Release(r.Stack, stable).GetSpec().GetSecrets(), value.Name)
+				return cmp.Or(w.secretValue(value.Stack, value.Name, declared.GetDigest()), replaced)
+			}
 			return replaced
 		}
 		value = replaced

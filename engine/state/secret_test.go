@@ -3,8 +3,10 @@ package state_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -136,5 +138,29 @@ func TestCommandSetOfSecrets(t *testing.T) {
 		if got := state.Set(&api.Command{Kind: &api.Command_PutRelease{PutRelease: c.put}}); got != c.want {
 			t.Errorf("%v is of set %d, want %d", c.put, got, c.want)
 		}
+	}
+}
+
+// Releases that supersede each other rotate a secret away from A, and the last one is rolled back.
+func TestRollbackOfRepeatedSecretValues(t *testing.T) {
+	for _, c := range []struct {
+		set          uint32
+		values, want string
+	}{{14, "B C", "A"}, {14, "B A", "A"}, {14, "B C B", "A"}, {14, "B C D C", "A"}, {13, "B C B", "B"}} {
+		h := &history{T: t, State: state.New(), set: c.set}
+		current := func() string { return h.View().CurrentSecret("app", "pw").GetDigest() }
+		rotate := func(digest string) {
+			h.declare(
+				fmt.Sprintf(`secrets {name: "pw" digest: %q} services {name: "web" task {image: "%d"}}`,
+					digest, h.index),
+				&api.SecretValue{Stack: "app", Name: "pw", Digest: digest, Sealed: []byte{1}, Replaces: current()})
+		}
+		rotate("A")
+		h.applyText(`changes {releases {stack: "app" number: 1 outcome: "succeeded"}}`)
+		for _, digest := range strings.Fields(c.values) {
+			rotate(digest)
+		}
+		h.applyText(`changes {releases {stack: "app" number: %d phase: "rollback"}}`, h.View().Stack("app").Release)
+		require.Equal(t, c.want, current(), "%s in set %d", c.values, c.set)
 	}
 }
