@@ -10,6 +10,9 @@ import (
 // A service from a Compose project also has the DNS names that Compose would give it. On a network that several stacks
 // have joined, those names may collide.
 
+// inheritsComposeNames is the command set since which a service that is created again keeps its claim to its names.
+const inheritsComposeNames = 14
+
 // noteComposeNames records since when a service has had the names of Compose on each of its networks, given the spec
 // that it is declared with. Of several stacks that have a name on a network, the first one keeps it.
 func (w *writer) noteComposeNames(svc *api.Service, declared *api.ServiceSpec) {

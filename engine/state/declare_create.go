@@ -52,8 +52,6 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 		// The number only appears in the reason. It isn't r.Number, because undoStep passes the stable release as r.
 		w.wakeFor(w.Stack(r.Stack).GetRelease(), svc)
 	}
-	// If stacks share a Compose name on a network, the one that had it first keeps it. inherit doesn't copy that time,
-	// so the service's claim dates from now.
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)
 }
@@ -66,6 +64,9 @@ func (w *writer) inherit(old, svc *api.Service) {
 		svc.StableSpec = old.StableSpec
 		svc.StableVersion = old.StableVersion
 		svc.StableRelease = old.StableRelease
+		if w.set >= inheritsComposeNames {
+			svc.NamedSince = old.NamedSince
+		}
 	}
 
 	// A job keeps its runs, so that their numbers continue and a version that has run doesn't run again.
