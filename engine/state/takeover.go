@@ -20,39 +20,60 @@ func (w *writer) isInTheWay(old *api.ServiceSpec, next *api.StackSpec) bool {
 	if w.set >= judgesAll && takesVolume(old.Task, next) {
 		return true
 	}
-	if w.takesPort(old, next) {
+	if w.set >= RecordsVolumes && takesFolder(old, next) {
 		return true
 	}
-	return w.set >= RecordsVolumes && takesFolder(old, next)
+	if w.set < comparesTransports {
+		return w.takesPortNumber(old, next)
+	}
+	return slices.ContainsFunc(next.Services, func(s *api.ServiceSpec) bool { return takesPort(old, s) })
 }
 
-// takesPort reports whether a service of a stack needs a port of the host that old can't share with it.
-//
-// It goes by numbers, so 53/tcp conflicts with 53/udp, even if old and its replacement each publish both. Since
-// judgesAll, it misses a port that old publishes outside host mode, and that the stack only has among its HostPorts.
-func (w *writer) takesPort(old *api.ServiceSpec, next *api.StackSpec) bool {
-	exclusive := map[uint32]bool{}
+// nodePort is a port on which a node's ingress or a task listens.
+type nodePort struct {
+	number uint32
+	isUDP  bool // all other protocols use TCP
+}
+
+func publishedPort(p *api.PortSpec) nodePort {
+	return nodePort{p.Publish, p.Protocol == api.ProtocolUDP}
+}
+
+func boundPort(p *api.HostPort) nodePort { return nodePort{p.Port, p.Protocol == api.ProtocolUDP} }
+
+// takesPort reports whether next needs a port of the nodes that old can't share with it.
+func takesPort(old, next *api.ServiceSpec) bool {
+	oldPublishes := map[nodePort]bool{}
 	for _, p := range old.Ports {
-		// A port that both publish alike routes to the tasks of both, so that renaming a service loses no connection.
-		canShare := w.set >= judgesAll && isPublishedAlike(p, next)
-		exclusive[p.Publish] = p.Publish > 0 && !canShare // 0 means that it isn't published
+		oldPublishes[publishedPort(p)] = p.Publish > 0
 	}
+	oldBinds := map[nodePort]bool{}
 	for _, p := range old.Task.GetHostPorts() {
-		exclusive[p.Port] = true
+		oldBinds[boundPort(p)] = true
 	}
-	for _, s := range next.Services {
-		for _, p := range s.Ports {
-			if p.Publish > 0 && exclusive[p.Publish] {
-				return true
-			}
+
+	// A task that binds a port itself, as a process does, can share it with nobody.
+	for _, p := range next.Task.GetHostPorts() {
+		if port := boundPort(p); oldBinds[port] || oldPublishes[port] {
+			return true
 		}
-		for _, p := range s.Task.GetHostPorts() {
-			if exclusive[p.Port] {
-				return true
-			}
+	}
+	for _, p := range next.Ports {
+		isShared := slices.ContainsFunc(old.Ports, func(other *api.PortSpec) bool { return canShareListener(p, other) })
+		if port := publishedPort(p); oldBinds[port] || (oldPublishes[port] && !isShared) {
+			return true
 		}
 	}
 	return false
+}
+
+// canShareListener reports whether the ingress serves the ports of two services with one listener. That routes to the
+// tasks of both, so renaming a service loses no connection.
+func canShareListener(a, b *api.PortSpec) bool {
+	if a.Mode == api.PortHost || a.Mode != b.Mode {
+		return false
+	}
+	return a.Publish == b.Publish && a.Protocol == b.Protocol && a.HostIp == b.HostIp
 }
 
 // takesFolder reports whether a service of a stack writes to a folder of the host that old writes to as well. Since
@@ -76,22 +97,6 @@ func takesFolder(old *api.ServiceSpec, next *api.StackSpec) bool {
 		}
 	}
 	return false
-}
-
-// isPublishedAlike reports whether all services of a stack that publish the port of old do so in the same way, and not
-// in host mode.
-func isPublishedAlike(old *api.PortSpec, next *api.StackSpec) bool {
-	for _, s := range next.Services {
-		for _, p := range s.Ports {
-			if p.Publish != old.Publish {
-				continue
-			}
-			if p.Protocol != old.Protocol || p.HostIp != old.HostIp || p.Mode != old.Mode {
-				return false
-			}
-		}
-	}
-	return old.Mode != api.PortHost
 }
 
 // takesVolume reports whether a service of a stack writes to a volume that old writes to as well.
