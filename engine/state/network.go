@@ -76,7 +76,7 @@ func (w *writer) createNetwork(r *api.Release, declared *api.NetworkSpec, mtu in
 	if declared.Subnet != "" {
 		n.Subnet, err = declaredSubnet(declared, taken)
 	} else {
-		n.Subnet, err = w.subnetFromPool(n, addressesNeeded(r, declared.Name), taken)
+		n.Subnet, err = w.subnetForServices(n, r.Spec.Services, taken)
 	}
 	if err != nil {
 		return err
@@ -111,18 +111,32 @@ func meetsSpec(existing, declared *api.NetworkSpec) bool {
 	return existing.Encrypted == declared.Encrypted && existing.Internal == declared.Internal
 }
 
-// addressesNeeded returns how many addresses a network needs for the services of a release. It goes by replicas alone,
-// so it doesn't count a task on each node for a global service.
-func addressesNeeded(r *api.Release, network string) int {
-	total := 0
-	for _, s := range r.Spec.Services {
-		if slices.Contains(s.Task.GetNetworks(), network) {
-			tasks := 2 * int(spec.MaxReplicas(s)) // an update has old and new tasks side by side
-			virtual := 1 + len(s.Task.Roles)      // one for the service, and one for each role
-			total += tasks + virtual
+// countsGlobalTasks is the command set since which a new subnet has room for the tasks of global services.
+const countsGlobalTasks = 14
+
+// subnetForServices chooses a subnet of the pool with room for the services that join a new network.
+func (w *writer) subnetForServices(n *api.Network, services []*api.ServiceSpec, taken []takenSubnet) (string, error) {
+	const perSlot = 2 // an update has old and new tasks side by side
+	nodes, _ := w.Size()
+	required := 0
+	forGlobalTasks := 0
+	for _, s := range services {
+		if !slices.Contains(s.Task.GetNetworks(), n.Spec.Name) {
+			continue
+		}
+		virtual := 1 + len(s.Task.Roles) // one for the service, and one for each role
+		required += virtual + perSlot*int(spec.MaxReplicas(s))
+		if s.Mode == api.ModeGlobal {
+			forGlobalTasks += perSlot * nodes
 		}
 	}
-	return total
+	// Constraints may keep a global service off most nodes, so a lack of room for all of them refuses no release.
+	if w.set >= countsGlobalTasks && forGlobalTasks > 0 {
+		if subnet, err := w.subnetFromPool(n, required+forGlobalTasks, taken); err == nil {
+			return subnet, nil
+		}
+	}
+	return w.subnetFromPool(n, required, taken)
 }
 
 // forgetNetworks deletes the networks that neither the release, nor a queued one, nor a version that may run, nor

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
@@ -254,5 +255,29 @@ func TestNetworksGo(t *testing.T) {
 	l.changes(&api.Changes{DeleteStacks: []string{"s"}})
 	if all := l.View().Networks(); len(all) != 0 {
 		t.Errorf("left: %v", all)
+	}
+}
+
+// 50 global services on 100 nodes need more than the 4,093 addresses of a /20.
+func TestSubnetHasRoomForGlobalServices(t *testing.T) {
+	var fragments string // routes that leave no /18 of the pool free
+	for i := range 256 {
+		fragments += fmt.Sprintf(`routes: "10.%d.%d.0/24" `, 192+i/4, i%4*64)
+	}
+	for _, c := range []struct {
+		set    uint32
+		routes string
+		want   int
+	}{{13, "", 20}, {14, "", 18}, {14, fragments, 20}} {
+		h := &history{T: t, State: state.New(), set: c.set}
+		for i := range 100 {
+			h.applyText(`put_node {id: "n%d" name: "n%d" facts {plane {%s}}}`, i, i, c.routes)
+		}
+		stack := `networks {name: "n"} `
+		for i := range 50 {
+			stack += fmt.Sprintf(`services {name: "s%02d" mode: "global" task {networks: "n"}} `, i)
+		}
+		h.declare(stack)
+		require.Equal(t, c.want, netip.MustParsePrefix(h.View().Network("app/n").Subnet).Bits(), "set %d", c.set)
 	}
 }
