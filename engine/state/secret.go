@@ -183,18 +183,30 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	return nil
 }
 
-// checkNoServiceUses returns a refusal if the tasks or routes of a service name a secret. The secret's owner is a
-// stack, or "" for the cluster. It compares names and not digests, so a stack's ordinary secret with the same name also
-// keeps the cluster's from being removed.
+// ignoresNamesakes is the command set since which an ordinary secret of a stack doesn't keep the cluster's secret of
+// the same name from being removed.
+const ignoresNamesakes = 14
+
+// usesNamesakeInstead reports whether a stack has a secret with the same name as one of the cluster, and doesn't need
+// the cluster's.
+func (w *writer) usesNamesakeInstead(stack, name string) bool {
+	hasNamesake := len(w.SecretValues(stack, name)) > 0
+	if w.set < ignoresNamesakes {
+		hasNamesake = w.HasOwnSecret(stack, name)
+	}
+	return hasNamesake && !w.usesSecret(stack, "", name)
+}
+
+// checkNoServiceUses returns a refusal if the tasks or routes of a service name a secret.
 func (w *writer) checkNoServiceUses(owner, name string) error {
-	// A stack that has switched to its own value names the secret too, but doesn't need the cluster's value.
-	onlyUsesOwn := map[string]bool{}
-	for _, st := range w.Stacks() {
-		onlyUsesOwn[st.Name] = owner == "" && w.HasOwnSecret(st.Name, name) && !w.usesSecret(st.Name, "", name)
+	meansThisSecret := map[string]bool{owner: true} // by stack
+	if owner == "" {
+		for _, st := range w.Stacks() {
+			meansThisSecret[st.Name] = !w.usesNamesakeInstead(st.Name, name)
+		}
 	}
 	for _, svc := range w.Services() {
-		canSeeSecret := owner == "" || svc.Stack == owner
-		if !canSeeSecret || onlyUsesOwn[svc.Stack] {
+		if !meansThisSecret[svc.Stack] {
 			continue
 		}
 		for _, ref := range svc.Spec.GetTask().GetSecrets() {

@@ -164,3 +164,19 @@ func TestRollbackOfRepeatedSecretValues(t *testing.T) {
 		require.Equal(t, c.want, current(), "%s in set %d", c.values, c.set)
 	}
 }
+
+// A stack's secret doesn't keep the cluster's secret of the same name from being removed.
+func TestRemovingASecretWithANamesake(t *testing.T) {
+	for _, c := range []struct {
+		set     uint32
+		uses    string
+		refused bool
+	}{{14, "stack", false}, {14, "cluster", true}, {13, "stack", true}} {
+		h := &history{T: t, State: state.New(), set: c.set}
+		h.applyText(`put_secret {name: "pw" digest: "cluster" sealed: "x"}`)
+		h.declare(`services {name: "web" task {secrets {name: "pw" digest: "` + c.uses + `"}}}`)
+		h.applyText(`put_secret {stack: "app" name: "pw" digest: "stack" sealed: "x"}`)
+		remove := parse(t, &api.Command{}, fmt.Sprintf(`version: %d remove_secret {id: "/pw"}`, c.set))
+		require.Equal(t, c.refused, h.Apply(h.index+1, remove).Err != nil, "%+v", c)
+	}
+}
