@@ -30,29 +30,53 @@ type Loader struct {
 }
 
 // LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks). A restore prefers a service of its
-// destination. If none of those clearly fits (see bestLoader), it falls back to the origin's service. If that is gone
-// too, the error asks for a service with the origin's name, even if others mount the destination.
+// destination. If none of those clearly fits (see bestLoader), it falls back to the origin's service.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	origin := v.originOfDump(run)
 	destination := destinationOf(run)
 	chosen := origin.loader
+	var candidates []*Loader
 	// Search if the data goes to another volume, or if the origin's service is gone, as after a rename.
 	if run.Kind == api.RunRestore && (destination != run.Subject || origin.loader == nil) {
-		candidates := v.loadersOf(destination, run.Backup, run.NodeName)
+		candidates = v.loadersOf(destination, run.Backup, run.NodeName)
 		if best := bestLoader(candidates, origin); best != nil {
 			chosen = best
 		}
 	}
 	if chosen == nil {
-		stack, volume, _ := strings.Cut(destination, "/")
-		return nil, fmt.Errorf("backup %s needs the service %q that mounts volume %s, and stack %s has none: deploy a "+
-			"playbook with it, then try again", run.Backup.ShortID(), origin.service, volume, stack)
+		return nil, noLoaderError(run, origin.service, candidates)
 	}
 	chosen.Names.ID = run.Subject + "#" + run.Id // stands in for the id of a task
 	if chosen.Command == nil {                   // its volume declares no dumps of its own
 		chosen.Command = origin.command
 	}
 	return chosen, nil
+}
+
+// noLoaderError says why no service can load a run's dump, which was made by the named service.
+func noLoaderError(run *api.BackupRun, service string, candidates []*Loader) error {
+	stack, volume, _ := strings.Cut(destinationOf(run), "/")
+	var writers []string
+	for _, l := range writersAmong(candidates) {
+		writers = append(writers, l.Service.Name)
+	}
+	if len(writers) > 1 {
+		return fmt.Errorf("cannot tell which service should load backup %s, because several services of stack %s "+
+			"write to volume %s (%s): deploy a playbook that backs the volume up with a dump of one of them, "+
+			"then try again", run.Backup.ShortID(), stack, volume, strings.Join(writers, ", "))
+	}
+	return fmt.Errorf("backup %s needs the service %q that mounts volume %s, and stack %s has none: deploy a "+
+		"playbook with it, then try again", run.Backup.ShortID(), service, volume, stack)
+}
+
+// writersAmong returns the loaders whose services run all the time and may write to the volume.
+func writersAmong(all []*Loader) (writers []*Loader) {
+	for _, l := range all {
+		if !l.Mount.ReadOnly && l.Service.Spec.Mode != api.ModeJob {
+			writers = append(writers, l)
+		}
+	}
+	return writers
 }
 
 // dumpOrigin is how a dump is loaded on the volume that it was made of.
@@ -96,13 +120,10 @@ func destinationOf(run *api.BackupRun) string {
 
 // bestLoader returns the candidate that should load a dump, or nil if that isn't clear.
 func bestLoader(candidates []*Loader, origin dumpOrigin) *Loader {
-	var writers []*Loader
+	writers := writersAmong(candidates)
 	for _, l := range candidates {
 		if l.Command != nil && l.Declared.Backup.Service == l.Service.Name { // only a declared backup gives a command
 			return l // the volume declares its own dumps, with this service
-		}
-		if !l.Mount.ReadOnly && l.Service.Spec.Mode != api.ModeJob {
-			writers = append(writers, l)
 		}
 	}
 	// The loader gets the origin's command, which a program that only looks at the files, such as a file browser, can't
