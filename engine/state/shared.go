@@ -78,7 +78,7 @@ func composeName(networks []*api.NetworkSpec, name string) string {
 }
 
 // UsersElsewhere returns the ids of the services of other stacks that are on a network, or will be, or may be rolled
-// back to it, sorted. It also lists the consoles on the network, including those of the network's own stack.
+// back to it, sorted. It also lists those stacks' consoles on the network.
 func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 	if !n.Spec.GetShared() && n.Spec.GetComposeName() == "" {
 		return nil // no other stack can have joined it

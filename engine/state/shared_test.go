@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
@@ -176,4 +177,13 @@ func drawShared(t *rapid.T, v state.View, stack string) *api.Command {
 		Release:  &api.Release{Stack: stack, Spec: s},
 		Versions: map[string]string{"web": spec.Version(task)}, BaseRelease: v.Stack(stack).GetRelease(),
 	}}}
+}
+
+func TestOwnConsoleIsNoUserElsewhere(t *testing.T) {
+	h := &history{T: t, State: state.New(), set: state.CommandSet}
+	h.applyText(`put_node {id: "a" name: "a"}`)
+	h.declare(`networks {name: "n" shared: true} services {name: "web" task {networks: "n"}}`)
+	h.applyText(`start_console {service_id: "app/web" number: 1 node_id: "a" task {networks: "n"}}`)
+	require.NotEmpty(t, h.View().Consoles()[0].Addresses)
+	require.Empty(t, h.View().UsersElsewhere(h.View().Network("app/n")))
 }
