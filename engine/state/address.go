@@ -61,9 +61,9 @@ func (v View) isAddressTaken(network, address string) bool {
 
 func addressKey(network, address string) string { return network + " " + address }
 
-// attach allocates a task's addresses in the networks of its version, all or none; a task that has
+// allocateTaskAddresses allocates a task's addresses in the networks of its version, all or none; a task that has
 // addresses keeps them. It returns the reason if a network is full, see WhyNoAddress.
-func (w *writer) attach(t *api.Task) *api.Phrase {
+func (w *writer) allocateTaskAddresses(t *api.Task) *api.Phrase {
 	if len(t.Addresses) > 0 {
 		return nil
 	}

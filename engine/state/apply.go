@@ -17,7 +17,7 @@ type writer struct {
 	release uint64                 // the number of the release that the entry has created, if any
 	strings interner
 
-	fullNetworks    map[string]*api.Phrase // why tasks can get no addresses, by the id of their version; see attach
+	fullNetworks    map[string]*api.Phrase // why tasks can get no addresses, by the id of their version
 	mayChangeRoutes bool                   // a route may be gone, so Apply has to call pruneMaintenance
 }
 
@@ -157,7 +157,7 @@ func (w *writer) changeStack(st *api.Stack, action string) error {
 	case api.StackStart:
 		if st.Stopped && !st.Removed {
 			for _, svc := range w.ServicesOf(st.Name) {
-				w.reopenRollout(svc) // its deadlines may have passed meanwhile
+				w.renewRolloutDeadlines(svc) // its deadlines may have passed meanwhile
 			}
 		}
 		st.Stopped = false

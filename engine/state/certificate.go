@@ -107,7 +107,7 @@ func (w *writer) putCertificate(cert *api.Certificate) {
 	w.put(certTable, cert)
 	if isFirstChain { // a route may have waited for it before it takes over; see AwaitsCertificate
 		for _, svc := range find[*api.Service](w.View, servicesByFeature, takesOverHost+cert.Name) {
-			w.noteServing(svc)
+			w.noteWaitingHandOvers(svc)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (w *writer) applyChanges(c *api.Changes) error {
 		w.changeTask(ch)
 	}
 	for _, s := range c.Services {
-		w.changeService(s)
+		w.changeJobRun(s)
 	}
 	for _, r := range c.Releases {
 		w.changeRelease(r)
@@ -54,7 +54,7 @@ func (w *writer) applyDeletions(c *api.Changes) {
 	for _, id := range c.DeleteTasks {
 		if t := w.Task(id); t != nil {
 			w.delete(taskTable, t)
-			w.forgetConsole(t) // a console has a version of its own, which goes with it
+			w.deleteConsoleVersion(t)
 		}
 	}
 	for _, id := range c.DeleteSlots {
@@ -70,8 +70,8 @@ func (w *writer) applyDeletions(c *api.Changes) {
 	}
 }
 
-// changeService starts or ends a run of a job.
-func (w *writer) changeService(c *api.ServiceChange) {
+// changeJobRun starts or ends a run of a job.
+func (w *writer) changeJobRun(c *api.ServiceChange) {
 	old := w.Service(c.GetId())
 	if old == nil || c.Run == nil {
 		return
@@ -115,14 +115,16 @@ func (w *writer) deleteStack(name string) {
 	}
 	// The volumes come first, because the secrets depend on whether any of their rows stay.
 	w.trashPreviewVolumes(st)
-	w.settleVolumes(name)
+	for _, row := range w.VolumesOf(name) {
+		w.applyRemovalPolicy(row)
+	}
 	// Only the releases know which secrets were generated, so they mark those before the secrets are pruned.
 	for _, r := range w.Releases(name) {
-		w.markSecretsOfVolumes(r)
+		w.markGeneratedSecrets(r)
 		w.delete(releaseTable, r)
 	}
 	w.pruneSecretsAndAliases(name)
-	w.settleSecrets(name)    // the values that stay no longer refer to the deleted releases
+	w.detachSecretsFromReleases(name)
 	if st.ExpiresAt != nil { // the values that an operator has set for a preview expire, unless it returns
 		w.setOwnSecretDeadlines(name, w.ownSecretDeadline())
 	}
@@ -131,5 +133,5 @@ func (w *writer) deleteStack(name string) {
 	}
 	w.declareWebhooks(name, nil) // deletes the webhooks of its playbook
 	w.delete(stackTable, st)
-	w.forgetBundles() // after the releases, which refer to them
+	w.pruneBundles() // after the releases, which refer to them
 }

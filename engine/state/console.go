@@ -40,21 +40,21 @@ func (w *writer) startConsole(c *api.StartConsole) error {
 	if c.Task == nil {
 		return refuse(Invalid, "a console needs a task")
 	}
-	// The version comes first, because mayStart and attach read it.
+	// The version comes first, because mayStart and allocateTaskAddresses read it.
 	w.put(versionTable, &api.Version{Id: versionOf(t), ServiceId: svc.Id, Hash: t.Version, Task: c.Task})
 	// Its number may have been taken, its node removed, or its volumes moved since the command was made.
 	if w.Task(id) != nil || w.Node(t.NodeId) == nil || !w.mayStart(t) {
 		return refuse(Stale, "the cluster has changed while the console was being opened: try again")
 	}
-	if full := w.attach(t); full != nil {
+	if full := w.allocateTaskAddresses(t); full != nil {
 		return refuse(InUse, "cannot open a console: %s", phrase.Text(full))
 	}
 	w.putTask(nil, t)
 	return nil
 }
 
-// forgetConsole deletes the version of a deleted task, if that was a console.
-func (w *writer) forgetConsole(t *api.Task) {
+// deleteConsoleVersion deletes the version of a deleted task, if that was a console.
+func (w *writer) deleteConsoleVersion(t *api.Task) {
 	if t.Console != nil {
 		w.delete(versionTable, w.Version(t.ServiceId, t.Version))
 	}

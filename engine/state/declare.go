@@ -43,7 +43,7 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		return u.action
 	}
 	if u.dropRollout {
-		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
+		w.supersedeRollout(old, phrase.NewerRelease)
 	}
 
 	svc := shallowService(old)
@@ -64,8 +64,8 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 		}
 	case startRollout:
 		// A canary that gets 5% of the traffic would get a full share once its rollout ends, so it is stopped first.
-		w.stopShieldedSurges(old, current)
-		w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease)
+		w.stopCanaries(old, current)
+		w.supersedeRollout(old, phrase.NewerRelease)
 		rollout := w.newRollout(r, s, version)
 		rollout.FromVersion, rollout.From = w.rollbackTarget(old, current, d)
 		// If this release is a rollback or interrupts one, that target may be the very version that is being left, or
@@ -81,13 +81,13 @@ func (w *writer) putService(r *api.Release, s *api.ServiceSpec, version string, 
 	case keepSpec:
 		svc.Release = r.Number
 	}
-	w.keepCount(old, svc) // the count that autoscale has chosen
+	w.carryOverScale(old, svc)
 	w.noteComposeNames(svc, s)
 	w.putServiceRow(svc)
 
 	// The service's row is complete. The rest changes other rows.
-	w.retryTasks(r, svc)  // failing tasks get a fresh start with every release
-	w.forgetVersions(svc) // keeps the versions of the rollout, which must be stored by now
+	w.retryTasks(r, svc) // failing tasks get a fresh start with every release
+	w.pruneVersions(svc) // keeps the versions of the rollout, which must be stored by now
 	return u.action
 }
 
@@ -129,7 +129,7 @@ func (w *writer) classifyDeclaration(
 	d.newVersion = version != old.Version
 	// A job is compared by its spec alone, because jobAction looks at its version separately.
 	d.unchanged = (d.job || !d.newVersion) && isSameSpec(old.Spec, s)
-	oldCount, newCount := Replicas(old), countUnder(old, s)
+	oldCount, newCount := Replicas(old), replicasWithSpec(old, s)
 	d.recounted = newCount != oldCount || hasOtherBounds(old.Spec, s)
 	d.grows = newCount > oldCount
 	d.rerun = !d.newVersion && isStartedByReleases(s.Job) && w.retriesRun(r, old)
@@ -155,7 +155,7 @@ func (w *writer) classifyDeclaration(
 		// The slots of a new service have no version until its first rollout has run its jobs; see addFirstRollout.
 		d.unstarted = !slices.ContainsFunc(w.SlotsOf(old.Id), func(slot *api.Slot) bool { return slot.Version != "" })
 	}
-	isRollback := PaceOf(r, s.Name) != ""
+	isRollback := isRollbackOf(r, s.Name)
 	switch {
 	case mayGiveUpRollback(current): // nobody knows yet which version the service ends up with
 		d.overtakes = true
@@ -168,13 +168,13 @@ func (w *writer) classifyDeclaration(
 }
 
 // rollbackTarget returns the version and the spec that a new rollout of old goes back to if it fails. That is usually
-// the stable spec, but without a count of 0 that would stop a running service (keepRunning).
+// the stable spec, but without a count of 0 that would stop a running service (withoutOperatorsZero).
 func (w *writer) rollbackTarget(
 	old *api.Service, current *api.Rollout, d declaration,
 ) (version string, s *api.ServiceSpec) {
 	switch {
 	case !d.unproven:
-		return old.StableVersion, w.keepRunning(old, old.StableSpec)
+		return old.StableVersion, w.withoutOperatorsZero(old, old.StableSpec)
 	case d.judged && d.open && current.From != nil: // judged only keeps older log entries applying as they did
 		// Three releases come within seconds, and none has succeeded. The service's own version is the second one,
 		// which is only half rolled out, so go back to where that started. See the transcript superseded_unproven.

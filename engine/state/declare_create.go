@@ -30,7 +30,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 	}
 	if old != nil {
 		w.inherit(old, svc)
-		w.endRollout(old, api.OutcomeSuperseded, phrase.DeclaredAgain)
+		w.supersedeRollout(old, phrase.DeclaredAgain)
 		w.resetSlots(svc)
 	}
 	if when == stableAtOnce {
@@ -45,7 +45,7 @@ func (w *writer) createService(r *api.Release, old *api.Service, s *api.ServiceS
 	if old.GetRemoved() {
 		predecessor = nil // the count that autoscale had chosen has gone with it
 	}
-	w.keepCount(predecessor, svc)
+	w.carryOverScale(predecessor, svc)
 	// A sleeping service wakes for a new version, to show whether that works. With stableAtOnce, no rollout does that,
 	// so it gets a count of 1 here. In a stopped stack, the task then starts with the stack.
 	if when == stableAtOnce && version != predecessor.GetVersion() {

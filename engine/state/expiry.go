@@ -117,9 +117,10 @@ func (w *writer) isDisposableRun(run *api.BackupRun) bool {
 	return row != nil && isCreatedByOrch(row) && w.Stack(row.Stack()).GetExpiresAt() != nil
 }
 
-// reclaimBackups stops the countdown of the disposable backups of a stack that gets a release. If the stack no longer
-// has a ttl, they become permanent. The rows get new epochs, so an expiry that the leader has just planned is refused.
-func (w *writer) reclaimBackups(st *api.Stack) {
+// cancelBackupExpiry stops the countdown of the disposable backups of a stack that gets a release. If the stack no
+// longer has a ttl, they become permanent. The rows get new epochs, so an expiry that the leader has just planned is
+// refused.
+func (w *writer) cancelBackupExpiry(st *api.Stack) {
 	prefix := api.VolumeID(st.Name, "")
 	hasTTL := st.ExpiresAt != nil
 	for _, b := range list[*api.Backup](w.View, backupTable, prefix) {

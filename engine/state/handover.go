@@ -209,9 +209,9 @@ func (w *writer) noteHandOvers(stack string) {
 	}
 }
 
-// noteServing is called when a service gets a task in rotation or a certificate. That may be the last thing that one of
-// its routes needs to take over. svc may be nil.
-func (w *writer) noteServing(svc *api.Service) {
+// noteWaitingHandOvers is called when a service gets a task in rotation or a certificate. That may be the last thing
+// that one of its routes needs to take over. svc may be nil.
+func (w *writer) noteWaitingHandOvers(svc *api.Service) {
 	isWaiting := func(r *api.RouteSpec) bool { return r.TakeOver != "" && !w.HasTakenOver(svc.Stack, r) }
 	if slices.ContainsFunc(svc.GetSpec().GetRoutes(), isWaiting) {
 		w.noteHandOvers(svc.Stack)

@@ -45,7 +45,7 @@ func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
 			return oldestIsFromPlaybook // r doesn't have the 0, so the release after it has set it
 		}
 		oldestIsFromPlaybook = IsDeploy(r)
-		if oldestIsFromPlaybook && !keepsCounts(r) {
+		if oldestIsFromPlaybook && !isRunWithKeep(r) {
 			return true // without --keep, all counts are the playbook's own
 		}
 	}
@@ -67,10 +67,10 @@ func (v View) baseOf(r *api.Release) *api.Release {
 	return before
 }
 
-// keepRunning returns the spec that svc gets if it is automatically rolled back to s, its stable one. It keeps its
-// count as KeptReplicas says, but only if one of its tasks serves: otherwise the 0 stops nothing that works. An
+// withoutOperatorsZero returns the spec that svc gets if it is automatically rolled back to s, its stable one. It keeps
+// its count as KeptReplicas says, but only if one of its tasks serves: otherwise the 0 stops nothing that works. An
 // operator's rollback calls KeptReplicas from its draft, without this condition.
-func (w *writer) keepRunning(svc *api.Service, s *api.ServiceSpec) *api.ServiceSpec {
+func (w *writer) withoutOperatorsZero(svc *api.Service, s *api.ServiceSpec) *api.ServiceSpec {
 	if w.set < keepsRunning {
 		return s
 	}

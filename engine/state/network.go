@@ -139,10 +139,10 @@ func (w *writer) subnetForServices(n *api.Network, services []*api.ServiceSpec, 
 	return w.subnetFromPool(n, required, taken)
 }
 
-// forgetNetworks deletes the networks that neither the release, nor a queued one, nor a version that may run, nor
+// pruneNetworks deletes the networks that neither the release, nor a queued one, nor a version that may run, nor
 // another stack refers to. It only runs when a release begins, so a network that the outgoing tasks still use stays
 // until a later release.
-func (w *writer) forgetNetworks(r *api.Release) {
+func (w *writer) pruneNetworks(r *api.Release) {
 	used := map[string]bool{}
 	for _, n := range r.Spec.Networks {
 		// A network that has become external no longer needs its row. But the loops below go by the name alone, so the

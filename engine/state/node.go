@@ -87,7 +87,7 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 		}
 		return refuse(NotFound, "no node %q", r.GetId())
 	}
-	w.forgetVolumesOn(n.Id) // deletes the rows without data first, so that only the others are abandoned
+	w.deleteRowsWithoutData(n.Id) // first, so that only the others are abandoned
 	if r.AbandonVolumes {
 		if err := w.abandonVolumes(n.Id, n.Name); err != nil {
 			return err

@@ -60,10 +60,10 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	if st.GetRemoved() {
 		// The stack is deployed again before its removal has ended. It loses the same volumes as it would have then.
 		w.trashPreviewVolumes(st)
-		w.discardVolumes(r.Stack)
+		w.trashDisposableVolumes(r.Stack)
 	}
 	st = w.stackWithRelease(st, p)
-	w.reclaimBackups(st) // a preview's backups stop expiring; this needs the new ttl in st
+	w.cancelBackupExpiry(st)
 	w.putVolumeNames(r.Stack, p.VolumeNames)
 
 	r = w.newRelease(r, st.Release)
@@ -80,7 +80,7 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 	if isNewStack {
 		// It may reuse the generated secrets that an earlier stack of this name has left. They are deleted with its
 		// last volume or backup, perhaps since the plan. A stack that is still being removed can't lose them that way.
-		if err := w.checkKeptSecrets(r); err != nil {
+		if err := w.checkGeneratedSecrets(r); err != nil {
 			return err
 		}
 	}
@@ -94,8 +94,8 @@ func (w *writer) putRelease(p *api.PutRelease) error {
 		return nil
 	}
 	w.beginRelease(st, r, p.Versions, p.KeepStopped)
-	if w.set >= forgetsSecrets {
-		w.forgetSecrets(r.Stack) // after beginRelease has deleted old releases and versions
+	if w.set >= prunesUnusedSecrets {
+		w.pruneUnusedSecrets(r.Stack) // after beginRelease has deleted old releases and versions
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (w *writer) newRelease(proposed *api.Release, number uint64) *api.Release {
 func (w *writer) putReleaseSecrets(r *api.Release, values []*api.SecretValue) error {
 	w.setOwnSecretDeadlines(r.Stack, nil) // they only expire while the stack is gone
 	for _, value := range values {
-		if value.GetReplaces() != "" { // a rotation, which returnSecrets undoes if the release is rolled back
+		if value.GetReplaces() != "" { // a rotation, which undoSecretRotations undoes if the release is rolled back
 			value = proto.CloneOf(value)
 			value.ReleasedIn, value.Release = r.Stack, r.Number
 		}
@@ -225,15 +225,15 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 
 	// The rest reads the rows as they are now: which routes take over from other stacks, and what is no longer needed.
 	w.noteHandOvers(r.Stack)
-	w.forgetNetworks(r)
-	w.forgetReleases(r.Stack)
+	w.pruneNetworks(r)
+	w.pruneReleases(r.Stack)
 }
 
 // declareServices updates the services that a release declares, and adds a step for each one that needs it.
 func (w *writer) declareServices(r *api.Release, versions map[string]string, stopped bool) {
 	for _, s := range r.Spec.Services {
 		action := w.putService(r, s, versions[s.Name], stopped)
-		if s.Mode == api.ModeJob && PaceOf(r, s.Name) != "" { // an operator's rollback may skip the job
+		if s.Mode == api.ModeJob && isRollbackOf(r, s.Name) { // an operator's rollback may skip the job
 			action = w.rollBackJob(r, s.Name, action)
 		}
 		if action != "" {
@@ -282,7 +282,7 @@ func (w *writer) beginFirstSteps(r *api.Release) {
 
 // removeService marks a service as removed. The control loop then stops its tasks, and finally deletes its row.
 func (w *writer) removeService(old *api.Service) {
-	w.endRollout(old, api.OutcomeSuperseded, phrase.ServiceRemoved)
+	w.supersedeRollout(old, phrase.ServiceRemoved)
 	svc := shallowService(old)
 	svc.Removed, svc.UpdatedAt = true, w.now
 	w.put(serviceTable, svc)

@@ -46,7 +46,7 @@ func (v View) goesBackWithData(r *api.Release, old *api.Service, s *api.ServiceS
 // switchService gives a service its version at once, without a rollout. That version also becomes stable, because no
 // automatic rollback may bring back a version that doesn't fit the data.
 func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) {
-	w.endRollout(old, api.OutcomeSuperseded, phrase.NewerRelease) // createService would give another reason
+	w.supersedeRollout(old, phrase.NewerRelease) // createService would give another reason
 	w.createService(r, old, s, version, stableAtOnce)
 }
 

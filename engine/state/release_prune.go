@@ -7,8 +7,8 @@ import "orch/engine/api"
 // keptReleases is how many releases of each stack are kept for rollbacks.
 const keptReleases = 10
 
-// forgetVersions deletes the versions that no slot, task or rollback refers to.
-func (w *writer) forgetVersions(svc *api.Service) {
+// pruneVersions deletes the versions that no slot, task or rollback refers to.
+func (w *writer) pruneVersions(svc *api.Service) {
 	used := map[string]bool{svc.Version: true, svc.StableVersion: true}
 	if r := w.Rollout(svc.RolloutId); r != nil {
 		used[r.FromVersion], used[r.ToVersion] = true, true
@@ -26,9 +26,9 @@ func (w *writer) forgetVersions(svc *api.Service) {
 	}
 }
 
-// forgetReleases deletes the oldest releases, except those that a service still runs or could be
+// pruneReleases deletes the oldest releases, except those that a service still runs or could be
 // rolled back to, and then unreferenced bundles.
-func (w *writer) forgetReleases(stack string) {
+func (w *writer) pruneReleases(stack string) {
 	needed := map[uint64]bool{w.Stack(stack).GetStableRelease(): true}
 	for _, s := range w.ServicesOf(stack) {
 		needed[s.Release] = true
@@ -42,15 +42,15 @@ func (w *writer) forgetReleases(stack string) {
 	all := w.Releases(stack)
 	for i, r := range all {
 		if len(all)-i > keptReleases && !needed[r.Number] {
-			w.markSecretsOfVolumes(r) // only the release says which secrets are generated, and so stay with the data
+			w.markGeneratedSecrets(r)
 			w.delete(releaseTable, r)
 		}
 	}
-	w.forgetBundles()
+	w.pruneBundles()
 }
 
-// forgetBundles deletes the bundles that neither a release nor the newest rollout of a service refers to.
-func (w *writer) forgetBundles() {
+// pruneBundles deletes the bundles that neither a release nor the newest rollout of a service refers to.
+func (w *writer) pruneBundles() {
 	used := map[string]bool{}
 	for _, st := range w.Stacks() {
 		for _, r := range w.Releases(st.Name) {

@@ -20,8 +20,8 @@ const retriesFailures = 11
 // rollout of a service; see decideUpdate.
 const retriesFirstRollouts = 12
 
-// keepsCounts reports whether a playbook's release has the replica counts that operators had set.
-func keepsCounts(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
+// isRunWithKeep reports whether a playbook's release has the replica counts that operators had set.
+func isRunWithKeep(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
 
 // NeedsRetry reports whether deploying a stack's playbook again would give a service a new attempt.
 func (v View) NeedsRetry(stack string) bool {

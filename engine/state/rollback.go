@@ -31,6 +31,9 @@ func PaceOf(r *api.Release, service string) string {
 	return r.GetPace()
 }
 
+// isRollbackOf reports whether a release is an operator's rollback that includes a service.
+func isRollbackOf(r *api.Release, service string) bool { return PaceOf(r, service) != "" }
+
 func skipsStrategy(pace string) bool { return pace == api.PacePolicy || pace == api.PaceNow }
 
 // SkipsTurn reports whether a service goes back without waiting for jobs and for the updates of others. r may be nil.
@@ -80,7 +83,7 @@ func (v View) SkipsJob(r *api.Release, job string) bool {
 	if v.isAheadOfData(r.Stack, target) {
 		return false // the rollback really goes forward, so the data may lack the job's work
 	}
-	return v.hasSettingSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks)
+	return v.hasJobSettingSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks)
 }
 
 // isAheadOfData reports whether a release is newer than the one that a stack's data is known to fit.
@@ -103,16 +106,17 @@ func (v View) isAheadOfData(stack string, release uint64) bool {
 func (v View) JobsAfterRollback(r *api.Release, s *api.ServiceSpec) (jobs []string) {
 	target := targetRelease(r, s.Name)
 	for _, job := range s.GetUpdate().GetAfter() {
-		if v.hasSettingSince(r, target, job, (*api.JobPolicy).GetFollowsRollbacks) && !v.SkipsJob(r, job) {
+		if v.hasJobSettingSince(r, target, job, (*api.JobPolicy).GetFollowsRollbacks) && !v.SkipsJob(r, job) {
 			jobs = append(jobs, job)
 		}
 	}
 	return jobs
 }
 
-// hasSettingSince reports whether a job has a setting in the rollback r, or in any release since its target. If release
-// 4 has added that a migration skips rollbacks, that also holds for a rollback to release 3, whose spec doesn't say so.
-func (v View) hasSettingSince(r *api.Release, target uint64, job string, setting func(*api.JobPolicy) bool) bool {
+// hasJobSettingSince reports whether a job has a setting in the rollback r, or in any release since its target. If
+// release 4 has added that a migration skips rollbacks, that also holds for a rollback to release 3, whose spec doesn't
+// say so.
+func (v View) hasJobSettingSince(r *api.Release, target uint64, job string, setting func(*api.JobPolicy) bool) bool {
 	hasSetting := func(release *api.Release) bool { return setting(spec.Find(release.Spec.Services, job).GetJob()) }
 	if hasSetting(r) {
 		return true
@@ -203,10 +207,10 @@ func (v View) servesEverywhere(svc *api.Service, version string) bool {
 	return v.Declared(svc.GetId()) > 0
 }
 
-// stopShieldedSurges stops the surges of a rollout that is being superseded, if that rollout splits the traffic. The
+// stopCanaries stops the surges of a rollout that is being superseded, if that rollout splits the traffic. The
 // split ends with the rollout, so a canary with 5% would otherwise get a full share until the next entry. The surges
 // are left alone unless the old version serves in every slot. r may be nil.
-func (w *writer) stopShieldedSurges(svc *api.Service, r *api.Rollout) {
+func (w *writer) stopCanaries(svc *api.Service, r *api.Rollout) {
 	if w.set < PacesRollbacks || !TrafficOf(r).Steered || !w.servesEverywhere(svc, r.FromVersion) {
 		return
 	}

@@ -82,16 +82,14 @@ func openOp(r *api.Rollout) *api.Op {
 // replaceLastOp replaces the last op in r, which is a copy of a rollout's row.
 func replaceLastOp(r *api.Rollout, op *api.Op) { r.Journal[len(r.Journal)-1] = op }
 
-// endRollout ends the service's rollout if one is in progress. A halted one keeps waiting for its operator, unless
-// the outcome is that it is superseded.
-func (w *writer) endRollout(svc *api.Service, outcome string, reason *api.Phrase) {
-	r := w.Rollout(svc.RolloutId)
-	if !isUnfinished(r) {
-		return
+// supersedeRollout ends the service's rollout if that is in progress or halted.
+func (w *writer) supersedeRollout(svc *api.Service, reason *api.Phrase) {
+	if r := w.Rollout(svc.RolloutId); isUnfinished(r) {
+		w.endRollout(r, api.OutcomeSuperseded, reason)
 	}
-	if Halted(r) && outcome != api.OutcomeSuperseded {
-		return
-	}
+}
+
+func (w *writer) endRollout(r *api.Rollout, outcome string, reason *api.Phrase) {
 	r = shallowRollout(r)
 	r.Outcome, r.EndedAt = outcome, w.now
 	r.Reason, r.ReasonPhrase = w.textOrPhrase(reason)
@@ -138,7 +136,7 @@ func (w *writer) advanceRollout(a *api.RolloutAdvance) {
 
 	w.putRolloutSlots(r, a.Slots)
 	if a.Run != nil { // the op starts a job, such as a migration
-		w.changeService(a.Run)
+		w.changeJobRun(a.Run)
 	}
 }
 
@@ -198,8 +196,8 @@ func (w *writer) beginRollout(r *api.Rollout) {
 	if r.To != nil { // newRollout always sets it
 		svc.Spec = r.To
 	}
-	w.keepCount(w.Service(svc.Id), svc) // the count that autoscale has chosen, within the new bounds
-	w.wakeFor(r.Release, svc)           // without a task, any version would succeed
+	w.carryOverScale(w.Service(svc.Id), svc)
+	w.wakeFor(r.Release, svc) // without a task, any version would succeed
 	// A rollout that an operator has retried or resumed has its deadline already.
 	if r.Deadline == nil {
 		w.setDeadline(r)
@@ -281,7 +279,7 @@ func (w *writer) revertService(r *api.Rollout) {
 	svc.Version = r.FromVersion
 	svc.UpdatedAt = w.now
 	w.noteSchedule(old, svc) // From may be the spec of a job, whose schedule then counts from now
-	w.keepCount(old, svc)
+	w.carryOverScale(old, svc)
 	if r.FromRelease > 0 { // From isn't the stable spec; see adjustRollbackTarget
 		svc.Release = r.FromRelease
 	} else if svc.StableRelease > 0 {
@@ -290,9 +288,9 @@ func (w *writer) revertService(r *api.Rollout) {
 	w.put(serviceTable, svc)
 }
 
-// reopenRollout drops the open op of a service's rollout when its stack starts again, as the op's deadline
+// renewRolloutDeadlines drops the open op of a service's rollout when its stack starts again, as the op's deadline
 // has passed while the stack was stopped. The op begins again.
-func (w *writer) reopenRollout(svc *api.Service) {
+func (w *writer) renewRolloutDeadlines(svc *api.Service) {
 	old := w.Rollout(svc.RolloutId)
 	if old == nil || old.Outcome != "" {
 		return

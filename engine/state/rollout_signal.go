@@ -37,7 +37,7 @@ func (w *writer) signalRollout(s *api.SignalRollout) error {
 	}
 	switch s.Signal {
 	case api.SignalPause:
-		return w.pauseRollout(svc, r, s)
+		return w.pauseRollout(r, s)
 	case api.SignalResume:
 		return w.resumeRollout(svc, r, s)
 	case api.SignalRetry:
@@ -59,11 +59,11 @@ func refuseForOutcome(s *api.SignalRollout, outcome string) error {
 	return cannot(s, "it "+phrase.Outcome(outcome))
 }
 
-func (w *writer) pauseRollout(svc *api.Service, r *api.Rollout, s *api.SignalRollout) error {
+func (w *writer) pauseRollout(r *api.Rollout, s *api.SignalRollout) error {
 	if r.Outcome != "" {
 		return refuseForOutcome(s, r.Outcome)
 	}
-	w.endRollout(svc, api.OutcomePaused, phrase.PausedBy(s.By))
+	w.endRollout(r, api.OutcomePaused, phrase.PausedBy(s.By))
 	return nil
 }
 

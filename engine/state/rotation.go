@@ -142,7 +142,7 @@ func (w *writer) putTask(old, t *api.Task) {
 	w.noteSnapshotWriter(old, t) // it may write what a snapshot of a volume lacks
 	if RotationOf(t) == In && RotationOf(old) != In {
 		// A route may now take over from another stack. That goes by the stored tasks, so it has to follow the put.
-		w.noteServing(w.Service(t.ServiceId))
+		w.noteWaitingHandOvers(w.Service(t.ServiceId))
 	}
 }
 

@@ -136,7 +136,7 @@ func (w *writer) changeScale(svc *api.Service, c *api.ScaleChange) {
 	c.At = w.now
 	w.noteSleepNode(svc, c)
 	pinned := c.Kind == api.ScalePin
-	if c.Kind == api.ScaleBounds { // from keepCount: new bounds may change a pinned count, but it stays pinned
+	if c.Kind == api.ScaleBounds { // from carryOverScale: new bounds may change a pinned count, but it stays pinned
 		pinned = svc.Scale.GetPinned()
 	}
 	earlier := svc.Scale.GetChanges()

@@ -10,8 +10,8 @@ import (
 // release, with two exceptions. The count is moved into the release's bounds. And a sleeping service is woken, because
 // only a task can show that the release works.
 
-// countUnder returns the count that a service would have with the spec s. old is nil if the service is new.
-func countUnder(old *api.Service, s *api.ServiceSpec) int32 {
+// replicasWithSpec returns the count that a service would have with the spec s. old is nil if the service is new.
+func replicasWithSpec(old *api.Service, s *api.ServiceSpec) int32 {
 	scale := old.GetScale()
 	if scale == nil && old.GetSpec().GetMode() == api.ModeReplicated {
 		// A service that gets autoscale starts from the fixed count that it had.
@@ -20,8 +20,9 @@ func countUnder(old *api.Service, s *api.ServiceSpec) int32 {
 	return Replicas(&api.Service{Spec: s, Scale: scale})
 }
 
-// keepCount sets the Scale of svc, a copy of the row old that may have another spec. old is nil if the service is new.
-func (w *writer) keepCount(old, svc *api.Service) {
+// carryOverScale sets the Scale of svc, a copy of the row old that may have another spec. old is nil if the service is
+// new.
+func (w *writer) carryOverScale(old, svc *api.Service) {
 	bounds := svc.Spec.GetAutoscale()
 	svc.Scale = old.GetScale()
 	if bounds == nil {
@@ -32,7 +33,7 @@ func (w *writer) keepCount(old, svc *api.Service) {
 		}
 		return
 	}
-	count := countUnder(old, svc.Spec)
+	count := replicasWithSpec(old, svc.Spec)
 	svc.Scale = &api.Scale{Count: count, Pinned: svc.Scale.GetPinned(), Changes: svc.Scale.GetChanges()}
 	// Record it in the history if the bounds have changed the count. Only a replicated service had one before.
 	if old.GetSpec().GetMode() == api.ModeReplicated && count != Replicas(old) {

@@ -20,9 +20,9 @@ import (
 // (ReleasedIn and Release). If release 5 rotates A to B, and release 6 supersedes it with C and is rolled back, these
 // links lead from C through B to A, which becomes current again.
 
-// returnsSecrets is the command set since which a rotated secret returns to its earlier value when the
+// undoesSecretRotations is the command set since which a rotated secret returns to its earlier value when the
 // release that brought the new one is rolled back.
-const returnsSecrets = 5
+const undoesSecretRotations = 5
 
 // SecretID returns the id of a secret, without the digest of its value: one of a stack, or (stack
 // "") one of the cluster, created with `orch secret create`.
@@ -50,7 +50,7 @@ func (w *writer) makeCurrent(s *api.SecretValue) {
 		if other.Current && other.Digest != s.Digest {
 			other = proto.CloneOf(other)
 			other.Current = false
-			if w.set >= returnsSecrets {
+			if w.set >= undoesSecretRotations {
 				other.RetiredAt = w.now
 			}
 			w.put(secretTable, other)
@@ -63,10 +63,10 @@ func (w *writer) makeCurrent(s *api.SecretValue) {
 	w.put(secretTable, s)
 }
 
-// returnSecrets undoes the rotations of a release that is being rolled back, and of the releases that it has
+// undoSecretRotations undoes the rotations of a release that is being rolled back, and of the releases that it has
 // superseded. A value stays if a release has succeeded with it.
-func (w *writer) returnSecrets(r *api.Release) {
-	if w.set < returnsSecrets {
+func (w *writer) undoSecretRotations(r *api.Release) {
+	if w.set < undoesSecretRotations {
 		return
 	}
 	stable := w.Stack(r.Stack).GetStableRelease()
@@ -108,13 +108,13 @@ func (w *writer) lastProvenValue(value *api.SecretValue, r *api.Release, stable 
 	return value
 }
 
-// settlesSecrets is the command set since which values forget the releases of a stack that is gone.
-const settlesSecrets = 12
+// detachesSecrets is the command set since which values forget the releases of a stack that is gone.
+const detachesSecrets = 12
 
-// settleSecrets detaches values from the releases of a stack that is gone. A new stack of that name counts its releases
-// from 1 again, and its rollbacks must not undo rotations that it never made.
-func (w *writer) settleSecrets(stack string) {
-	if w.set < settlesSecrets {
+// detachSecretsFromReleases detaches values from the releases of a stack that is gone. A new stack of that name counts
+// its releases from 1 again, and its rollbacks must not undo rotations that it never made.
+func (w *writer) detachSecretsFromReleases(stack string) {
+	if w.set < detachesSecrets {
 		return
 	}
 	for _, s := range slices.Concat(w.secretsOf(""), w.secretsOf(stack)) {

@@ -47,7 +47,7 @@ func (w *writer) putOwnSecret(s *api.SecretValue) {
 	}
 	w.makeCurrent(s)
 	if isGone {
-		w.pruneSecrets(s.Stack) // no release needs the value that it replaces
+		w.pruneLeftoverSecrets(s.Stack) // no release needs the value that it replaces
 	}
 }
 
@@ -86,8 +86,7 @@ func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error 
 			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
 	}
 	for _, s := range w.SecretValues(stack, name) {
-		// opensVolumes holds for a generated value, such as a password, that volumes or backups may still need.
-		if !isUsed && !w.opensVolumes(s) {
+		if !isUsed && !w.isNeededByData(s) {
 			w.delete(secretTable, s)
 			continue
 		}

@@ -12,20 +12,20 @@ import (
 //
 // A digest is a keyed hash of the secret's id and the value, so equal values of two secrets have different digests.
 
-// forgetsSecrets is the command set since which the values of a stack's secrets are deleted with
+// prunesUnusedSecrets is the command set since which the values of a stack's secrets are deleted with
 // the last release that refers to them. Before, they stayed until the stack was removed. putRelease checks it.
-const forgetsSecrets = 5
+const prunesUnusedSecrets = 5
 
 // retiredSecretRetention is how long a value of a secret of the cluster is kept at least after another one became
 // current: releases that were evaluated before may still refer to it.
 const retiredSecretRetention = time.Hour
 
-// forgetSecrets deletes the values of a stack's secrets that no kept release and no version refers to, except those
-// that an operator has set or its volumes need.
+// pruneUnusedSecrets deletes the values of a stack's secrets that no kept release and no version refers to, except
+// those that an operator has set or its volumes need.
 //
 // It may only be called in the entry of a new release. Another release may have been evaluated with these values, and
 // still be on its way. The new release makes that one stale, so it can't be stored with a value missing.
-func (w *writer) forgetSecrets(stack string) {
+func (w *writer) pruneUnusedSecrets(stack string) {
 	used := map[secretUse]bool{}
 	w.addUsedSecrets(stack, used)
 	for _, s := range w.secretsOf(stack) {
@@ -33,17 +33,17 @@ func (w *writer) forgetSecrets(stack string) {
 			w.delete(secretTable, s)
 		}
 	}
-	w.forgetRetiredSecrets()
+	w.pruneRetiredSecrets()
 }
 
 // outlivesReleases reports whether a value of a stack's secret stays although no release refers to it. A generated one
 // may be the only password to the data in the stack's volumes, and one that an operator has set is needed by the next
 // deployment.
-func (v View) outlivesReleases(s *api.SecretValue) bool { return v.opensVolumes(s) || isOwnSecret(s) }
+func (v View) outlivesReleases(s *api.SecretValue) bool { return v.isNeededByData(s) || isOwnSecret(s) }
 
-// forgetRetiredSecrets deletes the earlier values of the cluster's secrets, once no stack refers to them and no
+// pruneRetiredSecrets deletes the earlier values of the cluster's secrets, once no stack refers to them and no
 // rotation may return to them.
-func (w *writer) forgetRetiredSecrets() {
+func (w *writer) pruneRetiredSecrets() {
 	var retired []*api.SecretValue
 	for _, s := range w.secretsOf("") {
 		if !s.Current && w.now.AsTime().Sub(s.RetiredAt.AsTime()) > retiredSecretRetention {

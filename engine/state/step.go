@@ -75,7 +75,7 @@ func (w *writer) changeRelease(c *api.ReleaseChange) {
 	}
 	if c.Phase == api.PhaseRollback {
 		r.Phase = c.Phase
-		w.returnSecrets(r) // undoes the rotations that came with the release
+		w.undoSecretRotations(r)
 	}
 	if reason := phrase.ReasonOf(c); reason != nil {
 		r.Reason, r.ReasonPhrase = w.textOrPhrase(reason)
@@ -189,7 +189,7 @@ func (w *writer) settleServices(r *api.Release) {
 		rollout := w.Rollout(svc.RolloutId)
 		neverStarted := rollout.GetRelease() == r.Number && rollout.Outcome == "" && len(rollout.Journal) == 0
 		if neverStarted {
-			w.endRollout(svc, api.OutcomeFailed, phrase.NeverStarted(r.Number))
+			w.endRollout(rollout, api.OutcomeFailed, phrase.NeverStarted(r.Number))
 		} else if isProvenBy(r, svc, rollout) {
 			w.markStable(svc)
 		}
@@ -238,6 +238,6 @@ func (w *writer) markStable(old *api.Service) {
 	svc.StableSpec = svc.Spec
 	svc.StableVersion = svc.Version
 	svc.StableRelease = svc.Release
-	w.keepCount(old, svc) // drops a count of autoscale that was only kept for a rollback
+	w.carryOverScale(old, svc) // drops a count of autoscale that was only kept for a rollback
 	w.put(serviceTable, svc)
 }

@@ -61,13 +61,13 @@ func (g stepGraph) looksPast(step, dependency *api.ReleaseStep) bool {
 	if dependency == nil {
 		return true // the release doesn't change that service
 	}
-	if SkipsTurn(g.release, step.Service) && !goesDown(g.release, dependency) {
+	if SkipsTurn(g.release, step.Service) && !goesDownInRollback(g.release, dependency) {
 		// An urgent rollback, such as one with --now, only waits for a dependency that is about to be unavailable.
 		return true
 	}
 	// A service may depend on its database only through a migration that a rollback skips. It must still not start
 	// while the database is going back. rollBackJob gives a skipped job the action ActionChange.
-	return PaceOf(g.release, dependency.Service) != "" && dependency.Action == api.ActionChange
+	return isRollbackOf(g.release, dependency.Service) && dependency.Action == api.ActionChange
 }
 
 // waitsFor reports whether a step may only begin once the step of a dependency is done.
@@ -83,9 +83,10 @@ func (g stepGraph) waitsFor(step, dependency *api.ReleaseStep) bool {
 	return true
 }
 
-// goesDown reports whether a step of a rollback stops its service first. Dependents that started meanwhile might fail.
-func goesDown(r *api.Release, step *api.ReleaseStep) bool {
-	return step.Action == api.ActionRollout && PaceOf(r, step.Service) != "" &&
+// goesDownInRollback reports whether a step of a rollback stops its service first. Dependents that started meanwhile
+// might fail.
+func goesDownInRollback(r *api.Release, step *api.ReleaseStep) bool {
+	return step.Action == api.ActionRollout && isRollbackOf(r, step.Service) &&
 		RollbackPolicy(spec.Find(r.Spec.Services, step.Service)).Order == api.OrderStopFirst
 }
 
@@ -131,7 +132,7 @@ func (w *writer) proveImagesFirst(r *api.Release) {
 func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep, startFirst map[string][]string) {
 	startFirst = map[string][]string{}
 	for _, step := range r.Steps {
-		if step.Action != api.ActionRollout || PaceOf(r, step.Service) != "" {
+		if step.Action != api.ActionRollout || isRollbackOf(r, step.Service) {
 			continue
 		}
 		s := spec.Find(r.Spec.Services, step.Service)
@@ -240,6 +241,6 @@ func blocksFollowers(r *api.Release, service string) bool {
 		return false
 	}
 	// An operator's rollback continues past a service that can't go back.
-	isGivenUp := step.GetState() == api.StepFailed && PaceOf(r, service) != ""
+	isGivenUp := step.GetState() == api.StepFailed && isRollbackOf(r, service)
 	return !isGivenUp
 }

@@ -28,11 +28,11 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
 		// From is the spec to return to. If an operator had scaled it to 0, a service that works keeps its replicas.
-		// keepRunning needs the stable release to tell that from a playbook's 0. This only applies if another service
-		// has failed: after its own failure, a task that serves right now proves nothing.
+		// withoutOperatorsZero needs the stable release to tell that from a playbook's 0. This only applies if another
+		// service has failed: after its own failure, a task that serves right now proves nothing.
 		if step.State != api.StepFailed && old.StableSpec != nil {
 			rollout = shallowRollout(rollout)
-			rollout.From = w.keepRunning(old, rollout.From)
+			rollout.From = w.withoutOperatorsZero(old, rollout.From)
 		}
 		w.rollBack(rollout, phrase.ReasonOf(r)) // it stores the rollout, and gives the service From
 	case step.Action == api.ActionRemove:
@@ -58,10 +58,10 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 	w.assignSpec(svc, old.StableSpec, old.StableRelease)
 	svc.Version = old.StableVersion
 	if step.State != api.StepFailed { // otherwise the count that it would keep may be the very change that has failed
-		svc.Spec = w.keepRunning(old, svc.Spec)
+		svc.Spec = w.withoutOperatorsZero(old, svc.Spec)
 	}
 	w.noteSchedule(old, svc) // a job's restored schedule counts from now
-	w.keepCount(old, svc)    // the count that autoscale has chosen
+	w.carryOverScale(old, svc)
 	w.restoreRuns(r, old, svc)
 	w.put(serviceTable, svc)
 }

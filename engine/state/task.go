@@ -13,7 +13,7 @@ import (
 // sees the result. A held task needs no such check until its hold is cleared, because its node only prepares it.
 //
 // A task gets its Generations with its node. They say which copy of each of its volumes it mounts there. If an operator
-// has given up its slot's data, it also gets a note that it starts empty (noteAbandoned).
+// has given up its slot's data, it also gets a note that it starts empty (addEmptyStartNote).
 
 // repeatsMoves is the command set since which a task can be asked to move again after a move has failed.
 const repeatsMoves = 11
@@ -27,7 +27,7 @@ func (w *writer) createTask(t *api.Task) {
 	if slot == nil || t.Id != TaskID(slot.Id, slot.Attempts+1) {
 		return
 	}
-	if w.comesTooLate(t) { // an operation on its volumes, such as a move, has gone on to another step
+	if w.isOutdatedByOperation(t) {
 		return
 	}
 	slot = proto.CloneOf(slot)
@@ -46,7 +46,7 @@ func (w *writer) createTask(t *api.Task) {
 		t.NodeId, t.Generations = "", nil // the control loop places it again
 		t.Status = w.newStatus(t, api.TaskState_TASK_STATE_PENDING)
 	}
-	if networkFull := w.attach(t); networkFull != nil {
+	if networkFull := w.allocateTaskAddresses(t); networkFull != nil {
 		// The task waits for an address. If it failed instead, each failure would cause the next attempt. Its
 		// Generations can stay, because assignNode replaces them.
 		t.NodeId = ""
@@ -54,7 +54,7 @@ func (w *writer) createTask(t *api.Task) {
 		t.Wait.Reason, t.Wait.ReasonPhrase = w.textOrPhrase(networkFull)
 		t.Status = w.newStatus(t, api.TaskState_TASK_STATE_PENDING)
 	}
-	w.noteAbandoned(t)
+	w.addEmptyStartNote(t)
 	w.putTask(nil, t)
 }
 
@@ -129,13 +129,13 @@ func (w *writer) assignNode(t *api.Task, c *api.TaskChange) {
 	if !w.mayPlace(t, c) { // mayStart on the new node, unless the task is or becomes held
 		return
 	}
-	if networkFull := w.attach(t); networkFull != nil {
+	if networkFull := w.allocateTaskAddresses(t); networkFull != nil {
 		return // the control loop also checks for full networks (WhyNoAddress), and sets the wait
 	}
 	t.NodeId, t.Generations = c.NodeId, c.Generations
 	t.Wait = nil
 	t.Status = w.newStatus(t, api.TaskState_TASK_STATE_ASSIGNED)
-	w.noteAbandoned(t)
+	w.addEmptyStartNote(t)
 }
 
 func (w *writer) requestStop(t *api.Task, c *api.TaskChange) {
@@ -196,9 +196,9 @@ func (w *writer) applyReport(r *api.ReportStatus) {
 		t := shallowTask(old)
 		t.Status = s
 		t.RoleSince = w.roleSince(old, s)
-		startedEmpty := t.Note != "" || t.NotePhrase != nil // see noteAbandoned
+		startedEmpty := t.Note != "" || t.NotePhrase != nil // see addEmptyStartNote
 		if startedEmpty && s.Ready {
-			w.forgetAbandoned(t.SlotId)
+			w.clearAbandoned(t.SlotId)
 		}
 		if s.State > old.Status.GetState() { // it has made progress, so what it waited for is over
 			t.Wait = nil

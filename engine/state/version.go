@@ -70,7 +70,7 @@ func (w *writer) recordReleases(from, to uint32) {
 	}
 }
 
-// releasesInUse returns the releases that declare what a service runs, which forgetReleases must keep. The list may
+// releasesInUse returns the releases that declare what a service runs, which pruneReleases must keep. The list may
 // have duplicates, and has 0 for a release that isn't known.
 func (v View) releasesInUse(svc *api.Service) (numbers []uint64) {
 	versions := []string{svc.Version}

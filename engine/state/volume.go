@@ -90,16 +90,16 @@ func (w *writer) abandonSlots(node, name string) {
 	}
 }
 
-// noteAbandoned adds a note to a task that was placed after its slot's volume was abandoned: it
+// addEmptyStartNote adds a note to a task that was placed after its slot's volume was abandoned: it
 // starts without the data.
-func (w *writer) noteAbandoned(t *api.Task) {
+func (w *writer) addEmptyStartNote(t *api.Task) {
 	if slot := w.Slot(t.SlotId); slot.GetAbandoned() != "" && t.NodeId != "" {
 		t.Note, t.NotePhrase = w.textOrPhrase(phrase.VolumeAbandoned(slot.Abandoned))
 	}
 }
 
-// forgetAbandoned clears the mark of an abandoned volume once a task runs on the new one.
-func (w *writer) forgetAbandoned(slot string) {
+// clearAbandoned clears the mark of an abandoned volume once a task runs on the new one.
+func (w *writer) clearAbandoned(slot string) {
 	if s := w.Slot(slot); s.GetAbandoned() != "" {
 		s = proto.CloneOf(s)
 		s.Abandoned = ""

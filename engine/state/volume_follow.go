@@ -88,7 +88,7 @@ func (w *writer) finishStackRemoval(old, row *api.Volume) {
 		return // it has on_remove = "delete", and would go straight to the trash
 	}
 	// The removal has skipped the row because of its operation, or came before that. So keep, trash or delete it now.
-	w.settleVolume(row)
+	w.applyRemovalPolicy(row)
 }
 
 // bindSlots ties the slots of a row that has left the trash to its node.

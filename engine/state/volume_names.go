@@ -51,7 +51,7 @@ func (w *writer) deleteVolumeNames(stack string) {
 // pruneSecretsAndAliases deletes the secrets and the volumes' aliases of a stack that is gone, except for what its
 // remaining volumes and backups need. It is called when the stack is deleted, and again as those rows go.
 func (w *writer) pruneSecretsAndAliases(stack string) {
-	w.pruneSecrets(stack)
+	w.pruneLeftoverSecrets(stack)
 	if !w.hasVolumesOrBackups(stack) {
 		w.deleteVolumeNames(stack)
 	}

@@ -15,9 +15,9 @@ func (v View) hasVolumesOrBackups(stack string) bool {
 	return exists(v.db.Prefix(volumeTable, ids)) || exists(v.db.Prefix(backupTable, ids))
 }
 
-// markSecretsOfVolumes sets OpensVolumes on the current values that orch has generated for a release. It must be called
+// markGeneratedSecrets sets OpensVolumes on the current values that orch has generated for a release. It must be called
 // before the release is deleted, because only the release's spec says which secrets are generated.
-func (w *writer) markSecretsOfVolumes(r *api.Release) {
+func (w *writer) markGeneratedSecrets(r *api.Release) {
 	if !w.hasVolumesOrBackups(r.Stack) {
 		return
 	}
@@ -33,14 +33,14 @@ func (w *writer) markSecretsOfVolumes(r *api.Release) {
 
 func isGenerated(s *api.SecretSpec) bool { return s.Generate > 0 && !s.External && s.Source == nil }
 
-// opensVolumes reports whether a value is a generated one that its stack's volumes or backups may still need.
-func (v View) opensVolumes(s *api.SecretValue) bool {
+// isNeededByData reports whether a value is a generated one that its stack's volumes or backups may still need.
+func (v View) isNeededByData(s *api.SecretValue) bool {
 	return s.OpensVolumes && s.Current && v.hasVolumesOrBackups(s.Stack)
 }
 
-// pruneSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
+// pruneLeftoverSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
 // created them.
-func (w *writer) pruneSecrets(stack string) {
+func (w *writer) pruneLeftoverSecrets(stack string) {
 	if stack == "" { // those are the cluster's
 		return
 	}
@@ -51,9 +51,9 @@ func (w *writer) pruneSecrets(stack string) {
 	}
 }
 
-// checkKeptSecrets refuses the first release of a stack if it relies on a value that has gone with the last volume
+// checkGeneratedSecrets refuses the first release of a stack if it relies on a value that has gone with the last volume
 // since the release was evaluated.
-func (w *writer) checkKeptSecrets(r *api.Release) error {
+func (w *writer) checkGeneratedSecrets(r *api.Release) error {
 	if w.set < RecordsVolumes {
 		return nil
 	}

@@ -161,10 +161,10 @@ func (w *writer) mayPlace(t *api.Task, c *api.TaskChange) bool {
 	return w.mayStart(placed)
 }
 
-// comesTooLate reports whether a new task was planned for an earlier step of its slot's operation. Creating the
-// container of a late successor could write to a volume that is being copied, and a late restart would run beside the
-// successor. Apply drops such a task without refusing the entry.
-func (w *writer) comesTooLate(t *api.Task) bool {
+// isOutdatedByOperation reports whether a new task was planned for an earlier step of its slot's operation. Creating
+// the container of a late successor could write to a volume that is being copied, and a late restart would run beside
+// the successor. Apply drops such a task without refusing the entry.
+func (w *writer) isOutdatedByOperation(t *api.Task) bool {
 	if w.set < RecordsVolumes {
 		return false
 	}

@@ -56,22 +56,15 @@ func (w *writer) trashVolume(old *api.Volume, why *api.Phrase) {
 	w.updateVolume(old, func(row *api.Volume) { row.Trash = NewTrash(why, "", w.now.AsTime()) })
 }
 
-// settleVolumes settles the rows of a stack that is being deleted.
-func (w *writer) settleVolumes(stack string) {
-	for _, row := range w.VolumesOf(stack) {
-		w.settleVolume(row)
-	}
-}
-
-// settleVolume deletes, trashes or keeps a row whose stack is gone. A row to which none of the cases applies stays,
-// so that the stack finds its data if it returns.
-func (w *writer) settleVolume(row *api.Volume) {
+// applyRemovalPolicy deletes, trashes or keeps a row whose stack is gone. A row to which none of the cases applies
+// stays, so that the stack finds its data if it returns.
+func (w *writer) applyRemovalPolicy(row *api.Volume) {
 	if row.InTrash() || row.Unowned {
 		// The trash has its own expiry, and an unowned copy has never belonged to the stack.
 		return
 	}
 	if row.Busy() {
-		return // finishStackRemoval settles it when its operation ends
+		return // finishStackRemoval comes back to it when its operation ends
 	}
 	isManaged := row.Kind == api.VolumeManaged
 	switch {
@@ -91,10 +84,10 @@ func (w *writer) settleVolume(row *api.Volume) {
 	}
 }
 
-// discardVolumes trashes the volumes with on_remove = "delete" of a stack that is deployed again before its removal has
-// ended, so that the result doesn't depend on which comes first. A volume stays if its node's agent is too old to have
-// a trash.
-func (w *writer) discardVolumes(stack string) {
+// trashDisposableVolumes trashes the volumes with on_remove = "delete" of a stack that is deployed again before its
+// removal has ended, so that the result doesn't depend on which comes first. A volume stays if its node's agent is too
+// old to have a trash.
+func (w *writer) trashDisposableVolumes(stack string) {
 	for _, row := range w.VolumesOf(stack) {
 		if row.InTrash() || row.Busy() || row.Unowned {
 			continue
@@ -110,9 +103,9 @@ func isDisposable(row *api.Volume) bool {
 	return row.Kind == api.VolumeManaged && row.OnRemove == api.OnRemoveDelete
 }
 
-// forgetVolumesOn deletes the rows without data of a node that is about to be removed. HoldsData also keeps the rows
-// that a slot or an operation uses, except for the folders of global services.
-func (w *writer) forgetVolumesOn(node string) {
+// deleteRowsWithoutData deletes the rows without data of a node that is about to be removed. HoldsData also keeps the
+// rows that a slot or an operation uses, except for the folders of global services.
+func (w *writer) deleteRowsWithoutData(node string) {
 	for _, row := range w.VolumesAt(node) {
 		if row.NodeId == node && !row.InTrash() && !w.HoldsData(row) {
 			w.deleteVolume(row)
