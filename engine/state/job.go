@@ -38,6 +38,13 @@ func (w *writer) noteSchedule(old, svc *api.Service) {
 	}
 }
 
+// carryOverJobMarks sets the fields of job, which replaces the row old, that last until its version or schedule
+// changes.
+func (w *writer) carryOverJobMarks(old, job *api.Service) {
+	job.Tolerated = old.Tolerated && old.Version == job.Version // see rollBackJob
+	w.noteSchedule(old, job)
+}
+
 // isStartedByReleases reports whether releases start the runs of a job, and not a schedule or only operators.
 func isStartedByReleases(job *api.JobPolicy) bool {
 	return job.GetSchedule() == "" && !job.GetOnDemand()

@@ -19,10 +19,6 @@ import (
 // For example, a release changes the images of db and of web, which depends on db, and drops cache. The step of db
 // begins in this entry, the step of web once db is done, and cache is removed last.
 
-// judgesAll is the command set since which a release succeeds only once all services that it gives new tasks have
-// proven themselves. Before, one that only scaled succeeded at once. It affects putService and isInTheWay.
-const judgesAll = 5
-
 // renewsStacks is the command set since which a stack that is deployed during its removal gets a new time of creation,
 // and so none of the archived logs.
 const renewsStacks = 12
@@ -232,11 +228,11 @@ func (w *writer) beginRelease(st *api.Stack, r *api.Release, versions map[string
 // declareServices updates the services that a release declares, and adds a step for each one that needs it.
 func (w *writer) declareServices(r *api.Release, versions map[string]string, stopped bool) {
 	for _, s := range r.Spec.Services {
-		action := w.putService(r, s, versions[s.Name], stopped)
+		action := w.putService(declaredService{release: r, spec: s, version: versions[s.Name]}, stopped)
 		if s.Mode == api.ModeJob && isRollbackOf(r, s.Name) { // an operator's rollback may skip the job
 			action = w.rollBackJob(r, s.Name, action)
 		}
-		if action != "" {
+		if action != noStep {
 			r.Steps = append(r.Steps, &api.ReleaseStep{Service: s.Name, Action: action})
 		}
 	}

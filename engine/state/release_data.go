@@ -28,26 +28,19 @@ func (v View) IsOutgoing(t *api.Task) bool {
 	return svc.Removed || t.Version != svc.Version || v.Mismatch(t) != ""
 }
 
-// goesBackWithData reports whether r takes data back, and so changes the version or the data of any task of the service
-// old. s and version are what r declares for it.
-func (v View) goesBackWithData(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) bool {
-	if !TakesDataBack(r) {
+// goesBackWithData reports whether a release takes data back, and so changes the version or the data of any task of the
+// service old.
+func (v View) goesBackWithData(d declaredService, old *api.Service) bool {
+	if !TakesDataBack(d.release) {
 		return false
 	}
-	if old == nil || s.Mode == api.ModeJob {
+	if old == nil || d.spec.Mode == api.ModeJob {
 		return false // new services and jobs have no rollout to avoid
 	}
-	if old.Version != version || !v.Settled(old) { // an unsettled rollout has, or may bring, another version
+	if old.Version != d.version || !v.Settled(old) { // an unsettled rollout has, or may bring, another version
 		return true
 	}
 	return slices.ContainsFunc(v.TasksOf(old.Id), v.IsOutgoing)
-}
-
-// switchService gives a service its version at once, without a rollout. That version also becomes stable, because no
-// automatic rollback may bring back a version that doesn't fit the data.
-func (w *writer) switchService(r *api.Release, old *api.Service, s *api.ServiceSpec, version string) {
-	w.supersedeRollout(old, phrase.NewerRelease) // createService would give another reason
-	w.createService(r, old, s, version, stableAtOnce)
 }
 
 // stopOutgoing stops the outgoing tasks of a release that takes data back, whatever min_available says.

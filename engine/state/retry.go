@@ -16,10 +16,6 @@ import (
 // retriesFailures is the command set since which a release retries failing tasks and failed jobs.
 const retriesFailures = 11
 
-// retriesFirstRollouts is the command set since which a release that changes the count also retries the stalled first
-// rollout of a service; see decideUpdate.
-const retriesFirstRollouts = 12
-
 // isRunWithKeep reports whether a playbook's release has the replica counts that operators had set.
 func isRunWithKeep(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
 
@@ -146,8 +142,8 @@ func (w *writer) retriesRun(r *api.Release, job *api.Service) bool {
 	return job.GetSpec().GetMode() == api.ModeJob && HasFailedRun(job)
 }
 
-// setRunVersion sets the version that a job's declared run counts for. With "", the job's version has no run, so the
-// control loop starts one. job is a copy of the row, and must have a declared run.
+// setRunVersion sets the version that a job's declared run counts for. The control loop starts another run if that
+// isn't the job's version. job is a copy of the row, and must have a declared run.
 func setRunVersion(job *api.Service, version string) {
 	run := proto.CloneOf(DeclaredRun(job))
 	run.Version = version

@@ -151,43 +151,6 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	return action
 }
 
-// adjustRollbackTarget changes where the new rollout next returns to if it fails. That is usually the stable version,
-// which won't do around a rollback: it may be the rollout's own target, or the bad version that the service is leaving.
-//
-// For example, v1 is stable, v2 serves but has a bug, and an operator rolls back before v2's release has ended. If v1
-// no longer starts, the service has to return to v2.
-//
-// old is the service before this release, and current its rollout before next superseded it, or nil. pace is empty
-// unless next is part of an operator's rollback.
-func (w *writer) adjustRollbackTarget(next *api.Rollout, old *api.Service, current *api.Rollout, pace string) {
-	returnTo := func(s *api.ServiceSpec, version string, release uint64) {
-		next.From = s
-		next.FromVersion = version
-		next.FromRelease = release
-	}
-	isRollback := pace != ""
-	if isRollback && old.Version != next.ToVersion && w.servesEverywhere(old, old.Version) {
-		// If the earlier version no longer starts, the service returns to the one that serves now.
-		returnTo(old.Spec, old.Version, old.Release)
-		return
-	}
-	if !isUnfinished(current) {
-		return // next interrupts no rollout that is in progress or halted, so the usual target stays
-	}
-	switch {
-	case current.Kept || mayGiveUpRollback(current):
-		// current was being rolled back, but its old version has failed on the service's data, or still may. Its new
-		// version had served in all slots before that (HasRun).
-		returnTo(current.To, current.ToVersion, current.Release)
-	case !isRollback && current.Plain && current.Phase == api.PhaseForward:
-		// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
-		returnTo(current.To, current.ToVersion, current.Release)
-	case current.FromRelease > 0:
-		// Only this function sets FromRelease. So it has adjusted the target of current, and next inherits that.
-		returnTo(current.From, current.FromVersion, current.FromRelease)
-	}
-}
-
 // mayGiveUpRollback reports whether an automatic rollback is in progress that may yet be given up. That is so if the
 // new version has worked (HasRun) and writes to exclusive data, which it may have migrated beyond what the old one
 // reads.
@@ -205,22 +168,6 @@ func (v View) servesEverywhere(svc *api.Service, version string) bool {
 		}
 	}
 	return v.Declared(svc.GetId()) > 0
-}
-
-// stopCanaries stops the surges of a rollout that is being superseded, if that rollout splits the traffic. The
-// split ends with the rollout, so a canary with 5% would otherwise get a full share until the next entry. The surges
-// are left alone unless the old version serves in every slot. r may be nil.
-func (w *writer) stopCanaries(svc *api.Service, r *api.Rollout) {
-	if w.set < PacesRollbacks || !TrafficOf(r).Steered || !w.servesEverywhere(svc, r.FromVersion) {
-		return
-	}
-	for _, t := range w.TasksOf(svc.Id) {
-		if Wanted(t) && w.Slot(t.SlotId).GetGroup() != "" { // only the slots of a surge have a group
-			w.changeTask(&api.TaskChange{
-				Id: t.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: phrase.NewerRelease,
-			})
-		}
-	}
 }
 
 // giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version. The

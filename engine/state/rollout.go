@@ -29,27 +29,6 @@ import (
 //   - Kept: its rollback was given up, so it goes to the new version after all.
 //   - FromRelease: the release that declares From, or 0 for the service's stable release.
 
-// keptRollouts is how many rollouts of each service are kept for `orch service inspect`.
-const keptRollouts = 5
-
-// nextRolloutNumber returns the number of the rollout that follows those of a service.
-func nextRolloutNumber(earlier []*api.Rollout) int {
-	newest := 0
-	for _, r := range earlier {
-		newest = max(newest, RolloutNumber(r.Id))
-	}
-	return newest + 1
-}
-
-// pruneRollouts deletes the oldest rollouts of a service, so that it has at most keptRollouts including the next one.
-func (w *writer) pruneRollouts(earlier []*api.Rollout, next int) {
-	for _, r := range earlier {
-		if RolloutNumber(r.Id) <= next-keptRollouts {
-			w.delete(rolloutTable, r)
-		}
-	}
-}
-
 // RolloutNumber returns the number in a rollout's id, such as 2 for "shop/web~2", or 0 if it has none.
 func RolloutNumber(id string) int {
 	tilde := strings.LastIndexByte(id, '~')
@@ -68,9 +47,18 @@ func RolloutNumber(id string) int {
 // isUnfinished reports whether a rollout is in progress or can be resumed. It is false for nil.
 func isUnfinished(r *api.Rollout) bool { return r != nil && (r.Outcome == "" || Halted(r)) }
 
+// isHeadingForward reports whether a rollout, which may be nil, is unfinished and isn't being rolled back.
+func isHeadingForward(r *api.Rollout) bool { return isUnfinished(r) && r.Phase != api.PhaseRollback }
+
+// isStalled reports whether a rollout, which may be nil, is halted or has failed.
+func isStalled(r *api.Rollout) bool { return Halted(r) || r.GetOutcome() == api.OutcomeFailed }
+
+// hasBegun reports whether a rollout has started its first op, which gives the service its version.
+func hasBegun(r *api.Rollout) bool { return len(r.Journal) > 0 }
+
 // openOp returns the op of a rollout that has begun and hasn't ended, or nil.
 func openOp(r *api.Rollout) *api.Op {
-	if len(r.Journal) == 0 {
+	if !hasBegun(r) {
 		return nil
 	}
 	if last := r.Journal[len(r.Journal)-1]; last.EndedAt == nil {
@@ -129,7 +117,7 @@ func (w *writer) advanceRollout(a *api.RolloutAdvance) {
 	// Services usually become stable when their release ends. These two cases can't wait for that: whatever becomes of
 	// the release, a later failure must not return to the version that the service has just left.
 	reachedEarlierVersion := r.Plain && a.Outcome == api.OutcomeSucceeded
-	returnedToWhatRan := r.FromRelease > 0 && a.Outcome == api.OutcomeRolledBack // see adjustRollbackTarget
+	returnedToWhatRan := r.FromRelease != stableRelease && a.Outcome == api.OutcomeRolledBack // see rollbackTarget
 	if reachedEarlierVersion || returnedToWhatRan {
 		w.markStable(w.Service(r.ServiceId))
 	}
@@ -164,7 +152,7 @@ func (w *writer) advanceJournal(r *api.Rollout, a *api.RolloutAdvance) {
 	if a.Begin == nil {
 		return
 	}
-	if len(r.Journal) == 0 {
+	if !hasBegun(r) {
 		w.beginRollout(r)
 	}
 	r.Journal = append(r.Journal, a.Begin)
@@ -193,7 +181,7 @@ func (w *writer) beginRollout(r *api.Rollout) {
 	svc.Version = r.ToVersion
 	svc.Release = r.Release
 	svc.UpdatedAt = w.now
-	if r.To != nil { // newRollout always sets it
+	if r.To != nil { // addRollout always sets it
 		svc.Spec = r.To
 	}
 	w.carryOverScale(w.Service(svc.Id), svc)
@@ -232,7 +220,7 @@ func (w *writer) rollBack(old *api.Rollout, reason *api.Phrase) {
 	r.Hurried = false
 	r.Kept = false
 	r.HasRun = w.set >= PacesRollbacks && w.hasNewVersionWorked(old) // see mayGiveUpRollback
-	if len(r.Journal) == 0 {
+	if !hasBegun(r) {
 		r.Outcome, r.EndedAt = api.OutcomeRolledBack, w.now
 		w.put(rolloutTable, r)
 		return
@@ -280,7 +268,7 @@ func (w *writer) revertService(r *api.Rollout) {
 	svc.UpdatedAt = w.now
 	w.noteSchedule(old, svc) // From may be the spec of a job, whose schedule then counts from now
 	w.carryOverScale(old, svc)
-	if r.FromRelease > 0 { // From isn't the stable spec; see adjustRollbackTarget
+	if r.FromRelease != stableRelease {
 		svc.Release = r.FromRelease
 	} else if svc.StableRelease > 0 {
 		svc.Release = svc.StableRelease

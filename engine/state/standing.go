@@ -42,7 +42,7 @@ func SlotRoleOf(slot *api.Slot) SlotRole {
 	if slot == nil {
 		return SlotLeaving
 	}
-	if !slot.Removed && slot.Group == "" { // Group names the slot's surge
+	if !slot.Removed && !belongsToSurge(slot) {
 		return SlotRegular
 	}
 	_, isTwin := TwinOf(slot.Id)
@@ -58,6 +58,8 @@ func SlotRoleOf(slot *api.Slot) SlotRole {
 	}
 	return SlotSurge
 }
+
+func belongsToSurge(slot *api.Slot) bool { return slot.GetGroup() != "" }
 
 // InSurge reports whether the slot belongs to a surge that has been neither adopted nor dropped.
 func (r SlotRole) InSurge() bool { return r == SlotSurge || r == SlotTwin }

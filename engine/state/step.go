@@ -187,7 +187,7 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 func (w *writer) settleServices(r *api.Release) {
 	for _, svc := range w.ServicesOf(r.Stack) {
 		rollout := w.Rollout(svc.RolloutId)
-		neverStarted := rollout.GetRelease() == r.Number && rollout.Outcome == "" && len(rollout.Journal) == 0
+		neverStarted := rollout.GetRelease() == r.Number && rollout.Outcome == "" && !hasBegun(rollout)
 		if neverStarted {
 			w.endRollout(rollout, api.OutcomeFailed, phrase.NeverStarted(r.Number))
 		} else if isProvenBy(r, svc, rollout) {
@@ -235,9 +235,13 @@ func (w *writer) markStable(old *api.Service) {
 		return
 	}
 	svc := shallowService(old)
+	makeSpecStable(svc)
+	w.carryOverScale(old, svc) // drops a count of autoscale that was only kept for a rollback
+	w.put(serviceTable, svc)
+}
+
+func makeSpecStable(svc *api.Service) {
 	svc.StableSpec = svc.Spec
 	svc.StableVersion = svc.Version
 	svc.StableRelease = svc.Release
-	w.carryOverScale(old, svc) // drops a count of autoscale that was only kept for a rollback
-	w.put(serviceTable, svc)
 }

@@ -44,9 +44,7 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 			w.removeService(old)
 		}
 	case old.StableSpec.GetMode() != old.Spec.GetMode(): // a change of the mode creates the service again
-		// With stableAtOnce, createService only reads these two fields of the release.
-		stable := &api.Release{Stack: r.Stack, Number: old.StableRelease}
-		w.createService(stable, old, old.StableSpec, old.StableVersion, stableAtOnce)
+		w.createStableService(r.Stack, target{old.StableSpec, old.StableVersion, old.StableRelease}, old)
 	default:
 		w.returnToStableSpec(r, step, old)
 	}

@@ -8,19 +8,21 @@ import (
 )
 
 // A release usually removes services last, once the others work. That fails if it renames db to postgres, for example:
-// the new service would wait for a volume that the old one never gives up. This file recognizes such cases. For routes
-// with take_over, see handover.go.
-//
-// All of this runs in Apply, so a change to any result needs a new command set. judgesAll and RecordsVolumes only stand
-// for the sets that introduced a rule.
+// the new service would wait for a volume that the old one never gives up. Such a service is removed first.
+
+// The command sets since which a volume, and a folder, get a service removed first.
+const (
+	freesVolumesFirst = 5
+	freesFoldersFirst = RecordsVolumes
+)
 
 // isInTheWay reports whether a service that a release removes holds a port, volume or folder that a service of that
 // release needs exclusively. It then has to be removed first.
 func (w *writer) isInTheWay(old *api.ServiceSpec, next *api.StackSpec) bool {
-	if w.set >= judgesAll && takesVolume(old.Task, next) {
+	if w.set >= freesVolumesFirst && takesVolume(old.Task, next) {
 		return true
 	}
-	if w.set >= RecordsVolumes && takesFolder(old, next) {
+	if w.set >= freesFoldersFirst && takesFolder(old, next) {
 		return true
 	}
 	if w.set < comparesTransports {

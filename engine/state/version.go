@@ -10,6 +10,9 @@ import (
 // A task only knows its version. Settings of the stack, such as who shares the task's volumes, are in the release that
 // declares this version. A version's row names the newest such release.
 
+// noVersion is the version of a slot that must not start a task yet, and of a run that no longer counts for its job.
+const noVersion = ""
+
 // ReleaseOf returns the release that declares a version of a service. It returns nil if the version's row names none,
 // as for a console and before the command set KnowsWriters. It also does if that release has been deleted, which can
 // happen once only ended tasks have the version (see releasesInUse).
