@@ -7,19 +7,15 @@ import (
 	"orch/engine/spec"
 )
 
-// The order of a release's steps. Each step lists in After the services whose steps it waits for. orderSteps and then
-// proveImagesFirst fill these lists when the release begins, and Startable reads them as it proceeds.
+// The order of a release's steps. Each step lists in After the services whose steps it waits for. orderSteps fills
+// these lists when the release begins, and Startable reads them as it proceeds.
 //
 // For example, web depends on api, and api on db. A release that changes web and db has no step for api, so web waits
 // directly for db.
-//
-// A step is tolerated if it has failed, but its policy lets the release continue. A step with ActionChange replaces no
-// task, and only exists so that a rollback undoes its change. PaceOf is only non-empty for a service that an
-// operator is rolling back (rollback.go).
 
 // orderSteps sets the predecessors of each step of a release: a service follows those that it depends on or runs near,
 // also through services that don't change.
-func orderSteps(r *api.Release) {
+func (w *writer) orderSteps(r *api.Release) {
 	graph := stepGraph{release: r, steps: map[string]*api.ReleaseStep{}, needs: map[string][]string{}}
 	for _, step := range r.Steps {
 		graph.steps[step.Service] = step
@@ -30,6 +26,9 @@ func orderSteps(r *api.Release) {
 	for _, step := range r.Steps {
 		graph.addPredecessors(step, step.Service, map[string]bool{step.Service: true})
 		slices.Sort(step.After)
+	}
+	if w.set >= provesImages {
+		w.proveImagesFirst(r)
 	}
 }
 
@@ -90,93 +89,6 @@ func goesDownInRollback(r *api.Release, step *api.ReleaseStep) bool {
 		RollbackPolicy(spec.Find(r.Spec.Services, step.Service)).Order == api.OrderStopFirst
 }
 
-// provesImages is the command set since which proveImagesFirst applies.
-const provesImages = 12
-
-// proveImagesFirst puts the rollouts that stop first after those that get the same new image and start first. If the
-// image is broken, the release then fails before it takes a service down. Dependencies take precedence.
-//
-// For example, web and worker share an image, and only worker stops its old task first. So worker waits for web.
-func (w *writer) proveImagesFirst(r *api.Release) {
-	if w.set < provesImages {
-		return
-	}
-	stopFirst, startFirst := w.rolloutsOfNewImages(r)
-	if len(stopFirst) == 0 || len(startFirst) == 0 {
-		return
-	}
-	followers := map[string][]string{} // by the service that they wait for
-	for _, s := range r.Spec.Services {
-		// A rollout only ends once its `before` and `after` jobs have run, so it also waits for what those depend on.
-		for _, awaited := range slices.Concat(spec.Needs(s), s.Update.GetBefore(), s.Update.GetAfter()) {
-			followers[awaited] = append(followers[awaited], s.Name)
-		}
-	}
-	for _, step := range stopFirst {
-		waitsForStep := reachableFrom(step.Service, followers)
-		image := spec.Find(r.Spec.Services, step.Service).Task.Image
-		for _, name := range startFirst[image] {
-			if waitsForStep[name] {
-				continue // the two would wait for each other
-			}
-			step.After = append(step.After, name)
-			followers[name] = append(followers[name], step.Service) // later steps must not close a cycle either
-		}
-		slices.Sort(step.After)
-		step.After = slices.Compact(step.After)
-	}
-}
-
-// rolloutsOfNewImages returns the steps that stop first and can wait for their image to be proven, and by image, the
-// names of the services that start first and so can prove it. Rollbacks are in neither.
-func (v View) rolloutsOfNewImages(r *api.Release) (stopFirst []*api.ReleaseStep, startFirst map[string][]string) {
-	startFirst = map[string][]string{}
-	for _, step := range r.Steps {
-		if step.Action != api.ActionRollout || isRollbackOf(r, step.Service) {
-			continue
-		}
-		s := spec.Find(r.Spec.Services, step.Service)
-		image := s.GetTask().GetImage()
-		if image == "" {
-			continue
-		}
-		old := v.Service(spec.ServiceID(r.Stack, step.Service))
-		if s.Update.GetOrder() != api.OrderStopFirst {
-			// old.StableSpec is known to work, whereas old.Spec may come from a superseded release that never finished.
-			// So any image but the stable one still needs this rollout as its proof.
-			if image != old.StableSpec.GetTask().GetImage() {
-				startFirst[image] = append(startFirst[image], s.Name)
-			}
-			continue
-		}
-		changesPorts := !slices.EqualFunc(old.Spec.GetTask().GetHostPorts(), s.Task.HostPorts, samePort)
-		if len(s.Update.Before) > 0 || changesPorts {
-			continue // the others may need its migration, or a port that it gives up
-		}
-		if image != old.Spec.GetTask().GetImage() { // if it already has the image, waiting protects nothing
-			stopFirst = append(stopFirst, step)
-		}
-	}
-	return stopFirst, startFirst
-}
-
-// reachableFrom returns start and all names that the edges of a graph lead to from there.
-func reachableFrom(start string, edges map[string][]string) map[string]bool {
-	reached := map[string]bool{}
-	queue := []string{start}
-	for len(queue) > 0 {
-		name := queue[0]
-		queue = queue[1:]
-		if !reached[name] {
-			reached[name] = true
-			queue = append(queue, edges[name]...)
-		}
-	}
-	return reached
-}
-
-func samePort(a, b *api.HostPort) bool { return a.Port == b.Port }
-
 // Startable returns the steps of a release that may start now: those whose predecessors are done,
 // no more at once than max_parallel. Services are removed last.
 func Startable(r *api.Release) []*api.ReleaseStep {
@@ -213,7 +125,7 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 
 // stepCounts is the progress of a release.
 type stepCounts struct {
-	running    int // begun; the leader only marks failed steps as tolerated
+	running    int
 	failed     int // without tolerated steps
 	unfinished int // neither done nor failed, without removals
 }

@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
 )
 
 // A release usually removes services last, once the others work. That fails if it renames db to postgres, for example:
@@ -15,6 +16,35 @@ const (
 	freesVolumesFirst = 5
 	freesFoldersFirst = RecordsVolumes
 )
+
+// addRemovalSteps adds a step for each service that a release no longer declares.
+func (w *writer) addRemovalSteps(r *api.Release, stackWasStopped bool) {
+	declared := map[string]bool{}
+	for _, s := range r.Spec.Services {
+		declared[s.Name] = true
+	}
+	for _, old := range w.ServicesOf(r.Stack) {
+		if declared[old.Name] || old.Removed {
+			continue
+		}
+		step := &api.ReleaseStep{Service: old.Name, Action: api.ActionRemove}
+		// Services are usually removed last. There is no need to wait if nothing runs, and no way to wait if the
+		// service's data is being replaced, or another service needs what it holds.
+		if stackWasStopped || TakesDataBack(r) || w.isInTheWay(old.Spec, r.Spec) {
+			step.State = api.StepDone
+			w.removeService(old)
+		}
+		r.Steps = append(r.Steps, step)
+	}
+}
+
+// removeService marks a service as removed. The control loop then stops its tasks, and finally deletes its row.
+func (w *writer) removeService(old *api.Service) {
+	w.supersedeRollout(old, phrase.ServiceRemoved)
+	svc := shallowService(old)
+	svc.Removed, svc.UpdatedAt = true, w.now
+	w.put(serviceTable, svc)
+}
 
 // isInTheWay reports whether a service that a release removes holds a port, volume or folder that a service of that
 // release needs exclusively. It then has to be removed first.
@@ -78,22 +108,12 @@ func canShareListener(a, b *api.PortSpec) bool {
 	return a.Publish == b.Publish && a.Protocol == b.Protocol && a.HostIp == b.HostIp
 }
 
-// takesFolder reports whether a service of a stack writes to a folder of the host that old writes to as well. Since
-// RecordsVolumes, the new service is sent to the folder's node, so both would write to the same data. The new stack's
-// spec also serves for old, because a task's own mounts say which folders it writes to.
+// takesFolder reports whether a service of a stack writes to a folder of the host that old writes to as well. Placement
+// sends that service to the folder's node, so both would write to the same data.
 func takesFolder(old *api.ServiceSpec, next *api.StackSpec) bool {
-	folders := spec.FoldersOf(next)
-	exclusiveFolders := func(s *api.ServiceSpec) (names []string) {
-		for _, d := range spec.DataOf(next, folders, s.Name, s.Task) {
-			if d.Kind == api.VolumeFolder && d.Writes && !d.Shared {
-				names = append(names, d.Name)
-			}
-		}
-		return names
-	}
-	for _, folder := range exclusiveFolders(old) {
+	for _, folder := range exclusiveFolders(next, old) {
 		for _, s := range next.Services {
-			if slices.Contains(exclusiveFolders(s), folder) {
+			if slices.Contains(exclusiveFolders(next, s), folder) {
 				return true
 			}
 		}
@@ -101,16 +121,25 @@ func takesFolder(old *api.ServiceSpec, next *api.StackSpec) bool {
 	return false
 }
 
+// exclusiveFolders returns the folders that a service writes to and doesn't share. The stack needn't declare it.
+func exclusiveFolders(stack *api.StackSpec, s *api.ServiceSpec) (names []string) {
+	for _, d := range spec.DataOf(stack, foldersOf(stack), s.Name, s.Task) {
+		if d.Kind == api.VolumeFolder && d.Writes && !d.Shared {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
 // takesVolume reports whether a service of a stack writes to a volume that old writes to as well.
 func takesVolume(old *api.TaskSpec, next *api.StackSpec) bool {
-	for _, held := range old.GetMounts() {
-		if !isExclusiveVolume(held) {
+	for _, oldMount := range old.GetMounts() {
+		if !isExclusiveVolume(oldMount) {
 			continue
 		}
-		// A mount must name a declared volume, so no source should be empty. That an empty one matches any volume is an
-		// accident, and only stays because Apply must not change its result for any entry.
 		conflicts := func(m *api.Mount) bool {
-			return isExclusiveVolume(m) && (held.Source == "" || spec.IsSameVolume(m.Source, held.Source))
+			mayBeSame := oldMount.Source == "" || spec.IsSameVolume(m.Source, oldMount.Source)
+			return isExclusiveVolume(m) && mayBeSame
 		}
 		for _, s := range next.Services {
 			if slices.ContainsFunc(s.Task.GetMounts(), conflicts) {
