@@ -26,7 +26,7 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 		return 0
 	}
 	wouldStop := s.GetMode() == api.ModeReplicated && s.Replicas <= 0
-	if !wouldStop || v.isDeclaredIdle(svc, release) {
+	if !wouldStop || v.isZeroFromPlaybook(svc, release) {
 		return 0
 	}
 	if svc.Spec.Mode == api.ModeGlobal { // it has become global since, and so has slots but no count
@@ -35,19 +35,17 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 	return Replicas(svc)
 }
 
-// isDeclaredIdle reports whether a playbook is known to have set the count of 0 that a release has for a service.
-func (v View) isDeclaredIdle(svc *api.Service, release uint64) bool {
-	// Go back through the releases that have the 0, to the release that introduced it. `orch run --keep` only
-	// counts if it is that release, because otherwise its 0 may be an operator's count that it has kept.
-	oldestIsFromPlaybook := false
+// isZeroFromPlaybook reports whether a playbook is known to have set the count of 0 that a release has for a service.
+func (v View) isZeroFromPlaybook(svc *api.Service, release uint64) bool {
+	var oldestWithZero *api.Release
 	for r := v.Release(svc.Stack, release); r != nil; r = v.baseOf(r) {
 		if s := spec.Find(r.Spec.Services, svc.Name); s == nil || s.Replicas > 0 {
-			return oldestIsFromPlaybook // r doesn't have the 0, so the release after it has set it
+			return IsDeploy(oldestWithZero) // even with --keep, since there was no 0 to keep
 		}
-		oldestIsFromPlaybook = IsDeploy(r)
-		if oldestIsFromPlaybook && !isRunWithKeep(r) {
-			return true // without --keep, all counts are the playbook's own
+		if IsDeploy(r) && !isRunWithKeep(r) {
+			return true // all of its counts are the playbook's own
 		}
+		oldestWithZero = r
 	}
 	return false // no release from before the 0 is left, or there never was one; in doubt, the service keeps running
 }

@@ -136,8 +136,8 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 		return action
 	}
 	job.Tolerated = true // an old migration may refuse the newer schema, which must not hold up the rollback
-	isDue := DeclaredRun(job).GetVersion() != job.Version
-	if w.SkipsJob(r, name) && isDue {
+	hasYetToRun := DeclaredRun(job).GetVersion() != job.Version
+	if w.SkipsJob(r, name) && hasYetToRun {
 		if run := ActiveRun(job); run != nil {
 			// r is the rollback itself, so the reason names the release before it.
 			recordRun(job, w.endRun(job.Id, run, api.OutcomeCancelled, phrase.ReleaseRolledBack(r.Number-1)))
@@ -149,34 +149,4 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	}
 	w.put(serviceTable, job)
 	return action
-}
-
-// mayGiveUpRollback reports whether an automatic rollback is in progress that may yet be given up. That is so if the
-// new version has worked (HasRun) and writes to exclusive data, which it may have migrated beyond what the old one
-// reads.
-func mayGiveUpRollback(r *api.Rollout) bool {
-	isRollingBack := r.Phase == api.PhaseRollback && r.Outcome == ""
-	return isRollingBack && r.HasRun && spec.Exclusive(r.To.GetTask()) != ""
-}
-
-// servesEverywhere reports whether a service has slots, and a version serves in each of them.
-func (v View) servesEverywhere(svc *api.Service, version string) bool {
-	serves := func(t *api.Task) bool { return t.Version == version && Serving(t) }
-	for slot, tasks := range v.SlotTasks(svc.GetId()) {
-		if Declared(slot) && !slices.ContainsFunc(tasks, serves) {
-			return false
-		}
-	}
-	return v.Declared(svc.GetId()) > 0
-}
-
-// giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version. The
-// rollout turns forward again without its strategy, and the new generation voids what was planned for the rollback.
-func (w *writer) giveUpRollback(r *api.Rollout) {
-	r.Phase = api.PhaseForward
-	r.Plain = true
-	r.Kept = true
-	r.Policy = RollbackPolicy(r.To)
-	r.Generation++
-	w.beginRollout(r)
 }

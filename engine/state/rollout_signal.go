@@ -73,7 +73,6 @@ func (w *writer) resumeRollout(svc *api.Service, r *api.Rollout, s *api.SignalRo
 		return refuseForOutcome(s, r.Outcome)
 	}
 	if w.resumesInPlace(r) {
-		// The interrupted op begins again, as its deadline may have passed. A pause, a job or a snapshot continues.
 		dropOpenOp(r)
 	} else {
 		startOver(r)
@@ -247,4 +246,34 @@ func withoutFailure(step *api.ReleaseStep, state string) *api.ReleaseStep {
 	step.Reason, step.ReasonPhrase = "", nil
 	step.Tolerated, step.Skipped = false, false
 	return step
+}
+
+// dropOpenOp removes the open op from the journal of a rollout that continues after an interruption, so that the op
+// begins again. Otherwise it could fail for a deadline that has passed meanwhile, or judge by outdated results. Three
+// kinds stay: a pause only lets time pass, and a job's run and a snapshot have their progress in other rows.
+func dropOpenOp(r *api.Rollout) {
+	op := openOp(r)
+	if op == nil {
+		return
+	}
+	if op.Kind == api.OpPause || op.Kind == api.OpRun || op.Kind == api.OpSnapshot {
+		return
+	}
+	r.Journal = r.Journal[:len(r.Journal)-1]
+	r.Generation++
+}
+
+// renewRolloutDeadlines drops the open op of a service's rollout when its stack starts again, as the op's deadline
+// has passed while the stack was stopped. The op begins again.
+func (w *writer) renewRolloutDeadlines(svc *api.Service) {
+	old := w.Rollout(svc.RolloutId)
+	if old == nil || old.Outcome != "" {
+		return
+	}
+	r := shallowRollout(old)
+	dropOpenOp(r)
+	if r.Deadline != nil { // a rollout that hasn't begun gets its deadline with its first op
+		w.setDeadline(r)
+	}
+	w.put(rolloutTable, r)
 }

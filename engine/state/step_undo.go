@@ -27,19 +27,16 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	}
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
-		// From is the spec to return to. If an operator had scaled it to 0, a service that works keeps its replicas.
-		// withoutOperatorsZero needs the stable release to tell that from a playbook's 0. This only applies if another
-		// service has failed: after its own failure, a task that serves right now proves nothing.
-		if step.State != api.StepFailed && old.StableSpec != nil {
+		if !isUnproven(old) {
 			rollout = shallowRollout(rollout)
-			rollout.From = w.withoutOperatorsZero(old, rollout.From)
+			rollout.From = w.specAfterUndo(step, old, rollout.From)
 		}
 		w.rollBack(rollout, phrase.ReasonOf(r)) // it stores the rollout, and gives the service From
 	case step.Action == api.ActionRemove:
 		svc := shallowService(old)
 		svc.Removed, svc.UpdatedAt = false, w.now
 		w.put(serviceTable, svc)
-	case old.StableSpec == nil: // the service is new, so there is nothing to return to
+	case isUnproven(old): // the service is new, so there is nothing to return to
 		if !old.Removed {
 			w.removeService(old)
 		}
@@ -50,14 +47,19 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	}
 }
 
+// specAfterUndo returns the spec that a service gets when it returns to an earlier one.
+func (w *writer) specAfterUndo(step *api.ReleaseStep, svc *api.Service, earlier *api.ServiceSpec) *api.ServiceSpec {
+	if step.State == api.StepFailed {
+		return earlier // its present count may be the very change that has failed
+	}
+	return w.withoutOperatorsZero(svc, earlier)
+}
+
 // returnToStableSpec undoes a step that needed no rollout, such as a new count or a new version of a job.
 func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *api.Service) {
 	svc := shallowService(old)
-	w.assignSpec(svc, old.StableSpec, old.StableRelease)
+	w.assignSpec(svc, w.specAfterUndo(step, old, old.StableSpec), old.StableRelease)
 	svc.Version = old.StableVersion
-	if step.State != api.StepFailed { // otherwise the count that it would keep may be the very change that has failed
-		svc.Spec = w.withoutOperatorsZero(old, svc.Spec)
-	}
 	w.noteSchedule(old, svc) // a job's restored schedule counts from now
 	w.carryOverScale(old, svc)
 	w.restoreRuns(r, old, svc)
@@ -67,28 +69,27 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 // restoreRuns adjusts the runs in job, a copy of the row old that has its stable version again. It does nothing for a
 // service without runs.
 func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
-	changesVersion := old.Version != job.Version
 	// A run of the new version enters the history as failed. restoredRun replaces it as the newest run below.
 	if run := ActiveRun(old); run != nil && run.Version != job.Version && w.set >= keepsRuns {
 		recordRun(job, w.endRun(job.Id, run, api.OutcomeFailed, phrase.ReleaseRolledBack(r.Number)))
 	}
 
-	// The release was going to run a failed job again, and has cleared the version of its run for that.
-	declared := DeclaredRun(job)                             // the newest run that no operator has started
-	awaitsRetry := declared != nil && declared.Version == "" // see setRunVersion
-	if w.set >= retriesFailures && awaitsRetry && !changesVersion {
-		setRunVersion(job, job.Version) // its retry never started, so it stays failed
-	}
-	// HasFailedRun goes by job.Version, which is the stable version again. So that version has failed, and the new one
-	// never ran. This happens after an operator's rollback has tolerated the failure (rollBackJob). The new version
-	// cleared that mark, and without it, the job's dependents couldn't start.
-	if w.set >= PacesRollbacks && changesVersion && HasFailedRun(job) {
+	if old.Version == job.Version {
+		w.cancelPendingRetry(job)
+	} else if w.set >= PacesRollbacks && HasFailedRun(job) {
+		// An operator's rollback had tolerated the failure of the stable version. The new version has cleared that
+		// mark, and never ran. Without the mark, the job's dependents couldn't start.
 		job.Tolerated = true
 	}
-
-	// This comes last, because the cases above go by the versions that the runs really had.
 	job.Run = w.restoredRun(job.Run, job.Version, r.Number)
 	job.DeclaredRun = w.restoredRun(job.DeclaredRun, job.Version, r.Number)
+}
+
+// cancelPendingRetry lets a job stay failed that a release was going to run again.
+func (w *writer) cancelPendingRetry(job *api.Service) {
+	if run := DeclaredRun(job); w.set >= retriesFailures && run != nil && run.Version == noVersion {
+		setRunVersion(job, job.Version)
+	}
 }
 
 // restoredRun returns the run that a job has after a rollback to a version. A run of another version is relabeled as a
