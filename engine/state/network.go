@@ -1,8 +1,6 @@
 package state
 
 import (
-	"net/netip"
-	"slices"
 	"sync"
 
 	"orch/engine/api"
@@ -36,21 +34,11 @@ func (w *writer) putNetworks(r *api.Release) error {
 	mtu := sync.OnceValue(w.mtu)
 	routes := sync.OnceValue(func() []takenSubnet { return w.hostRoutes(w.set) })
 	for _, n := range r.Spec.Networks {
-		if spec.IsInOtherStack(n.Name) { // it belongs to another stack
-			if why := w.JoinProblem(n); why != "" {
-				return refuse(NotFound, "network %q can't be joined: %s", n.Name, why)
-			}
-			continue
+		if err := w.checkNetwork(r.Stack, n); err != nil {
+			return err
 		}
-		if n.External { // the user creates it on the nodes, so it has no row
-			continue
-		}
-		if old := w.Network(NetworkID(r.Stack, n.Name)); old != nil {
-			if !meetsSpec(old.Spec, n) {
-				return refuse(InUse, "network %q can't be changed while it is there (subnet %q, encrypted %t, "+
-					"internal %t): give the changed one another name",
-					n.Name, old.Spec.Subnet, old.Spec.Encrypted, old.Spec.Internal)
-			}
+		isOwn := !spec.IsInOtherStack(n.Name) && !n.External
+		if !isOwn || w.Network(NetworkID(r.Stack, n.Name)) != nil {
 			continue
 		}
 		if err := w.createNetwork(r, n, mtu(), routes()); err != nil {
@@ -61,17 +49,36 @@ func (w *writer) putNetworks(r *api.Release) error {
 	return nil
 }
 
-// createNetwork stores a new network, with a VNI and a subnet. routes are those of the hosts.
-func (w *writer) createNetwork(r *api.Release, declared *api.NetworkSpec, mtu int32, routes []takenSubnet) error {
-	n := &api.Network{Id: NetworkID(r.Stack, declared.Name), Stack: r.Stack, Spec: declared, CreatedAt: w.now, Mtu: mtu}
-	others := w.Networks()
-	n.Vni = w.freeVNI(n.Id, others)
-
-	var taken []takenSubnet
-	for _, other := range others {
-		taken = append(taken, takenSubnet{prefix: netip.MustParsePrefix(other.Subnet), network: other.Id})
+// checkNetwork refuses a network that a stack can't join, or that exists with other settings.
+func (v View) checkNetwork(stack string, declared *api.NetworkSpec) error {
+	if spec.IsInOtherStack(declared.Name) {
+		if why := v.JoinProblem(declared); why != "" {
+			return refuse(NotFound, "network %q can't be joined: %s", declared.Name, why)
+		}
+		return nil
 	}
-	taken = append(taken, routes...)
+	old := v.Network(NetworkID(stack, declared.Name))
+	if old == nil || declared.External || meetsSpec(old.Spec, declared) {
+		return nil
+	}
+	return refuse(InUse, "network %q can't be changed while it is there (subnet %q, encrypted %t, internal %t): "+
+		"give the changed one another name", declared.Name, old.Spec.Subnet, old.Spec.Encrypted, old.Spec.Internal)
+}
+
+// meetsSpec reports whether an existing network meets the spec, so that it needn't be created again.
+func meetsSpec(existing, declared *api.NetworkSpec) bool {
+	if declared.Subnet != "" && declared.Subnet != existing.Subnet {
+		return false
+	}
+	return existing.Encrypted == declared.Encrypted && existing.Internal == declared.Internal
+}
+
+// createNetwork stores a new network, with a VNI and a subnet.
+func (w *writer) createNetwork(r *api.Release, declared *api.NetworkSpec, mtu int32, hostRoutes []takenSubnet) error {
+	others := w.Networks()
+	taken := append(subnetsOf(others), hostRoutes...)
+	n := &api.Network{Id: NetworkID(r.Stack, declared.Name), Stack: r.Stack, Spec: declared, CreatedAt: w.now, Mtu: mtu}
+	n.Vni = w.freeVNI(n.Id, others)
 	var err error
 	if declared.Subnet != "" {
 		n.Subnet, err = declaredSubnet(declared, taken)
@@ -101,72 +108,4 @@ func (w *writer) mtu() int32 {
 		}
 	}
 	return max(least-encapsulation, minMTU)
-}
-
-// meetsSpec reports whether an existing network meets the spec, so that it needn't be created again.
-func meetsSpec(existing, declared *api.NetworkSpec) bool {
-	if declared.Subnet != "" && declared.Subnet != existing.Subnet {
-		return false
-	}
-	return existing.Encrypted == declared.Encrypted && existing.Internal == declared.Internal
-}
-
-// countsGlobalTasks is the command set since which a new subnet has room for the tasks of global services.
-const countsGlobalTasks = 14
-
-// subnetForServices chooses a subnet of the pool with room for the services that join a new network.
-func (w *writer) subnetForServices(n *api.Network, services []*api.ServiceSpec, taken []takenSubnet) (string, error) {
-	const perSlot = 2 // an update has old and new tasks side by side
-	nodes, _ := w.Size()
-	required := 0
-	forGlobalTasks := 0
-	for _, s := range services {
-		if !slices.Contains(s.Task.GetNetworks(), n.Spec.Name) {
-			continue
-		}
-		virtual := 1 + len(s.Task.Roles) // one for the service, and one for each role
-		required += virtual + perSlot*int(spec.MaxReplicas(s))
-		if s.Mode == api.ModeGlobal {
-			forGlobalTasks += perSlot * nodes
-		}
-	}
-	// Constraints may keep a global service off most nodes, so a lack of room for all of them refuses no release.
-	if w.set >= countsGlobalTasks && forGlobalTasks > 0 {
-		if subnet, err := w.subnetFromPool(n, required+forGlobalTasks, taken); err == nil {
-			return subnet, nil
-		}
-	}
-	return w.subnetFromPool(n, required, taken)
-}
-
-// pruneNetworks deletes the networks that neither the release, nor a queued one, nor a version that may run, nor
-// another stack refers to. It only runs when a release begins, so a network that the outgoing tasks still use stays
-// until a later release.
-func (w *writer) pruneNetworks(r *api.Release) {
-	used := map[string]bool{}
-	for _, n := range r.Spec.Networks {
-		// A network that has become external no longer needs its row. But the loops below go by the name alone, so the
-		// row only goes if r has ended at once and no version lists that name.
-		used[n.Name] = !n.External
-	}
-	for _, other := range w.Releases(r.Stack) { // includes r, unless that has ended at once
-		if other.Outcome != "" {
-			continue
-		}
-		for _, n := range other.Spec.Networks {
-			used[n.Name] = true
-		}
-	}
-	for _, s := range w.ServicesOf(r.Stack) {
-		for _, v := range w.versionsOf(s.Id) {
-			for _, name := range v.Task.GetNetworks() {
-				used[name] = true
-			}
-		}
-	}
-	for _, n := range w.NetworksOf(r.Stack) {
-		if !used[n.Spec.Name] && len(w.UsersElsewhere(n)) == 0 {
-			w.delete(networkTable, n)
-		}
-	}
 }

@@ -18,18 +18,31 @@ const sharesRoutes = 13
 
 // takenSubnet is a range of addresses that a network or a node uses.
 type takenSubnet struct {
-	prefix  netip.Prefix
-	network string // the id of the network that uses it; empty for a route
-	node    string // the name of a node that has the route or the address
-	// isGateway is set for a route that leads to a gateway. Such a range is often far larger than what is behind it.
-	isGateway bool
+	prefix netip.Prefix
+	use    subnetUse
+	user   string // the id of the network, or the name of a node that has the route
 }
 
+type subnetUse int
+
+const (
+	networkSubnet subnetUse = iota
+	directRoute             // or a node's own address
+	gatewayRoute            // often far larger than what is behind it
+)
+
 func (t takenSubnet) owner() string {
-	if t.network != "" {
-		return "network " + t.network
+	if t.use == networkSubnet {
+		return "network " + t.user
 	}
-	return "a route of node " + t.node
+	return "a route of node " + t.user
+}
+
+func subnetsOf(networks []*api.Network) (all []takenSubnet) {
+	for _, n := range networks {
+		all = append(all, takenSubnet{prefix: netip.MustParsePrefix(n.Subnet), use: networkSubnet, user: n.Id})
+	}
+	return all
 }
 
 // hostRoutes returns the IPv4 subnets of the hosts' own routes, each once, by the rules of a command set. A host's
@@ -47,11 +60,14 @@ func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 			if err != nil || !p.Addr().Is4() {
 				continue
 			}
-			isGateway := set >= sharesRoutes && slices.Contains(plane.GetGatewayRoutes(), text)
-			key := takenSubnet{prefix: p, isGateway: isGateway} // without the node, as many have the same route
+			use := directRoute
+			if set >= sharesRoutes && slices.Contains(plane.GetGatewayRoutes(), text) {
+				use = gatewayRoute
+			}
+			key := takenSubnet{prefix: p, use: use} // without the node, as many have the same route
 			if !seen[key] {
 				seen[key] = true
-				all = append(all, takenSubnet{prefix: p, isGateway: isGateway, node: n.Name})
+				all = append(all, takenSubnet{prefix: p, use: use, user: n.Name})
 			}
 		}
 	}
@@ -61,12 +77,14 @@ func (v View) hostRoutes(set uint32) (all []takenSubnet) {
 // RouteOver returns a route that overlaps a network's subnet, and the name of a node that has it; or else no name.
 func (v View) RouteOver(n *api.Network) (route netip.Prefix, node string) {
 	t, _ := worstOverlap(netip.MustParsePrefix(n.Subnet), v.hostRoutes(CommandSet))
-	return t.prefix, t.node
+	return t.prefix, t.user
 }
 
 // mayContain reports whether a network with a prefix length may lie within the range. That is so for a wider route to a
 // gateway, because the kernel prefers the network's own, narrower route.
-func (t takenSubnet) mayContain(length int) bool { return t.isGateway && t.prefix.Bits() < length }
+func (t takenSubnet) mayContain(length int) bool {
+	return t.use == gatewayRoute && t.prefix.Bits() < length
+}
 
 // worstOverlap returns the range that is most in the way of a subnet: the first one that rules it out, or else the
 // narrowest route to a gateway that contains it.
@@ -83,30 +101,4 @@ func worstOverlap(subnet netip.Prefix, taken []takenSubnet) (worst takenSubnet, 
 		}
 	}
 	return worst, found
-}
-
-// freeSubnet returns the first subnet of the pool that overlaps nothing; seed says where the search starts. If there is
-// none, it returns the first one within the widest route to a gateway, as that is least likely to be in use. If there
-// is none of those either, it returns the zero value.
-func freeSubnet(length int, seed uint64, taken []takenSubnet) netip.Prefix {
-	count := 1 << (length - pool.Bits())
-	first := int(seed % uint64(count))
-	var fallback, fallbackRoute netip.Prefix
-	for i := range count {
-		subnet := nthSubnet(pool, length, (first+i)%count)
-		if subnet.Overlaps(meshPool) { // that part of the pool has the nodes' own addresses
-			continue
-		}
-		overlap, found := worstOverlap(subnet, taken)
-		if !found {
-			return subnet
-		}
-		if !overlap.mayContain(length) {
-			continue
-		}
-		if !fallback.IsValid() || overlap.prefix.Bits() < fallbackRoute.Bits() {
-			fallback, fallbackRoute = subnet, overlap.prefix
-		}
-	}
-	return fallback
 }

@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"math/bits"
 	"net/netip"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -61,11 +62,37 @@ func declaredSubnet(n *api.NetworkSpec, taken []takenSubnet) (string, error) {
 	return subnet.Masked().String(), nil
 }
 
+// countsGlobalTasks is the command set since which a new subnet has room for the tasks of global services.
+const countsGlobalTasks = 14
+
+// subnetForServices chooses a subnet of the pool with room for the services that join a new network.
+func (w *writer) subnetForServices(n *api.Network, services []*api.ServiceSpec, taken []takenSubnet) (string, error) {
+	const perSlot = 2 // an update has old and new tasks side by side
+	nodes, _ := w.Size()
+	required := 0
+	forGlobalTasks := 0
+	for _, s := range services {
+		if !slices.Contains(s.Task.GetNetworks(), n.Spec.Name) {
+			continue
+		}
+		virtual := 1 + len(s.Task.Roles) // one for the service, and one for each role
+		required += virtual + perSlot*int(spec.MaxReplicas(s))
+		if s.Mode == api.ModeGlobal {
+			forGlobalTasks += perSlot * nodes
+		}
+	}
+	// Constraints may keep a global service off most nodes, so a lack of room for all of them refuses no release.
+	if w.set >= countsGlobalTasks && forGlobalTasks > 0 {
+		if subnet, err := w.subnetFromPool(n, required+forGlobalTasks, taken); err == nil {
+			return subnet, nil
+		}
+	}
+	return w.subnetFromPool(n, required, taken)
+}
+
 // subnetFromPool chooses a subnet with room for a number of addresses.
 func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubnet) (string, error) {
-	// No task can have the network's own address, the gateway or the broadcast address. 4 is one more than they need,
-	// but another value would change the subnets that existing entries get.
-	const spare = 4
+	const spare = 4 // covers the network's own address, the gateway and the broadcast address
 	// That is /20 for up to 4,091 addresses, /19 for up to 8,187, and so on.
 	length := min(subnetBits, 32-bits.Len(uint(addresses+spare)))
 	if length < pool.Bits() {
@@ -83,12 +110,37 @@ func (w *writer) subnetFromPool(n *api.Network, addresses int, taken []takenSubn
 		n.Spec.Name, pool)
 }
 
+// freeSubnet returns the first subnet of the pool that overlaps nothing; seed says where the search starts. If there is
+// none, it returns the first one within the widest route to a gateway, as that is least likely to be in use. If there
+// is none of those either, it returns the zero value.
+func freeSubnet(length int, seed uint64, taken []takenSubnet) netip.Prefix {
+	count := 1 << (length - pool.Bits())
+	first := int(seed % uint64(count))
+	var fallback, fallbackRoute netip.Prefix
+	for i := range count {
+		subnet := nthSubnet(pool, length, (first+i)%count)
+		if subnet.Overlaps(meshPool) { // that part of the pool has the nodes' own addresses
+			continue
+		}
+		overlap, found := worstOverlap(subnet, taken)
+		if !found {
+			return subnet
+		}
+		if !overlap.mayContain(length) {
+			continue
+		}
+		if !fallback.IsValid() || overlap.prefix.Bits() < fallbackRoute.Bits() {
+			fallback, fallbackRoute = subnet, overlap.prefix
+		}
+	}
+	return fallback
+}
+
 // widestBlockingRoute returns the route of a host that rules out most of the pool for subnets of a prefix length. A
 // route to a gateway doesn't block subnets that are narrower than it (mayContain).
 func widestBlockingRoute(length int, taken []takenSubnet) (widest takenSubnet, found bool) {
 	for _, t := range taken {
-		isRoute := t.node != "" // and not another network
-		if !isRoute || !t.prefix.Overlaps(pool) || t.mayContain(length) {
+		if t.use == networkSubnet || !t.prefix.Overlaps(pool) || t.mayContain(length) {
 			continue
 		}
 		if !found || t.prefix.Bits() < widest.prefix.Bits() {

@@ -1,8 +1,11 @@
 package state
 
-import "orch/engine/api"
+import (
+	"orch/engine/api"
+	"orch/engine/spec"
+)
 
-// Which versions, releases and bundles are deleted, so that the state doesn't grow with each release.
+// Which versions, releases, bundles and networks are deleted, so that the state doesn't grow with each release.
 
 // keptReleases is how many releases of each stack are kept for rollbacks.
 const keptReleases = 10
@@ -65,4 +68,38 @@ func (w *writer) pruneBundles() {
 			w.delete(bundleTable, b)
 		}
 	}
+}
+
+// pruneNetworks deletes the networks that a stack no longer needs when the release r begins. A network that the
+// outgoing tasks still use stays until a later release.
+func (w *writer) pruneNetworks(r *api.Release) {
+	inUse := w.networksInUse(r.Stack)
+	for _, n := range w.NetworksOf(r.Stack) {
+		declared := spec.Find(r.Spec.Networks, n.Spec.Name)
+		isDeclared := declared != nil && !declared.External
+		if !isDeclared && !inUse[n.Spec.Name] && len(w.UsersElsewhere(n)) == 0 {
+			w.delete(networkTable, n)
+		}
+	}
+}
+
+// networksInUse returns the names of the networks in a stack's open releases and in the versions of its services.
+func (v View) networksInUse(stack string) map[string]bool {
+	names := map[string]bool{}
+	for _, r := range v.Releases(stack) {
+		if r.Outcome != "" {
+			continue
+		}
+		for _, n := range r.Spec.Networks {
+			names[n.Name] = true
+		}
+	}
+	for _, svc := range v.ServicesOf(stack) {
+		for _, version := range v.versionsOf(svc.Id) {
+			for _, name := range version.Task.GetNetworks() {
+				names[name] = true
+			}
+		}
+	}
+	return names
 }

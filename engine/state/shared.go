@@ -84,32 +84,30 @@ func (v View) UsersElsewhere(n *api.Network) (ids []string) {
 		return nil // no other stack can have joined it
 	}
 	// Only other stacks refer to the network by its id. Its own stack uses the name.
-	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }
-	attached := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
+	joinsByID := func(s *api.ServiceSpec) bool { return slices.Contains(s.GetTask().GetNetworks(), n.Id) }
+	isAttachedByID := func(t *api.Task) bool { return Live(t) && t.Addresses[n.Id] != "" }
 	for _, svc := range v.Services() {
 		if svc.Stack == n.Stack {
 			continue
 		}
-		declares := !svc.Removed && (joins(svc.Spec) || joins(svc.StableSpec))
-		if declares || slices.ContainsFunc(v.TasksOf(svc.Id), attached) {
+		declares := !svc.Removed && (joinsByID(svc.Spec) || joinsByID(svc.StableSpec))
+		if declares || slices.ContainsFunc(v.TasksOf(svc.Id), isAttachedByID) {
 			ids = append(ids, svc.Id)
 		}
 	}
 	for _, t := range v.Consoles() {
-		if attached(t) {
+		if isAttachedByID(t) {
 			ids = append(ids, t.Id)
 		}
 	}
 	// A release that is queued or in progress may not have changed its services yet.
-	for _, st := range v.Stacks() {
-		if st.Name == n.Stack || st.Removed {
+	for _, r := range v.OpenReleases() {
+		if r.Stack == n.Stack || v.Stack(r.Stack).GetRemoved() {
 			continue
 		}
-		for _, r := range v.Releases(st.Name) {
-			for _, s := range r.Spec.GetServices() {
-				if r.Outcome == "" && joins(s) {
-					ids = append(ids, spec.ServiceID(st.Name, s.Name))
-				}
+		for _, s := range r.Spec.GetServices() {
+			if joinsByID(s) {
+				ids = append(ids, spec.ServiceID(r.Stack, s.Name))
 			}
 		}
 	}
@@ -124,15 +122,11 @@ func (w *writer) updateSharing(stack string, declared []*api.NetworkSpec) {
 	for _, old := range w.NetworksOf(stack) {
 		shared := shares(declared, old.Spec.Name)
 		name := composeName(declared, old.Spec.Name)
-		stopsSharing := old.Spec.Shared && !shared
-		losesName := old.Spec.ComposeName != "" && name == ""
-		if (stopsSharing || losesName) && len(w.UsersElsewhere(old)) > 0 {
-			if stopsSharing {
-				shared = true
-			}
-			if losesName {
-				name = old.Spec.ComposeName
-			}
+		if old.Spec.Shared && !shared && len(w.UsersElsewhere(old)) > 0 {
+			shared = true
+		}
+		if old.Spec.ComposeName != "" && name == "" && len(w.UsersElsewhere(old)) > 0 {
+			name = old.Spec.ComposeName
 		}
 		if shared == old.Spec.Shared && name == old.Spec.ComposeName {
 			continue
