@@ -29,41 +29,66 @@ type Loader struct {
 	Command  []string        // reads the dump
 }
 
-// LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks). A restore prefers a service of its
-// destination. If none of those clearly fits (see bestLoader), it falls back to the origin's service.
+// LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks).
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	origin := v.originOfDump(run)
-	destination := destinationOf(run)
-	chosen := origin.loader
-	var candidates []*Loader
-	// Search if the data goes to another volume, or if the origin's service is gone, as after a rename.
-	if run.Kind == api.RunRestore && (destination != run.Subject || origin.loader == nil) {
-		candidates = v.loadersOf(destination, run.Backup, run.NodeName)
-		if best := bestLoader(candidates, origin); best != nil {
-			chosen = best
-		}
+	loader, err := v.chooseLoader(run, origin)
+	if err != nil {
+		return nil, err
 	}
-	if chosen == nil {
-		return nil, noLoaderError(run, origin.service, candidates)
+	loader.Names.ID = run.Subject + "#" + run.Id // stands in for the id of a task
+	loader.Command = origin.command
+	if dump := loader.declaredDump(); dump != nil {
+		loader.Command = dump.Restore
 	}
-	chosen.Names.ID = run.Subject + "#" + run.Id // stands in for the id of a task
-	if chosen.Command == nil {                   // its volume declares no dumps of its own
-		chosen.Command = origin.command
-	}
-	return chosen, nil
+	return loader, nil
 }
 
-// noLoaderError says why no service can load a run's dump, which was made by the named service.
-func noLoaderError(run *api.BackupRun, service string, candidates []*Loader) error {
-	stack, volume, _ := strings.Cut(destinationOf(run), "/")
-	var writers []string
-	for _, l := range writersAmong(candidates) {
-		writers = append(writers, l.Service.Name)
+// chooseLoader prefers a service of a restore's destination, and falls back to the origin's service.
+func (v View) chooseLoader(run *api.BackupRun, origin dumpOrigin) (*Loader, error) {
+	destination := destinationOf(run)
+	if destination == run.Subject && origin.loader != nil {
+		return origin.loader, nil
 	}
-	if len(writers) > 1 {
+	// The data goes to another volume, or the origin's service is gone, as after a rename.
+	var candidates []*Loader
+	if run.Kind == api.RunRestore {
+		candidates = v.loadersOf(destination, run.Backup, run.NodeName)
+	}
+	if i := slices.IndexFunc(candidates, (*Loader).makesDumps); i >= 0 {
+		return candidates[i], nil
+	}
+	writers := writersAmong(candidates)
+	if similar := origin.counterpartAmong(writers); similar != nil {
+		return similar, nil
+	}
+	if origin.loader != nil {
+		return origin.loader, nil
+	}
+	return nil, noLoaderError(run, origin.service, writers)
+}
+
+// declaredDump returns the backup of the loader's volume if that is a dump with a restore command, or nil.
+func (l *Loader) declaredDump() *api.BackupSpec {
+	if backup := l.Declared.GetBackup(); backup.GetConsistency() == api.ConsistencyDump && backup.Restore != nil {
+		return backup
+	}
+	return nil
+}
+
+func (l *Loader) makesDumps() bool { return l.declaredDump().GetService() == l.Service.Name }
+
+// noLoaderError says why no service can load a run's dump, which was made by the named service.
+func noLoaderError(run *api.BackupRun, service string, writers []*Loader) error {
+	stack, volume, _ := strings.Cut(destinationOf(run), "/")
+	var names []string
+	for _, l := range writers {
+		names = append(names, l.Service.Name)
+	}
+	if len(names) > 1 {
 		return fmt.Errorf("cannot tell which service should load backup %s, because several services of stack %s "+
 			"write to volume %s (%s): deploy a playbook that backs the volume up with a dump of one of them, "+
-			"then try again", run.Backup.ShortID(), stack, volume, strings.Join(writers, ", "))
+			"then try again", run.Backup.ShortID(), stack, volume, strings.Join(names, ", "))
 	}
 	return fmt.Errorf("backup %s needs the service %q that mounts volume %s, and stack %s has none: deploy a "+
 		"playbook with it, then try again", run.Backup.ShortID(), service, volume, stack)
@@ -91,14 +116,10 @@ type dumpOrigin struct {
 func (v View) originOfDump(run *api.BackupRun) dumpOrigin {
 	recorded := run.Backup.GetSpec()
 	origin := dumpOrigin{service: cmp.Or(run.Spec.GetService(), recorded.GetService()), command: recorded.GetRestore()}
-	// The service and the command belong to the volume's declaration, so all loaders that mount it by the same name
-	// agree on them. The first loader thus settles origin.service before any name is compared with it.
 	for _, l := range v.loadersOf(run.Subject, run.Backup, run.Backup.NodeName) {
-		if declared := l.Declared.GetBackup().GetService(); declared != "" {
-			origin.service = declared
-		}
-		if l.Command != nil {
-			origin.command = l.Command
+		origin.service = cmp.Or(l.Declared.GetBackup().GetService(), origin.service)
+		if dump := l.declaredDump(); dump != nil {
+			origin.command = dump.Restore
 		}
 		if l.Service.Name == origin.service {
 			origin.loader = l
@@ -118,16 +139,10 @@ func destinationOf(run *api.BackupRun) string {
 	return run.Subject
 }
 
-// bestLoader returns the candidate that should load a dump, or nil if that isn't clear.
-func bestLoader(candidates []*Loader, origin dumpOrigin) *Loader {
-	writers := writersAmong(candidates)
-	for _, l := range candidates {
-		if l.Command != nil && l.Declared.Backup.Service == l.Service.Name { // only a declared backup gives a command
-			return l // the volume declares its own dumps, with this service
-		}
-	}
-	// The loader gets the origin's command, which a program that only looks at the files, such as a file browser, can't
-	// run. So look for the one writer that resembles the origin: by its name, its program, or the path of its mount.
+// counterpartAmong returns the only writer that resembles the origin's service: by its name, its program, or the path
+// of its mount. It returns nil if that isn't clear, because another program, such as a file browser, couldn't run the
+// origin's command.
+func (origin dumpOrigin) counterpartAmong(writers []*Loader) *Loader {
 	if named := onlyMatch(writers, func(l *Loader) bool { return l.Service.Name == origin.service }); named != nil {
 		return named
 	}
@@ -164,14 +179,11 @@ func (l *Loader) program() string {
 	return name
 }
 
-// loadersOf returns a loader for each service that mounts a volume on a node. They only have a command if the volume
-// declares a dump.
+// loadersOf returns a loader for each service that mounts a volume on a node.
 func (v View) loadersOf(id string, b *api.Backup, node string) (all []*Loader) {
 	stack, volume, _ := strings.Cut(id, "/")
 	labels := v.NodeNamed(node).GetLabels()
-	// Unlike ReleaseInForce, this is the newest release even if it was rolled back. So a restore command from such a
-	// release applies, while the services and their mounts are the present ones.
-	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec()
+	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec() // even if it was rolled back
 	names := api.TaskNames{Node: node, Stack: stack, Label: func(name string) string { return labels[name] }}
 	for _, svc := range v.ServicesOf(stack) {
 		if svc.Removed {
@@ -184,12 +196,8 @@ func (v View) loadersOf(id string, b *api.Backup, node string) (all []*Loader) {
 			if mount == nil {
 				continue
 			}
-			l := &Loader{Service: svc, Volume: id, Mount: mount, Names: names}
-			l.Declared = spec.DeclaredVolume(newest, mount.Source)
-			if backup := l.Declared.GetBackup(); backup.GetConsistency() == api.ConsistencyDump {
-				l.Command = backup.Restore
-			}
-			all = append(all, l)
+			declared := spec.DeclaredVolume(newest, mount.Source)
+			all = append(all, &Loader{Service: svc, Volume: id, Mount: mount, Names: names, Declared: declared})
 			break
 		}
 	}
