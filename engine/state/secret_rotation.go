@@ -26,7 +26,7 @@ func (v View) OpenSecretRotations() []*api.SecretRotation {
 // leader repeats no release, and a value that somebody has set meanwhile isn't overwritten.
 func (w *writer) putSecretRotation(p *api.PutSecretRotation) error {
 	name := p.GetRotation().GetName()
-	current := w.CurrentSecret("", name)
+	current := w.CurrentSecret(ownedByCluster, name)
 	switch {
 	case current == nil:
 		return refuse(NotFound, "no secret %q", name)

@@ -45,7 +45,7 @@ func (v View) outlivesReleases(s *api.SecretValue) bool { return v.isNeededByDat
 // rotation may return to them.
 func (w *writer) pruneRetiredSecrets() {
 	var retired []*api.SecretValue
-	for _, s := range w.secretsOf("") {
+	for _, s := range w.secretsOf(ownedByCluster) {
 		if !s.Current && w.now.AsTime().Sub(s.RetiredAt.AsTime()) > retiredSecretRetention {
 			retired = append(retired, s)
 		}

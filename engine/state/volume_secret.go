@@ -41,7 +41,7 @@ func (v View) isNeededByData(s *api.SecretValue) bool {
 // pruneLeftoverSecrets deletes the secrets of a stack that is gone, unless its volumes may need them or an operator has
 // created them.
 func (w *writer) pruneLeftoverSecrets(stack string) {
-	if stack == "" { // those are the cluster's
+	if stack == ownedByCluster {
 		return
 	}
 	for _, s := range w.secretsOf(stack) {

@@ -69,7 +69,7 @@ func (w *writer) declareWebhooks(stack string, s *api.StackSpec) {
 		case n.Job:
 			h.Job = h.Name
 		case spec.IsClusterSecret(spec.Find(s.Secrets, n.Name)):
-			h.Secret = SecretID("", n.Name)
+			h.Secret = SecretID(ownedByCluster, n.Name)
 		default:
 			h.Secret = SecretID(stack, n.Name)
 		}
