@@ -14,25 +14,12 @@ import (
 // oldestAgent is the command set of the oldest agents that were released.
 const oldestAgent = 3
 
-// AgentSet returns the newest command set that a node's agent knows. Agents up to set 10 report no number, but flags.
+// AgentSet returns the newest command set that a node's agent knows.
 func AgentSet(n *api.Node) uint32 {
 	if set := n.GetFacts().GetCommandSet(); set > 0 {
 		return set
 	}
-	set := uint32(oldestAgent)
-	for _, r := range n.GetFacts().GetRuntimes() {
-		switch { // each flag stands for the set that introduced it
-		case r.Reloads:
-			set = max(set, 10)
-		case r.HostSettings:
-			set = max(set, 8)
-		case r.ImageHealth:
-			set = max(set, 6)
-		case r.Sidecars:
-			set = max(set, 5)
-		}
-	}
-	return set
+	return agentSetByFlags(n)
 }
 
 // TaskNeed returns what an agent has to know to run a task as it was declared, with the volumes and networks of its

@@ -15,10 +15,6 @@ import (
 //
 // For example, the operator alice has the holder "alice". Everyone who logs in through the group dev shares the holder
 // "group:dev", which is stored in Operator.Holder.
-//
-// When an older cluster is upgraded, the leader grants each holder what its stacks already use
-// (engine/security/grants). It does that once for grants in general, and once for registries. The cluster's row records
-// both.
 
 // RecordsGrants is the command set since which operators who are limited to stacks have allowances.
 const RecordsGrants = 11
@@ -77,23 +73,6 @@ func (v View) lacksStackLimit(holder string) bool {
 	return len(patterns) == 0
 }
 
-// inferredRoleHolder returns the holder for an operator who logged in before the cluster recorded grants, and whose row
-// therefore doesn't name its role. It returns "" unless exactly one role has the operator's stacks.
-func (v View) inferredRoleHolder(o *api.Operator) (holder string) {
-	if o.Login == "" || len(o.Stacks) == 0 || v.Cluster().GetGrantsRecorded() {
-		return ""
-	}
-	for _, r := range v.Cluster().GetLogin().GetRoles() {
-		if slices.Equal(r.GetStacks(), o.Stacks) {
-			if holder != "" {
-				return ""
-			}
-			holder = GroupHolder + r.Group
-		}
-	}
-	return holder
-}
-
 // Allowance returns the grants and limits of a holder, or nil if it has none.
 func (v View) Allowance(holder string) *api.Allowance {
 	return get[*api.Allowance](v, allowanceTable, holder)
@@ -127,10 +106,7 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 	if w.Cluster() == nil {
 		return refuse(NotFound, "there is no cluster yet")
 	}
-	// Recorded and RegistriesRecorded mark the two commands of an upgrade, each of which applies only once.
-	repeatsGrants := m.GetRecorded() && w.Cluster().GrantsRecorded
-	repeatsRegistries := m.GetRegistriesRecorded() && w.Cluster().RegistriesRecorded
-	if repeatsGrants || repeatsRegistries {
+	if w.repeatsUpgrade(m) {
 		return refuse(Stale, "the grants of the upgrade have been recorded already")
 	}
 	for _, a := range m.GetAllowances() {
@@ -148,30 +124,8 @@ func (w *writer) putAllowances(m *api.PutAllowances) error {
 			w.put(allowanceTable, a)
 		}
 	}
-	if m.GetRecorded() {
-		w.recordGrants()
-	}
-	if m.GetRegistriesRecorded() {
-		c := proto.CloneOf(w.Cluster())
-		c.RegistriesRecorded = true
-		w.put(clusterTable, c)
-	}
+	w.recordUpgrade(m)
 	return nil
-}
-
-// recordGrants ends the upgrade to RecordsGrants. Operators who are logged in get the allowances of their roles.
-func (w *writer) recordGrants() {
-	for _, o := range w.Operators() {
-		if holder := w.inferredRoleHolder(o); o.Holder == "" && holder != "" {
-			o = proto.CloneOf(o)
-			o.Holder = holder
-			w.put(operatorTable, o)
-			w.pruneAllowance(ownHolder(o.Name))
-		}
-	}
-	c := proto.CloneOf(w.Cluster())
-	c.GrantsRecorded = true // after the loop, because inferredRoleHolder then finds nothing
-	w.put(clusterTable, c)
 }
 
 func (w *writer) dropAllowance(holder string) {

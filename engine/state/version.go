@@ -18,10 +18,9 @@ const noVersion = ""
 // happen once only ended tasks have the version (see releasesInUse).
 func (v View) ReleaseOf(svc *api.Service, version string) *api.Release {
 	number := v.Version(svc.GetId(), version).GetRelease()
-	if version == svc.GetVersion() {
-		// The row may name release 5 while the service is back at release 4, which has the same version, because 5 was
-		// rolled back. Then the settings of 4 apply. min also keeps the 0 of a row that names no release.
-		number = min(number, svc.GetRelease())
+	if version == svc.GetVersion() && svc.GetRelease() < number {
+		// Release 5 has declared the same version as release 4, and was rolled back. The settings of 4 apply again.
+		number = svc.GetRelease()
 	}
 	return v.Release(svc.GetStack(), number)
 }
@@ -50,26 +49,6 @@ func (w *writer) putVersion(r *api.Release, s *api.ServiceSpec, hash string) {
 	// Comparing pointers is enough, because Task is the stored row's own unless it was replaced above.
 	if version.Task != old.GetTask() || version.Release != old.GetRelease() {
 		w.put(versionTable, version)
-	}
-}
-
-// recordReleases gives the versions of an older cluster their releases, when its command set is raised. It goes from
-// the oldest release to the newest, so the newest wins. A queued release has declared nothing yet.
-func (w *writer) recordReleases(from, to uint32) {
-	if from >= KnowsWriters || to < KnowsWriters {
-		return
-	}
-	for _, st := range w.Stacks() {
-		for _, r := range w.Releases(st.Name) {
-			for _, s := range r.Spec.GetServices() {
-				old := w.Version(spec.ServiceID(st.Name, s.Name), spec.Version(s.Task))
-				if old != nil && r.Phase != api.PhaseQueued {
-					w.put(versionTable, &api.Version{
-						Id: old.Id, ServiceId: old.ServiceId, Hash: old.Hash, Task: old.Task, Release: r.Number,
-					})
-				}
-			}
-		}
 	}
 }
 
