@@ -46,6 +46,13 @@ func (v View) HasBackups(subject, target string) bool {
 		func(b *api.Backup) bool { return b.Target == target && b.ExpiredAt == nil })
 }
 
+// HasBackup reports whether a volume has a backup that can be restored.
+func (v View) HasBackup(id string) bool {
+	return slices.ContainsFunc(list[*api.Backup](v, backupTable, api.BackupKey(id, "")), func(b *api.Backup) bool {
+		return b.ExpiredAt == nil
+	})
+}
+
 // BackupRun returns a run of a subject, or nil.
 func (v View) BackupRun(subject, id string) *api.BackupRun {
 	return get[*api.BackupRun](v, backupRunTable, api.BackupKey(subject, id))

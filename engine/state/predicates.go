@@ -16,6 +16,23 @@ func Live(t *api.Task) bool { return t != nil && !Ended(t.Status.GetState()) }
 // Wanted reports whether a task is live and not being stopped, so that it counts for its slot.
 func Wanted(t *api.Task) bool { return Live(t) && t.Desired != api.TaskDesired_TASK_DESIRED_STOP }
 
+// MayRun reports whether a task runs, or its node is free to start it. It is false for nil.
+func MayRun(t *api.Task) bool { return Live(t) && t.NodeId != "" && !t.Hold }
+
+// hasStarted reports whether a task runs or has run.
+func hasStarted(s *api.TaskStatus) bool {
+	if s.GetStartedAt() != nil {
+		return true
+	}
+	// A task may reach the later states, such as failed, without ever starting.
+	return s.GetState() >= api.TaskState_TASK_STATE_STARTING && s.GetState() <= api.TaskState_TASK_STATE_COMPLETE
+}
+
+// Runs reports whether a task has started and isn't being stopped. An operation prepares a successor for such a task.
+func Runs(t *api.Task) bool {
+	return Wanted(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
+}
+
 // Ready reports whether a task runs and is healthy. It may be stopping or draining, and its node may
 // be unreachable.
 func Ready(t *api.Task) bool {

@@ -78,13 +78,12 @@ func (v View) ExternalVolumes(t *api.Task) (names []string) {
 	return slices.Compact(names)
 }
 
-// abandonSlots unbinds the slots whose volumes were on a removed node, so that they can start empty elsewhere. node is
-// that node's id, and name its name.
-func (w *writer) abandonSlots(node, name string) {
-	for _, held := range w.HeldVolumesOn(node) {
-		if slot := w.Slot(held.Slot); slot.NodeId == node { // a global service's slot is listed by its name instead
+// abandonSlots unbinds the slots whose volumes were on a removed node, so that they can start empty elsewhere.
+func (w *writer) abandonSlots(nodeID, nodeName string) {
+	for _, held := range w.HeldVolumesOn(nodeID) {
+		if slot := w.Slot(held.Slot); slot.NodeId == nodeID { // a global service's slot is listed by its name instead
 			slot = proto.CloneOf(slot)
-			slot.NodeId, slot.Abandoned = "", name
+			slot.NodeId, slot.Abandoned = "", nodeName
 			w.put(slotTable, slot)
 		}
 	}

@@ -2,10 +2,8 @@ package state
 
 import (
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -14,40 +12,6 @@ import (
 //   - Its slots follow it. If the data of db.1 moves from node a to b, the slot is bound to b. If the data goes to the
 //     trash, the slot is bound to no node. The slots of a global service always stay on their nodes.
 //   - If its stack is gone, the removal is completed: the secrets that were kept for the data go with the last row.
-
-// becomesCurrent reports whether a change of a row makes its copy the volume's data. old is nil for a new row.
-func becomesCurrent(old, row *api.Volume) bool {
-	if row.InTrash() {
-		return false
-	}
-	if old == nil {
-		// Placement creates a row before its data exists. A new row that has data comes from a node's report, of a copy
-		// that a cluster has created (Exists) or that somebody else has (Unowned), unless an operation brings it. A
-		// reported copy gets no ChosenAt, since that would overrule any record on its node that it has been replaced.
-		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
-		return !isOnlyDiscovered
-	}
-	if old.InTrash() || old.Generation != row.Generation {
-		return true // it was undeleted, or has got other data
-	}
-	// Without an operation in progress (Busy), another node only means that the copy was recognized on a host that has
-	// joined again.
-	return old.NodeId != row.NodeId && old.Busy()
-}
-
-// noteChosen sets chosen_at of a row that is about to be stored, if its copy becomes the volume's data. old may be nil.
-// It also clears Restored, which means that the choice is from before a restore of the cluster.
-func (w *writer) noteChosen(old, row *api.Volume) {
-	if !becomesCurrent(old, row) {
-		return
-	}
-	row.ChosenAt, row.Restored = w.now, false
-	// Nodes compare ChosenAt with the time at which the copy went to the trash. So an undelete must be dated later,
-	// even if the clock of an earlier leader was ahead.
-	if at := old.GetTrash().GetAt(); at != nil && !w.now.AsTime().After(at.AsTime()) {
-		row.ChosenAt = timestamppb.New(at.AsTime().Add(time.Nanosecond))
-	}
-}
 
 // keepsUndeleted is the command set since which a disposable volume outlasts an operation that began without its stack.
 // An operator has taken such a volume out of the trash, or is restoring it.
@@ -59,12 +23,12 @@ func (w *writer) followVolume(old, row *api.Volume) {
 	if old == nil {
 		return // placement binds a slot to the node of a new row when it places the slot's task
 	}
-	wasLive := !old.InTrash()
-	isLive := row != nil && !row.InTrash()
+	wasCurrent := !old.InTrash()
+	isCurrent := row != nil && !row.InTrash()
 	switch {
-	case !wasLive && isLive: // it was undeleted
+	case !wasCurrent && isCurrent: // it was undeleted
 		w.bindSlots(row)
-	case wasLive && (!isLive || row.NodeId != old.NodeId): // it was trashed, deleted or moved
+	case wasCurrent && (!isCurrent || row.NodeId != old.NodeId): // it was trashed, deleted or moved
 		w.rebindSlots(old, IsAbandoned(row))
 	}
 	if w.Stack(old.Stack()) == nil {

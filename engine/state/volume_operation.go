@@ -13,6 +13,53 @@ func IsOrphaned(row *api.Volume) bool {
 	return row.GetTrash().GetReasonPhrase().GetCode() == phrase.Orphaned.Code
 }
 
+// LastOperationRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation
+// has rows on several nodes, it is one on the slot's node.
+func (v View) LastOperationRow(slot string) (newest *api.Volume) {
+	for _, row := range find[*api.Volume](v, volumesByOperationSlot, slot) {
+		if newest == nil || isBetterOperationRow(row, newest, slot) {
+			newest = row
+		}
+	}
+	return newest
+}
+
+// isBetterOperationRow reports whether LastOperationRow prefers row to the best one so far.
+func isBetterOperationRow(row, best *api.Volume, slot string) bool {
+	op := row.Operation
+	// All rows of a stack's restore have the same operation with all slots, so prefer one with this slot's data.
+	if op.OfStack && op.Id == best.Operation.Id && slices.Contains(row.Slots, slot) {
+		return true
+	}
+	if best.Busy() {
+		return false // an operation in progress is the newest one
+	}
+	return row.Busy() || op.StartedAt.AsTime().After(best.Operation.StartedAt.AsTime())
+}
+
+// operationSlots returns the keys of a row in volumesByOperationSlot.
+func operationSlots(v *api.Volume) []string {
+	if v.InTrash() {
+		return nil
+	}
+	return slices.Compact(slices.Sorted(slices.Values(v.Operation.GetSlots())))
+}
+
+// UncommittedSource returns the id of the node on which a slot's data still is, if its newest operation hasn't been
+// committed: it is in progress, or has ended before that. Otherwise it returns "". The slot's tasks may start on that
+// node even if it is drained.
+func (v View) UncommittedSource(slot string) string {
+	row := v.LastOperationRow(slot)
+	// The row may have changed its node since the operation ended, as by `orch volume adopt`.
+	if op := row.GetOperation(); op != nil && !op.Committed() && op.Source == row.NodeId {
+		return op.Source
+	}
+	return ""
+}
+
+// IsStandby reports whether a task was prepared for an operation on volumes, and was never allowed to start.
+func IsStandby(t *api.Task) bool { return t.GetOperation() != "" && t.Hold }
+
 // NeedsSuccessor reports whether an operation prepares the next task of a slot in advance, to start it at the commit.
 //
 // Most operations only do that for a slot whose task runs. A restore also does it for a slot whose task fails or waits,
@@ -27,8 +74,8 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 	if !volumeop.Of(op).Restores {
 		return slices.ContainsFunc(tasks, Runs)
 	}
-	if !Declared(slot) || slot.Version == "" || op.StackStopped {
-		return false // the slot isn't meant to have a task now; one without a version waits for its first rollout
+	if !Declared(slot) || slot.Version == noVersion || op.StackStopped {
+		return false // the slot isn't meant to have a task now
 	}
 	if hasCompleted(Latest(tasks)) && !restartsAfterSuccess(svc) {
 		return false // it has done its work
@@ -66,11 +113,4 @@ func IsUnfilled(row *api.Volume) bool {
 		return false
 	}
 	return !row.Exists && len(row.Slots) == 0
-}
-
-// HasBackup reports whether a volume has a backup that can be restored.
-func (v View) HasBackup(id string) bool {
-	return slices.ContainsFunc(list[*api.Backup](v, backupTable, api.BackupKey(id, "")), func(b *api.Backup) bool {
-		return b.ExpiredAt == nil
-	})
 }

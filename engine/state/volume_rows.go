@@ -2,8 +2,10 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -23,6 +25,11 @@ func (v View) Volumes() []*api.Volume { return list[*api.Volume](v, volumeTable,
 // VolumesOf returns the rows of a stack's volumes. The stack may be gone.
 func (v View) VolumesOf(stack string) []*api.Volume {
 	return list[*api.Volume](v, volumeTable, api.VolumeID(stack, ""))
+}
+
+// HasVolumes reports whether a stack has any row of a volume.
+func (v View) HasVolumes(stack string) bool {
+	return exists(v.db.Prefix(volumeTable, api.VolumeID(stack, "")))
 }
 
 // Copies returns the rows of one volume, oldest first.
@@ -142,7 +149,7 @@ func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
 	if row.CreatedAt == nil {
 		row.CreatedAt = w.now
 	}
-	w.noteChosen(old, row) // sets ChosenAt if this copy becomes the volume's data
+	w.noteChosen(old, row)
 	w.put(volumeTable, row)
 	return old, nil
 }
@@ -155,4 +162,38 @@ func (w *writer) noteFirstReport(r *api.FirstReport) {
 	}
 	n.VolumesUnreported = slices.DeleteFunc(n.VolumesUnreported, func(name string) bool { return name == r.Runtime })
 	w.put(nodeTable, n)
+}
+
+// noteChosen sets chosen_at of a row that is about to be stored, if its copy becomes the volume's data. old may be nil.
+// It also clears Restored, which means that the choice is from before a restore of the cluster.
+func (w *writer) noteChosen(old, row *api.Volume) {
+	if !becomesCurrent(old, row) {
+		return
+	}
+	row.ChosenAt, row.Restored = w.now, false
+	// Nodes compare ChosenAt with the time at which the copy went to the trash. So an undelete must be dated later,
+	// even if the clock of an earlier leader was ahead.
+	if at := old.GetTrash().GetAt(); at != nil && !w.now.AsTime().After(at.AsTime()) {
+		row.ChosenAt = timestamppb.New(at.AsTime().Add(time.Nanosecond))
+	}
+}
+
+// becomesCurrent reports whether a change of a row makes its copy the volume's data. old is nil for a new row.
+func becomesCurrent(old, row *api.Volume) bool {
+	if row.InTrash() {
+		return false
+	}
+	if old == nil {
+		// Placement creates a row before its data exists. A new row that has data comes from a node's report, of a copy
+		// that a cluster has created (Exists) or that somebody else has (Unowned), unless an operation brings it. A
+		// reported copy gets no ChosenAt, since that would overrule any record on its node that it has been replaced.
+		isOnlyDiscovered := (row.Exists || row.Unowned) && row.Operation == nil
+		return !isOnlyDiscovered
+	}
+	if old.InTrash() || old.Generation != row.Generation {
+		return true // it was undeleted, or has got other data
+	}
+	// Without an operation in progress (Busy), another node only means that the copy was recognized on a host that has
+	// joined again.
+	return old.NodeId != row.NodeId && old.Busy()
 }

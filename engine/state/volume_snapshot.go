@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -19,9 +20,6 @@ import (
 //
 // A snapshot is a row in the trash, which a BackupRun fills. Apply calls noteFinalStep when it stores a run, and
 // noteSnapshotWriter when it stores a task.
-//
-// Three functions ask about writing, each more narrowly: MayWrite about the mounts of a version on any node, Writes
-// about the mounts of one task in any state, and Writer for such a task that is also free to run.
 
 // VolumeSnapshotOf returns what a row is a snapshot of, or nil if it isn't one.
 func VolumeSnapshotOf(row *api.Volume) *api.ReleaseSnapshot { return row.GetTrash().GetSnapshot() }
@@ -56,42 +54,6 @@ func keysOfVolumeSnapshot(row *api.Volume) []string {
 // IsNamed reports whether a row has one of some names that a stack declares. They may have placeholders.
 func IsNamed(row *api.Volume, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return spec.MayName(name, row.Name()) })
-}
-
-// MayWrite reports whether the tasks of a service's version may write to some copy of a row's volume.
-func (v View) MayWrite(svc *api.Service, version string, row *api.Volume) bool {
-	return svc.Stack == row.Stack() && slices.ContainsFunc(v.DataOf(svc.Id, version), func(d spec.Data) bool {
-		return d.Writes && spec.MayName(d.Name, row.Name())
-	})
-}
-
-// Writes reports whether a task may write to the current copy of a row's volume on the row's node, also as the external
-// volume of another stack.
-func (v View) Writes(t *api.Task, row *api.Volume) bool {
-	if t.NodeId != row.NodeId {
-		return false
-	}
-	stack, _ := spec.SplitServiceID(t.ServiceId)
-	return slices.ContainsFunc(v.TaskData(t), func(d spec.Data) bool {
-		if d.Kind == api.VolumeExternal {
-			// An external volume goes by its name on the node, which includes the generation.
-			return d.Writes && d.Name == api.VolumeName(row.Id, v.CopyOn(row.Id, row.NodeId).GetGeneration())
-		}
-		return d.Writes && api.VolumeID(stack, d.Name) == row.Id
-	})
-}
-
-// MayRun reports whether a task runs, or its node is free to start it. It is false for nil.
-func MayRun(t *api.Task) bool { return Live(t) && t.NodeId != "" && !t.Hold }
-
-// Writer returns a task that may be writing to the current copy of a row's volume on the row's node, or nil.
-func (v View) Writer(row *api.Volume) *api.Task {
-	for _, t := range v.TasksOn(row.NodeId) {
-		if MayRun(t) && v.Writes(t, row) {
-			return t
-		}
-	}
-	return nil
 }
 
 // isInFinalStep reports whether a run is in the step that decides what a snapshot has. That is the last pass if the run
@@ -165,17 +127,14 @@ func isOnTrial(t *api.Task, svc *api.Service, task *api.TaskSpec) bool {
 		// before it has started: it is free to run, so it may write before its next report arrives.
 		return false
 	}
-	if !hasStarted(status) {
-		return true
-	}
-	check := task.GetHealth()
-	if check == nil {
-		check = status.GetImageHealth()
-	}
-	if check == nil || check.Type == api.HealthNone {
-		return false // without a check, a task is at work as soon as it starts
-	}
-	return len(task.GetHostPorts()) == 0 // clients reach a port of the host before the task is ready
+	return !hasStarted(status) || !mayServeBeforeReady(task, status)
+}
+
+// mayServeBeforeReady reports whether a task that has started may be at work although it isn't reported as ready.
+func mayServeBeforeReady(task *api.TaskSpec, status *api.TaskStatus) bool {
+	check := cmp.Or(task.GetHealth(), status.GetImageHealth())
+	hasNoCheck := check == nil || check.Type == api.HealthNone
+	return hasNoCheck || len(task.GetHostPorts()) > 0 // clients reach a port of the host directly
 }
 
 // isRunOfRelease reports whether the run of a job with a number is its newest one, and a release or rollout started it.

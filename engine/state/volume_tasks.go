@@ -7,7 +7,7 @@ import (
 	"orch/engine/spec"
 )
 
-// How tasks relate to the rows of their volumes, and to the operations on those.
+// Whether the rows of its volumes let a task start.
 //
 // A row records one copy of a volume on one node. When a task gets its node, it is bound to the generation that each of
 // its volumes has there. A move or a restore only changes the rows, and this file tells which tasks no longer fit them.
@@ -15,14 +15,6 @@ import (
 // For example, db.1#1 runs on generation 0 on node a. A move to node b prepares the successor db.1#2, bound to
 // generation 1, and holds it. In the steps stop and last_pass, no task may run (Halting). The commit changes the row to
 // b and generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
-//
-// A row keeps its newest operation after that has ended, and is Busy while it is in progress. TaskData returns the
-// volumes and folders that tie a task to its node.
-
-// HasVolumes reports whether a stack has any row of a volume.
-func (v View) HasVolumes(stack string) bool {
-	return exists(v.db.Prefix(volumeTable, api.VolumeID(stack, "")))
-}
 
 // Mismatch returns the id of a volume whose current data is not what a task has on its node, or "". Such a task must
 // not run: the data has moved, or was replaced or given up.
@@ -58,67 +50,15 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 	// No row on the node names the task's slot, as for a new volume. The task may run unless a row shows that its data
 	// is in the trash or elsewhere.
 	for _, row := range v.Copies(volume) {
-		if row.InTrash() {
-			if local == nil && row.NodeId == t.NodeId && row.Generation == generation {
-				return false // the task would mount the copy in the trash
-			}
-		} else if !isGlobal && slices.Contains(row.Slots, t.SlotId) {
+		isMounted := local == nil && row.NodeId == t.NodeId && row.Generation == generation
+		if row.InTrash() && isMounted {
+			return false
+		}
+		if !row.InTrash() && !isGlobal && slices.Contains(row.Slots, t.SlotId) {
 			return false // the slot's data is on another node
 		}
 	}
 	return true
-}
-
-// LastOperationRow returns a row with the newest operation that a slot takes or took part in, or nil. If that operation
-// has rows on several nodes, it is one on the slot's node.
-func (v View) LastOperationRow(slot string) (newest *api.Volume) {
-	for _, row := range find[*api.Volume](v, volumesByOperationSlot, slot) {
-		if newest == nil || isBetterOperationRow(row, newest, slot) {
-			newest = row
-		}
-	}
-	return newest
-}
-
-// isBetterOperationRow reports whether LastOperationRow prefers row to the best one so far.
-func isBetterOperationRow(row, best *api.Volume, slot string) bool {
-	op := row.Operation
-	// All rows of a stack's restore have the same operation with all slots, so prefer one with this slot's data.
-	if op.OfStack && op.Id == best.Operation.Id && slices.Contains(row.Slots, slot) {
-		return true
-	}
-	if best.Busy() {
-		return false // an operation in progress is the newest one
-	}
-	return row.Busy() || op.StartedAt.AsTime().After(best.Operation.StartedAt.AsTime())
-}
-
-// operationSlots returns the keys of a row in volumesByOperationSlot.
-func operationSlots(v *api.Volume) []string {
-	if v.InTrash() {
-		return nil
-	}
-	return slices.Compact(slices.Sorted(slices.Values(v.Operation.GetSlots())))
-}
-
-// UncommittedSource returns the id of the node on which a slot's data still is, if its newest operation hasn't been
-// committed: it is in progress, or has ended before that. Otherwise it returns "". The slot's tasks may start on that
-// node even if it is drained.
-func (v View) UncommittedSource(slot string) string {
-	row := v.LastOperationRow(slot)
-	// The row may have changed its node since the operation ended, as by `orch volume adopt`.
-	if op := row.GetOperation(); op != nil && !op.Committed() && op.Source == row.NodeId {
-		return op.Source
-	}
-	return ""
-}
-
-// IsStandby reports whether a task was prepared for an operation on volumes, and was never allowed to start.
-func IsStandby(t *api.Task) bool { return t.GetOperation() != "" && t.Hold }
-
-// Runs reports whether a task has started and isn't being stopped. An operation prepares a successor for such a task.
-func Runs(t *api.Task) bool {
-	return Wanted(t) && t.Status.GetState() >= api.TaskState_TASK_STATE_STARTING
 }
 
 // Halting returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.

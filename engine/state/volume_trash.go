@@ -13,10 +13,6 @@ import (
 
 // What becomes of the rows of volumes when their stack or their node is removed. Deleting a row only makes the cluster
 // forget a copy. Putting a managed volume into the trash makes its node delete the data after TrashFor.
-//
-// A managed volume is one that orch names and creates. The other kinds are external volumes and folders of the host. An
-// Unowned copy has a managed volume's name, but no cluster has created it. A row is Busy during an operation such as a
-// move, and PerNode if only global services use it.
 
 // TrashFor is how long a volume stays in the trash.
 const TrashFor = 48 * time.Hour
@@ -46,6 +42,9 @@ func (w *writer) updateVolume(old *api.Volume, change func(*api.Volume)) {
 	w.put(volumeTable, row)
 	w.followVolume(old, row)
 }
+
+// requestReport gives a row a new epoch, which makes its node look at the copy again.
+func (w *writer) requestReport(row *api.Volume) { w.updateVolume(row, func(*api.Volume) {}) }
 
 func (w *writer) deleteVolume(old *api.Volume) {
 	w.delete(volumeTable, old)
@@ -79,8 +78,7 @@ func (w *writer) applyRemovalPolicy(row *api.Volume) {
 	case !isManaged && row.PerNode:
 		w.deleteVolume(row) // a global service returns to every node anyway
 	case !isManaged && row.Empty:
-		// Only the epoch changes. That makes its node report whether it is still empty, and then the row is deleted.
-		w.updateVolume(row, func(*api.Volume) {})
+		w.requestReport(row) // the row is deleted if its node confirms that
 	}
 }
 

@@ -8,11 +8,9 @@ import (
 	"orch/engine/spec"
 )
 
-// Who writes to a volume: which task has to wait for another, and whether a copy may have been written to.
-//
 // An exclusive mount expects no other writer. So if db.1#2 replaces db.1#1, it is held until #1 has ended. Only tasks
 // that replace each other are kept apart here: whether db.1 and db.2 may use the same data is up to the playbook and to
-// placement. A twin, such as db.1+, is a slot of a rollout's surge that uses the data of db.1.
+// placement.
 
 // KnowsWriters is the command set since which Apply holds back a second writer, and the state has Volume.written,
 // Version.release and Node.volumes_unreported.
@@ -42,7 +40,7 @@ func (v View) OtherWriter(t *api.Task, node string) *Writing {
 		source := NamesOf(v, t).Fill(m.Source)
 		for _, other := range v.tasksWithAccess(t, svc, m) {
 			// MayRun is false for a task that is held or has no node, so t doesn't wait for its own held successor.
-			conflicts := MayRun(other) && v.replaces(t, other) && v.writesTo(other, m.Type, source)
+			conflicts := MayRun(other) && v.mustStartAfter(t, other) && v.writesTo(other, m.Type, source)
 			if !conflicts {
 				continue
 			}
@@ -64,9 +62,8 @@ func (v View) tasksWithAccess(t *api.Task, svc *api.Service, m *api.Mount) []*ap
 	return v.TasksOn(t.NodeId)
 }
 
-// replaces reports whether t takes the place of another task, and so has to wait for its end. It is false if the stack
-// has asked for the two to overlap.
-func (v View) replaces(t, other *api.Task) bool {
+// mustStartAfter reports whether t takes the place of another task, and the stack hasn't asked for the two to overlap.
+func (v View) mustStartAfter(t, other *api.Task) bool {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
 	otherStack, _ := spec.SplitServiceID(other.ServiceId)
 	if otherStack != stack || other.Id == t.Id || other.Console != nil {
@@ -76,17 +73,10 @@ func (v View) replaces(t, other *api.Task) bool {
 		return v.Service(other.ServiceId).GetRemoved() // as when a service is renamed
 	}
 
-	regularSlot, isTwin := TwinOf(other.SlotId) // db.1 for both db.1 and db.1+
-	if other.SlotId == t.SlotId {               // a restart or an update
-		if v.startsFirst(t.ServiceId, t.Version) {
-			return false
-		}
-		// A rollout may choose start-first for a slot, whatever the service declares. Within a twin, the order of its
-		// regular slot counts.
-		updateStartsFirst := other.Version != t.Version && v.Slot(regularSlot).GetOrder() == api.OrderStartFirst
-		return !updateStartsFirst
+	if other.SlotId == t.SlotId { // a restart or an update
+		return !v.startsFirst(t.ServiceId, t.Version) && !v.isStartFirstUpdate(t, other)
 	}
-	if isTwin && regularSlot == t.SlotId { // t is in db.1, and the other task in db.1+
+	if regularSlot, isTwin := TwinOf(other.SlotId); isTwin && regularSlot == t.SlotId { // t is in db.1, other in db.1+
 		if other.Version == t.Version {
 			return false // the twin stands in for the slot until t serves
 		}
@@ -96,6 +86,13 @@ func (v View) replaces(t, other *api.Task) bool {
 	// Tasks in other slots are peers, unless the service has changed its mode and so has got new slots. So a twin's
 	// task doesn't wait for its regular slot either. The rollout checks that overlap, in whyResourcesForbidSurge.
 	return v.HasFormerMode(other) && !v.startsFirst(t.ServiceId, t.Version)
+}
+
+// isStartFirstUpdate reports whether t brings another version to a slot for which a rollout has chosen start-first,
+// whatever the service declares. A twin follows its regular slot.
+func (v View) isStartFirstUpdate(t, predecessor *api.Task) bool {
+	regularSlot, _ := TwinOf(t.SlotId)
+	return t.Version != predecessor.Version && v.Slot(regularSlot).GetOrder() == api.OrderStartFirst
 }
 
 // startsFirst reports whether the tasks of a service's version are declared to start before their predecessors stop.
@@ -140,73 +137,4 @@ func (v View) writesTo(t *api.Task, kind, source string) bool {
 		}
 		return kind == api.MountBind && spec.Overlap(path.Clean(mounted), path.Clean(source))
 	})
-}
-
-// HasWriter reports whether a task that may write to a row has started, and hasn't ended.
-func (v View) HasWriter(row *api.Volume) bool {
-	return slices.ContainsFunc(v.TasksOn(row.NodeId), func(t *api.Task) bool {
-		return Live(t) && hasStarted(t.Status) && v.Writes(t, row)
-	})
-}
-
-// noteVolumeUse records what the start or the end of a task shows about its volumes. old is nil for a new task.
-//   - A start shows that they exist, which older agents report in no other way.
-//   - A copy that its node has reported as empty may have data once a writer has run. It is marked as Written, and the
-//     row's new epoch makes the node look again. That is repeated when the writer ends.
-func (w *writer) noteVolumeUse(old, t *api.Task) {
-	if w.set < RecordsVolumes || old == nil {
-		return
-	}
-	starts := hasStarted(t.Status) && !hasStarted(old.Status)
-	ends := w.set >= KnowsWriters && endsAfterRunning(old, t)
-	if !starts && !ends {
-		return
-	}
-	for _, d := range w.TaskData(t) {
-		id := api.VolumeID(w.Service(t.ServiceId).Stack, d.Name)
-		row := w.CopyOn(id, t.NodeId)
-		if row == nil || row.Generation != t.Generations[id] {
-			continue // the task doesn't mount the node's current copy
-		}
-		if d.Indirect {
-			continue // it is another service's folder, and the task only mounts a path inside it or around it
-		}
-		// A row that is already Written gets a new epoch too, since the node may have looked before this task wrote.
-		outdatesReport := d.Writes && (row.Empty || row.Written)
-		if starts && !row.Exists {
-			// A new volume counts as written even if the task only reads it, because the image may fill it.
-			w.markUsed(row)
-		} else if outdatesReport && w.set >= KnowsWriters {
-			w.markUsed(row)
-		}
-	}
-}
-
-// markUsed records that a copy exists on its node, and may have data whatever the node has last reported (Empty).
-// Package engine/volume clears Written when a later report allows that.
-func (w *writer) markUsed(old *api.Volume) {
-	w.updateVolume(old, func(row *api.Volume) {
-		row.Exists = true
-		if w.set >= KnowsWriters {
-			row.Written = true
-		}
-	})
-}
-
-// endsAfterRunning reports whether a change ends a task that had started, or may have.
-func endsAfterRunning(old, t *api.Task) bool {
-	if !MayRun(old) || Live(t) {
-		return false
-	}
-	isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it may have started unnoticed
-	return hasStarted(old.Status) || isLost
-}
-
-// hasStarted reports whether a task runs or has run.
-func hasStarted(s *api.TaskStatus) bool {
-	if s.GetStartedAt() != nil {
-		return true
-	}
-	// A task may reach the later states, such as failed, without ever starting.
-	return s.GetState() >= api.TaskState_TASK_STATE_STARTING && s.GetState() <= api.TaskState_TASK_STATE_COMPLETE
 }
