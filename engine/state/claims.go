@@ -44,11 +44,11 @@ func (v View) PossibleSpecs(stack string) (all []*api.ServiceSpec) {
 		if svc.Removed && Step(revertible, svc.Name) == nil {
 			continue // no rollback brings it back
 		}
-		add(svc.Spec, svc.StableSpec) // the loop above has left out the Spec of a removed service
+		add(svc.Spec, svc.StableSpec)
 		rollout := v.Rollout(svc.RolloutId)
-		// A rollout that has succeeded is still undone if its release fails elsewhere. Releases start at 1, so none
-		// matches if revertible is nil.
-		if rollout != nil && (isUnfinished(rollout) || rollout.Release == revertible.GetNumber()) {
+		// A rollout that has succeeded is still undone if its release fails elsewhere.
+		mayBeUndone := revertible != nil && rollout.GetRelease() == revertible.Number
+		if isUnfinished(rollout) || mayBeUndone {
 			add(rollout.From, rollout.To)
 		}
 	}
@@ -70,16 +70,16 @@ func (v View) revertibleRelease(st *api.Stack) *api.Release {
 	return v.Underway(st.Name)
 }
 
-// claimKeys returns two lists of keys in servicesByFeature for published ports and routes. A service is indexed under
-// own, and finds the services that it may conflict with under rival. Thousands of routes can share a host name, so
-// paths have their own keys: example.com/a finds other routes for /a and for the whole name, but none for /b.
-func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []string) {
+// claimKeys returns the keys of servicesByFeature under which published ports and routes are indexed, and the keys that
+// are searched for their conflicts. Thousands of routes can share a host name, so paths have their own keys:
+// example.com/a finds other routes for /a and for the whole name, but none for /b.
+func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (indexed, searched []string) {
 	for _, p := range ports {
 		if p.Publish > 0 {
 			// TCP and UDP share a key, as the index only finds candidates for a conflict.
 			key := "port:" + itoa(uint64(p.Publish))
-			own = append(own, key)
-			rival = append(rival, key)
+			indexed = append(indexed, key)
+			searched = append(searched, key)
 		}
 	}
 	for _, r := range routes {
@@ -88,16 +88,16 @@ func claimKeys(ports []*api.PortSpec, routes ...*api.RouteSpec) (own, rival []st
 			allPaths := "all-paths:" + name    // the routes that take the whole host name
 			anyPath := "any-path:" + name      // the routes of both kinds
 			if name == r.Host && spec.SeesRequests(r) {
-				own = append(own, anyPath, onePath)
-				rival = append(rival, allPaths, onePath)
+				indexed = append(indexed, anyPath, onePath)
+				searched = append(searched, allPaths, onePath)
 			} else {
 				// A redirect, or a route whose requests nodes can't read, takes the whole name; see spec.RouteClash.
-				own = append(own, anyPath, allPaths)
-				rival = append(rival, anyPath)
+				indexed = append(indexed, anyPath, allPaths)
+				searched = append(searched, anyPath)
 			}
 		}
 	}
-	return own, rival
+	return indexed, searched
 }
 
 // claimants returns the services of other stacks that have one of the port numbers or routes, sorted by id.

@@ -70,7 +70,7 @@ func (v View) FailuresByNode(service, version string) (failures, hostFaults map[
 	return v.db.Counts(failuresByVersion, prefix), v.db.Counts(hostFaultsByVersion, prefix)
 }
 
-// Changing reports whether a task's status is expected to change: it starts, stops or reloads, or is that of a job.
+// Changing reports whether a task's status is expected to change: it starts, stops or reloads, or belongs to a job.
 func Changing(t *api.Task) bool {
 	if !Live(t) {
 		return false

@@ -46,7 +46,7 @@ func (s ImageSet) Add(services ...*api.ServiceSpec) {
 	}
 }
 
-// NamedImages returns the stored images of a stack's kept releases, and those of the versions that its services keep
+// NamedImages returns the stored images of a stack's kept releases and of the versions that its services keep
 // for their tasks and rollouts.
 func (v View) NamedImages(stack string) ImageSet {
 	named := ImageSet{}
@@ -62,7 +62,7 @@ func (v View) NamedImages(stack string) ImageSet {
 	return named
 }
 
-// UsedImages returns those of NamedImages that a stack runs, or may start without a new release.
+// UsedImages returns the NamedImages that a stack runs, or may start without a new release.
 func (v View) UsedImages(stack string) ImageSet {
 	used := ImageSet{}
 	stable := v.Stack(stack).GetStableRelease()

@@ -27,7 +27,7 @@ func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 		if IsStandby(t) {
 			continue // a prepared successor that is still held hasn't had its turn
 		}
-		if latest.GetOperation() != "" && ranAfter(set, latest, t) { // only a prepared successor has an operation
+		if isPreparedSuccessor(latest) && hadTurnAfter(set, latest, t) {
 			continue
 		}
 		latest = t
@@ -35,8 +35,8 @@ func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 	return latest
 }
 
-// ranAfter reports whether a prepared successor had its turn after a task that was created later.
-func ranAfter(set uint32, successor, newer *api.Task) bool {
+// hadTurnAfter reports whether a prepared successor had its turn after a task that was created later.
+func hadTurnAfter(set uint32, successor, newer *api.Task) bool {
 	if Live(newer) {
 		return false // the newer task's turn isn't over
 	}

@@ -56,7 +56,7 @@ func (v View) WriteRaftSnapshot(to io.Writer) error {
 	return err
 }
 
-// Restore replaces all rows by those of a snapshot. After an error the state is unchanged.
+// Restore replaces all rows with a snapshot's rows. After an error the state is unchanged.
 func (s *State) Restore(from io.Reader) error {
 	in := &raftSnapshotReader{r: bufio.NewReaderSize(from, 64<<10)}
 	header, err := in.header()

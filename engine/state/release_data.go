@@ -19,7 +19,7 @@ func TakesDataBack(r *api.Release) bool {
 	return code == phrase.RollbackData(0).Code || code == phrase.ReplaceVolume("", "").Code
 }
 
-// IsOutgoing reports whether a task has to end before those of a release that takes data back may start.
+// IsOutgoing reports whether a task has to end before the tasks of a release that takes data back may start.
 func (v View) IsOutgoing(t *api.Task) bool {
 	if !Live(t) {
 		return false

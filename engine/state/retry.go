@@ -35,7 +35,7 @@ func (v View) serviceNeedsRetry(svc *api.Service) bool {
 		if slot.Removed {
 			continue
 		}
-		if t := Latest(tasks); isFailing(t) || isOverdue(t) || hasFailed(t) {
+		if t := Latest(tasks); isFailing(t) || isOverdue(t) || hasUnretriedFailure(t) {
 			return true
 		}
 	}
@@ -53,8 +53,8 @@ func isOverdue(t *api.Task) bool {
 	return Wanted(t) && t.Wait.GetReasonPhrase().GetCode() == phrase.Overdue(0, nil).Code
 }
 
-// hasFailed reports whether a task has failed, and no release has retried its slot since.
-func hasFailed(t *api.Task) bool {
+// hasUnretriedFailure reports whether a task has failed, and no release has retried its slot since.
+func hasUnretriedFailure(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED && !t.Retried
 }
 
@@ -78,8 +78,8 @@ func (w *writer) retryTasks(r *api.Release, svc *api.Service) {
 	var changed []*api.Task // the transaction must not write while SlotTasks iterates
 	// Unlike in serviceNeedsRetry, removed slots are included. That starts nothing, as they get no new tasks.
 	for _, tasks := range w.SlotTasks(svc.Id) {
-		latest := latestIn(w.set, tasks) // Latest, by the rules of this entry's command set
-		if mayRestart && hasFailed(latest) {
+		latest := latestIn(w.set, tasks)
+		if mayRestart && hasUnretriedFailure(latest) {
 			// The slot has no next task, perhaps because its restart policy has given up. The control loop creates one.
 			changed = append(changed, markedAsRetried(tasks)...)
 		} else if t := w.withoutBackOff(latest); t != nil {

@@ -8,9 +8,7 @@ import (
 	"orch/engine/api"
 )
 
-// The count of a service with autoscale is in Service.Scale, and not in its spec, so changing it needs no release. An
-// operator can pin the count (ScalePin) and unpin it (ScaleAuto). The other changes are the leader's. An operator's
-// command that doesn't fit is refused, whereas the leader's is ignored, because its loop decides again anyway.
+// The count of a service with autoscale is in Service.Scale, and not in its spec, so changing it needs no release.
 
 // maxScaleChanges is how many changes of its count a service keeps.
 const maxScaleChanges = 50
@@ -58,58 +56,68 @@ func LastScaleChange(svc *api.Service) *api.ScaleChange {
 	return nil
 }
 
-// setScale changes the count of a service. It ignores a decision of the engine that the state has overtaken.
 func (w *writer) setScale(m *api.SetScale) error {
-	c := m.GetChange()
-	if c == nil {
+	if m.GetChange() == nil {
 		return refuse(Invalid, "the change of the count is missing")
 	}
-	old := w.Service(m.ServiceId)
-	bounds := old.GetSpec().GetAutoscale()
-	isByOperator := c.Kind == api.ScalePin || c.Kind == api.ScaleAuto
-	if bounds == nil || old.Removed {
-		if isByOperator {
-			return refuse(Invalid, "service %q has no autoscale", m.ServiceId)
+	change := proto.CloneOf(m.Change)
+	if change.Kind == api.ScalePin || change.Kind == api.ScaleAuto {
+		return w.scaleForOperator(m.ServiceId, change)
+	}
+	return w.scaleForLeader(m.ServiceId, change)
+}
+
+// scaleForOperator pins the count of a service, or returns it to its policy.
+func (w *writer) scaleForOperator(id string, change *api.ScaleChange) error {
+	svc := w.Service(id)
+	bounds := svc.GetSpec().GetAutoscale()
+	if bounds == nil || svc.Removed {
+		return refuse(Invalid, "service %q has no autoscale", id)
+	}
+	if change.Kind == api.ScaleAuto {
+		if IsPinned(svc) {
+			change.To = max(Replicas(svc), bounds.Min, 1) // if it was pinned at 0, it starts instead of being asleep
+			w.putScale(svc, change)
 		}
 		return nil
 	}
-	if !isByOperator && w.Stack(old.Stack).GetStopped() {
-		return nil // it starts again with the count that it had
+	if change.To < 0 || change.To > bounds.Max {
+		return refuse(Invalid, "cannot scale service %q to %d replicas: its autoscale allows 0 to %d; "+
+			"for more, raise max first", id, change.To, bounds.Max)
 	}
+	if !IsPinned(svc) || change.To != Replicas(svc) {
+		w.putScale(svc, change)
+	}
+	return nil
+}
 
-	count := Replicas(old)
-	c = proto.CloneOf(c)
-	switch c.Kind {
-	case api.ScalePin:
-		if c.To < 0 || c.To > bounds.Max {
-			return refuse(Invalid, "cannot scale service %q to %d replicas: its autoscale allows 0 to %d; "+
-				"for more, raise max first", old.Id, c.To, bounds.Max)
-		}
-		if IsPinned(old) && c.To == count {
-			return nil
-		}
-	case api.ScaleAuto: // an operator returns the count to the policy
-		if !IsPinned(old) {
-			return nil
-		}
-		c.To = max(count, bounds.Min, 1) // a service that was pinned at 0 starts, and doesn't count as asleep
+// scaleForLeader applies a decision of the leader. It ignores an outdated one, because the leader decides again anyway.
+func (w *writer) scaleForLeader(id string, change *api.ScaleChange) error {
+	svc := w.Service(id)
+	if svc.GetSpec().GetAutoscale() == nil || svc.Removed || w.Stack(svc.Stack).GetStopped() {
+		return nil
+	}
+	switch change.Kind {
 	case api.ScaleWake:
-		if !IsAsleep(old) {
-			return nil
+		if IsAsleep(svc) {
+			change.To = 1
+			w.putScale(svc, change)
 		}
-		c.To = 1
 	case api.ScalePolicy, api.ScaleSleep:
-		if !w.isDecisionCurrent(old, c) {
-			return nil
+		if w.isDecisionCurrent(svc, change) {
+			w.putScale(svc, change)
 		}
 	default:
-		return refuse(Invalid, "unknown kind of change %q", c.Kind)
+		return refuse(Invalid, "unknown kind of change %q", change.Kind)
 	}
-	svc := shallowService(old)
-	c.From = count
-	w.changeScale(svc, c)
-	w.put(serviceTable, svc)
 	return nil
+}
+
+func (w *writer) putScale(old *api.Service, change *api.ScaleChange) {
+	change.From = Replicas(old)
+	svc := shallowService(old)
+	w.changeScale(svc, change)
+	w.put(serviceTable, svc)
 }
 
 // isDecisionCurrent reports whether a count that the leader has chosen still fits a service with autoscale.

@@ -115,8 +115,8 @@ func (c partsCollector) collectField(field protoreflect.FieldDescriptor) newFiel
 	return f
 }
 
-// propagateNewest raises the newest set of each type to that of its fields. Messages contain each other, as a task and
-// its sidecars do, so it repeats that until nothing changes.
+// propagateNewest raises the newest set of each type to the newest among its fields. Messages contain each other, as a
+// task and its sidecars do, so it repeats that until nothing changes.
 func (c partsCollector) propagateNewest() {
 	for changed := true; changed; {
 		changed = false

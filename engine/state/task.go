@@ -12,8 +12,7 @@ import (
 // start is checked again here (mayStart), and is skipped without an error if it no longer fits. The loop's next pass
 // sees the result. A held task needs no such check until its hold is cleared, because its node only prepares it.
 //
-// A task gets its Generations with its node. They say which copy of each of its volumes it mounts there. If an operator
-// has given up its slot's data, it also gets a note that it starts empty (addEmptyStartNote).
+// A task gets its Generations with its node. They say which copy of each of its volumes it mounts there.
 
 // repeatsMoves is the command set since which a task can be asked to move again after a move has failed.
 const repeatsMoves = 11
@@ -38,9 +37,7 @@ func (w *writer) createTask(t *api.Task) {
 	t = shallowTask(t)
 	w.shareStrings(t, slot)
 	t.CreatedAt = w.now
-	// The task starts with the reloadable files that its version should have now. It doesn't matter whether a release
-	// has succeeded with them, which is the second result.
-	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version)
+	t.Revision, _ = w.Revision(w.Service(t.ServiceId), t.Version) // whether or not it is proven
 	if !t.Hold && !w.mayStart(t) {
 		// For example, its volume has moved to another node since the task was planned.
 		t.NodeId, t.Generations = "", nil // the control loop places it again
@@ -126,7 +123,7 @@ func (w *writer) changeTask(c *api.TaskChange) {
 
 // assignNode gives a task the node of a change, and its addresses. If that isn't possible, the task stays pending.
 func (w *writer) assignNode(t *api.Task, c *api.TaskChange) {
-	if !w.mayPlace(t, c) { // mayStart on the new node, unless the task is or becomes held
+	if !w.mayPlace(t, c) {
 		return
 	}
 	if networkFull := w.allocateTaskAddresses(t); networkFull != nil {
@@ -196,7 +193,7 @@ func (w *writer) applyReport(r *api.ReportStatus) {
 		t := shallowTask(old)
 		t.Status = s
 		t.RoleSince = w.roleSince(old, s)
-		startedEmpty := t.Note != "" || t.NotePhrase != nil // see addEmptyStartNote
+		startedEmpty := t.Note != "" || t.NotePhrase != nil
 		if startedEmpty && s.Ready {
 			w.clearAbandoned(t.SlotId)
 		}

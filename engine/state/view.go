@@ -64,7 +64,7 @@ func (v View) NodesWithClosedPorts() []*api.Node {
 // NodesDown returns the number of nodes that are down.
 func (v View) NodesDown() int { return v.db.Count(nodesByStatus, api.NodeDown) }
 
-// Size returns the number of nodes, and that of tasks.
+// Size returns the numbers of nodes and tasks.
 func (v View) Size() (nodes, tasks int) { return v.db.Len(nodeTable), v.db.Len(taskTable) }
 
 // Stack returns a stack by its name, or nil.

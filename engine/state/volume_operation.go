@@ -58,7 +58,10 @@ func (v View) UncommittedSource(slot string) string {
 }
 
 // IsStandby reports whether a task was prepared for an operation on volumes, and was never allowed to start.
-func IsStandby(t *api.Task) bool { return t.GetOperation() != "" && t.Hold }
+func IsStandby(t *api.Task) bool { return isPreparedSuccessor(t) && t.Hold }
+
+// isPreparedSuccessor reports whether an operation on volumes has created a task, which may be nil.
+func isPreparedSuccessor(t *api.Task) bool { return t.GetOperation() != "" }
 
 // NeedsSuccessor reports whether an operation prepares the next task of a slot in advance, to start it at the commit.
 //

@@ -79,7 +79,7 @@ func (w *writer) mayStart(t *api.Task) bool {
 	if w.set < RecordsVolumes || t.NodeId == "" {
 		return true
 	}
-	if t.Operation != "" { // a prepared successor waits for the commit of its operation
+	if isPreparedSuccessor(t) { // it waits for the commit of its operation
 		op := w.LastOperationRow(t.SlotId).GetOperation()
 		if op.GetId() != t.Operation || !op.Committed() {
 			return false
@@ -109,7 +109,7 @@ func (w *writer) isOutdatedByOperation(t *api.Task) bool {
 		return false
 	}
 	row := w.LastOperationRow(t.SlotId)
-	if t.Operation != "" {
+	if isPreparedSuccessor(t) {
 		// A successor may only be created while its own operation is in the step that prepares successors.
 		return !row.Busy() || row.Operation.Id != t.Operation || row.Operation.Step != api.VolumePrepare
 	}

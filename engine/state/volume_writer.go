@@ -54,7 +54,7 @@ func (v View) OtherWriter(t *api.Task, node string) *Writing {
 }
 
 // tasksWithAccess returns the tasks that could reach what a placed task mounts: those on its node or, for a volume that
-// every node can mount, those of its stack.
+// every node can mount, its stack's tasks.
 func (v View) tasksWithAccess(t *api.Task, svc *api.Service, m *api.Mount) []*api.Task {
 	if m.Type == api.MountVolume && !spec.IsLocal(spec.DeclaredVolume(v.StackOf(svc, t.Version), m.Source)) {
 		return list[*api.Task](v, taskTable, svc.Stack+"/")
