@@ -30,12 +30,12 @@ type declaredService struct {
 
 func (d declaredService) id() string { return spec.ServiceID(d.release.Stack, d.spec.Name) }
 
-func (d declaredService) target() target {
-	return target{spec: d.spec, version: d.version, release: d.release.Number}
+func (d declaredService) releasedSpec() releasedSpec {
+	return releasedSpec{spec: d.spec, version: d.version, release: d.release.Number}
 }
 
-// target is a spec that a service may get, with its version and the number of the release that declares it.
-type target struct {
+// releasedSpec is a spec that a service may get, with its version and the number of the release that declares it.
+type releasedSpec struct {
 	spec    *api.ServiceSpec
 	version string
 	release uint64
@@ -49,10 +49,10 @@ func (w *writer) putService(d declaredService, stackWasStopped bool) (action str
 	case w.goesBackWithData(d, old):
 		// A rollout would run two versions on the same data, and a rollback would bring one that doesn't fit the data.
 		w.supersedeRollout(old, phrase.NewerRelease)
-		w.createStableService(d.release.Stack, d.target(), old)
+		w.createStableService(d.release.Stack, d.releasedSpec(), old)
 		return api.ActionCreate
 	case stackWasStopped:
-		w.createStableService(d.release.Stack, d.target(), old)
+		w.createStableService(d.release.Stack, d.releasedSpec(), old)
 		return noStep // there are no tasks to replace [stop_and_start]
 	case old == nil || old.Removed || old.Spec.GetMode() != d.spec.Mode:
 		w.createService(d, old)

@@ -13,14 +13,14 @@ import (
 
 // createService creates a service whose release has yet to prove it. old may be nil.
 func (w *writer) createService(d declaredService, old *api.Service) {
-	svc := w.newService(d.release.Stack, d.target())
+	svc := w.newService(d.release.Stack, d.releasedSpec())
 	if old != nil {
 		w.inherit(old, svc)
 		w.supersedeRollout(old, phrase.DeclaredAgain)
 	}
 	if w.needsFirstRollout(d.release, d.spec) {
-		svc.RolloutId = w.addRollout(d, target{}) // there is nothing to return to
-		w.resetSlots(svc.Id, noVersion)           // no task starts before the jobs and snapshots are done
+		svc.RolloutId = w.addRollout(d, releasedSpec{}) // there is nothing to return to
+		w.resetSlots(svc.Id, noVersion)                 // no task starts before the jobs and snapshots are done
 	} else {
 		w.resetSlots(svc.Id, svc.Version)
 	}
@@ -30,7 +30,7 @@ func (w *writer) createService(d declaredService, old *api.Service) {
 }
 
 // createStableService creates a service without a rollout, and makes its spec stable at once. old may be nil.
-func (w *writer) createStableService(stack string, to target, old *api.Service) {
+func (w *writer) createStableService(stack string, to releasedSpec, old *api.Service) {
 	svc := w.newService(stack, to)
 	if old != nil {
 		w.inherit(old, svc)
@@ -47,7 +47,7 @@ func (w *writer) createStableService(stack string, to target, old *api.Service) 
 	w.putServiceRow(svc)
 }
 
-func (w *writer) newService(stack string, to target) *api.Service {
+func (w *writer) newService(stack string, to releasedSpec) *api.Service {
 	return &api.Service{
 		Id: spec.ServiceID(stack, to.spec.Name), Stack: stack, Name: to.spec.Name,
 		Spec: to.spec, Version: to.version, Release: to.release, CreatedAt: w.now, UpdatedAt: w.now,

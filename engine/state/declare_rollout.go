@@ -56,41 +56,41 @@ const stableRelease = 0
 
 // rollbackTarget returns where a new rollout of a service returns to if it fails. That is usually the stable spec.
 // previous is the service's rollout as the release has found it, or nil.
-func (w *writer) rollbackTarget(d declaredService, svc *api.Service, previous *api.Rollout) target {
+func (w *writer) rollbackTarget(d declaredService, svc *api.Service, previous *api.Rollout) releasedSpec {
 	isRollback := isRollbackOf(d.release, d.spec.Name)
 	if isRollback && svc.Version != d.version && w.servesEverywhere(svc, svc.Version) {
 		// v1 is stable, v2 serves but has a bug, and an operator rolls back before v2's release has ended. If v1 no
 		// longer starts, the service has to return to v2.
-		return target{svc.Spec, svc.Version, svc.Release}
+		return releasedSpec{svc.Spec, svc.Version, svc.Release}
 	}
 	if isUnfinished(previous) {
 		switch {
 		case previous.Kept || mayGiveUpRollback(previous):
 			// Its old version has failed on the service's data, or still may, whereas its new version has worked.
-			return target{previous.To, previous.ToVersion, previous.Release}
+			return releasedSpec{previous.To, previous.ToVersion, previous.Release}
 		case !isRollback && previous.Plain && previous.Phase == api.PhaseForward:
 			// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
-			return target{previous.To, previous.ToVersion, previous.Release}
+			return releasedSpec{previous.To, previous.ToVersion, previous.Release}
 		case previous.FromRelease != stableRelease: // one of the cases above has applied to it
-			return target{previous.From, previous.FromVersion, previous.FromRelease}
+			return releasedSpec{previous.From, previous.FromVersion, previous.FromRelease}
 		}
 	}
 	if !isUnproven(svc) {
-		return target{w.withoutOperatorsZero(svc, svc.StableSpec), svc.StableVersion, stableRelease}
+		return releasedSpec{w.withoutOperatorsZero(svc, svc.StableSpec), svc.StableVersion, stableRelease}
 	}
 	if w.set >= provesAllChanges && isHeadingForward(previous) && previous.From != nil {
 		// Three releases come within seconds, and none has succeeded. The service's own version is the second one,
 		// which is only half rolled out, so go back to where that started [superseded_unproven].
-		return target{previous.From, previous.FromVersion, stableRelease}
+		return releasedSpec{previous.From, previous.FromVersion, stableRelease}
 	}
-	return target{svc.Spec, svc.Version, stableRelease} // it isn't proven, but it is what runs
+	return releasedSpec{svc.Spec, svc.Version, stableRelease} // it isn't proven, but it is what runs
 }
 
 // keptRollouts is how many rollouts of each service are kept for `orch service inspect`.
 const keptRollouts = 5
 
 // addRollout stores the next rollout of a service, which returns to from if it fails. It deletes the oldest ones.
-func (w *writer) addRollout(d declaredService, from target) (id string) {
+func (w *writer) addRollout(d declaredService, from releasedSpec) (id string) {
 	earlier := w.RolloutsOf(d.id())
 	number := 1
 	for _, r := range earlier {

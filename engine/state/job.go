@@ -38,8 +38,7 @@ func (w *writer) noteSchedule(old, svc *api.Service) {
 	}
 }
 
-// carryOverJobMarks sets the fields of job, which replaces the row old, that last until its version or schedule
-// changes.
+// carryOverJobMarks copies to job the marks of the row old that last until its version or its schedule changes.
 func (w *writer) carryOverJobMarks(old, job *api.Service) {
 	job.Tolerated = old.Tolerated && old.Version == job.Version // see rollBackJob
 	w.noteSchedule(old, job)

@@ -131,7 +131,7 @@ func isStaleAdvance(r *api.Rollout, advance *api.RolloutAdvance) bool {
 		return true
 	}
 	// An operator's signal ends an op without changing the generation or the length of the journal.
-	return advance.End != nil && len(r.Journal) > 0 && openOp(r) == nil
+	return advance.End != nil && hasBegun(r) && openOp(r) == nil
 }
 
 // advanceJournal ends or updates the open op of r, a copy of a rollout's row, and appends the next one.

@@ -91,7 +91,7 @@ const resumesBetweenOps = 14
 // resumesInPlace reports whether a halted rollout continues where it was, as it does after an operator's pause.
 func (w *writer) resumesInPlace(r *api.Rollout) bool {
 	// A strategy replays its journal, so it would only repeat a failure that is recorded there.
-	hasFailed := len(r.Journal) > 0 && r.Journal[len(r.Journal)-1].Kind == api.OpFail
+	hasFailed := hasBegun(r) && r.Journal[len(r.Journal)-1].Kind == api.OpFail
 	if hasFailed || r.Outcome != api.OutcomePaused {
 		return false
 	}

@@ -41,7 +41,7 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 			w.removeService(old)
 		}
 	case old.StableSpec.GetMode() != old.Spec.GetMode(): // a change of the mode creates the service again
-		w.createStableService(r.Stack, target{old.StableSpec, old.StableVersion, old.StableRelease}, old)
+		w.createStableService(r.Stack, releasedSpec{old.StableSpec, old.StableVersion, old.StableRelease}, old)
 	default:
 		w.returnToStableSpec(r, step, old)
 	}

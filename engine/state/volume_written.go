@@ -72,8 +72,8 @@ func (w *writer) noteVolumeUse(old, t *api.Task) {
 			continue // it is another service's folder, and the task only mounts a path inside it or around it
 		}
 		// A row that is already Written gets a new epoch too, since the node may have looked before this task wrote.
-		mayBeReportedEmpty := row.Empty || row.Written
-		outdatesReport := w.set >= KnowsWriters && d.Writes && mayBeReportedEmpty
+		mayLookEmpty := row.Empty || row.Written
+		outdatesReport := w.set >= KnowsWriters && d.Writes && mayLookEmpty
 		createsVolume := starts && !row.Exists // even if the task only reads it, the image may fill it
 		if createsVolume || outdatesReport {
 			w.markUsed(row)
