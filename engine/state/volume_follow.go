@@ -17,41 +17,38 @@ import (
 // An operator has taken such a volume out of the trash, or is restoring it.
 const keepsUndeleted = 12
 
-// followVolume makes the changes that follow when row replaces old. old is nil for a new row, and row for a deleted
-// one.
-func (w *writer) followVolume(old, row *api.Volume) {
-	if old == nil {
-		return // placement binds a slot to the node of a new row when it places the slot's task
-	}
-	wasCurrent := !old.InTrash()
-	isCurrent := row != nil && !row.InTrash()
-	switch {
-	case !wasCurrent && isCurrent: // it was undeleted
+// followVolumeChange makes the changes that follow when row replaces old.
+func (w *writer) followVolumeChange(old, row *api.Volume) {
+	isUndeleted := old.InTrash() && !row.InTrash()
+	isTrashedOrMoved := !old.InTrash() && (row.InTrash() || row.NodeId != old.NodeId)
+	if isUndeleted {
 		w.bindSlots(row)
-	case wasCurrent && (!isCurrent || row.NodeId != old.NodeId): // it was trashed, deleted or moved
-		w.rebindSlots(old, IsAbandoned(row))
+	} else if isTrashedOrMoved {
+		w.rebindSlots(old, row)
 	}
-	if w.Stack(old.Stack()) == nil {
+	endsOperation := old.Busy() && !row.Busy()
+	if endsOperation && w.Stack(old.Stack()) == nil {
 		w.finishStackRemoval(old, row)
 	}
 }
 
-// finishStackRemoval does what the removal of a stack had to leave undone because of a row, which has now changed.
-func (w *writer) finishStackRemoval(old, row *api.Volume) {
-	if row == nil {
+// followVolumeDeletion makes the changes that follow when a row is deleted.
+func (w *writer) followVolumeDeletion(old *api.Volume) {
+	if !old.InTrash() {
+		w.rebindSlots(old, nil)
+	}
+	if w.Stack(old.Stack()) == nil {
 		w.pruneSecretsAndAliases(old.Stack()) // it may have been the last one
-		return
 	}
-	endsOperation := old.Busy() && !row.Busy()
-	if !endsOperation {
-		return
-	}
+}
+
+// finishStackRemoval keeps, trashes or deletes a row whose operation has ended while its stack is gone.
+func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	beganWithoutStack := old.Operation.Release == 0 // an operation records the release of its stack, if there is one
 	wasBroughtBack := beganWithoutStack && row.Exists && isDisposable(row)
 	if w.set >= keepsUndeleted && wasBroughtBack {
 		return // it has on_remove = "delete", and would go straight to the trash
 	}
-	// The removal has skipped the row because of its operation, or came before that. So keep, trash or delete it now.
 	w.applyRemovalPolicy(row)
 }
 
@@ -70,14 +67,15 @@ func (w *writer) bindSlots(row *api.Volume) {
 // rebindSlots ties the slots of a row that has left its node to the copy that has their data now, or to no node. If an
 // operator has abandoned the data, the slots are marked, so that their next tasks say that they started empty. Only
 // copies of this volume count. Placement goes by rows, so a slot's other volumes still keep its tasks on their node.
-func (w *writer) rebindSlots(old *api.Volume, abandoned bool) {
+// row has replaced old, or is nil if that was deleted.
+func (w *writer) rebindSlots(old, row *api.Volume) {
 	newNodes := w.currentNodesOfSlots(old)
 	for _, id := range old.Slots {
 		w.updateSlot(id, func(slot *api.Slot) {
 			if slot.NodeId == old.NodeId && !w.isGlobal(slot) {
 				slot.NodeId = newNodes[id]
 			}
-			if abandoned {
+			if IsAbandoned(row) {
 				slot.Abandoned = old.NodeName
 			}
 		})

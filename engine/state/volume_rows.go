@@ -121,7 +121,15 @@ func (w *writer) changeVolumes(c *api.ChangeVolumes) error {
 		}
 	}
 	for _, row := range slices.Concat(c.GetDelete(), c.GetPut()) {
-		w.followVolume(before[row.Key()], w.Volume(row.Key())) // binds its slots to where the data is now
+		old := before[row.Key()]
+		if old == nil {
+			continue // placement binds a slot to the node of a new row when it places the slot's task
+		}
+		if stored := w.Volume(row.Key()); stored != nil {
+			w.followVolumeChange(old, stored)
+		} else {
+			w.followVolumeDeletion(old)
+		}
 	}
 
 	for _, r := range c.GetReported() {

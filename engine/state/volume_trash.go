@@ -40,7 +40,7 @@ func (w *writer) updateVolume(old *api.Volume, change func(*api.Volume)) {
 	change(row)
 	row.Epoch = w.index
 	w.put(volumeTable, row)
-	w.followVolume(old, row)
+	w.followVolumeChange(old, row)
 }
 
 // requestReport gives a row a new epoch, which makes its node look at the copy again.
@@ -48,7 +48,7 @@ func (w *writer) requestReport(row *api.Volume) { w.updateVolume(row, func(*api.
 
 func (w *writer) deleteVolume(old *api.Volume) {
 	w.delete(volumeTable, old)
-	w.followVolume(old, nil)
+	w.followVolumeDeletion(old)
 }
 
 func (w *writer) trashVolume(old *api.Volume, why *api.Phrase) {
