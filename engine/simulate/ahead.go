@@ -117,9 +117,8 @@ func (w *World) runUntil(ctx context.Context, stack string, isDone func(state.Vi
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		// Unlike Settle, this grants no extra passes to a rollout that keeps beginning ops. A strategy is replayed from
-		// its start for each op, so an endless one would take quadratic time.
-		if err := w.settle(0); errors.Is(err, errRestless) {
+		// A strategy is replayed from its start for each op, so with Settle an endless one would take quadratic time.
+		if err := w.settleWithinMaxPasses(); errors.Is(err, errNeverSettles) {
 			break // the journals show which strategy never ends
 		} else if err != nil {
 			return err

@@ -2,6 +2,8 @@ package simulate
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"time"
 
 	"orch/engine/api"
@@ -16,7 +18,7 @@ type targets struct {
 	made      int                // how many snapshots there have been
 	faults    map[string]string  // by name of a target
 	damaged   map[string]bool    // by id of a snapshot
-	leader    worker             // does the runs of the cluster's state
+	leader    backupWorker       // does the runs of the cluster's state
 }
 
 // Restic is the version of restic on the nodes.
@@ -41,10 +43,10 @@ func (w *World) AddTarget(name string, every time.Duration) error {
 }
 
 // TargetFault makes the work on a target fail with a message, or never end if that is Hangs; "" repairs it.
-func (w *World) TargetFault(name, message string) { set(&w.targets.faults, name, message) }
+func (w *World) TargetFault(name, message string) { putInMap(&w.targets.faults, name, message) }
 
 // Damage makes a backup unreadable.
-func (w *World) Damage(id string) { set(&w.targets.damaged, id, true) }
+func (w *World) Damage(id string) { putInMap(&w.targets.damaged, id, true) }
 
 // ResticSnapshot returns the content of a backup, and whether its target has it.
 func (w *World) ResticSnapshot(id string) (content []Write, ok bool) {
@@ -93,8 +95,8 @@ func (w *World) nextStateBackups(v state.View, _ time.Time) ([]*api.Command, tim
 			runs = append(runs, run)
 		}
 	}
-	commands := w.targets.leader.do(w, nil, runs) // the leader has no agent
-	return commands, w.targets.leader.next()
+	commands := w.targets.leader.advance(w, leaderHost{}, runs)
+	return commands, w.targets.leader.nextStepEnd()
 }
 
 // noteBackups tells the planner of an entry.
@@ -106,7 +108,7 @@ func (w *World) noteBackups(deltas []state.Delta) {
 
 // forgetLeader drops what the leader knows of backups outside the log.
 func (t *targets) forgetLeader() {
-	t.leader = worker{}
+	t.leader = backupWorker{}
 	if t.planner != nil {
 		t.planner = &backup.Planner{}
 	}
@@ -119,4 +121,21 @@ func (w *World) JumpClock(by time.Duration) {
 	if p := w.targets.planner; p != nil {
 		*p = backup.Planner{Leap: p.Leap + by} // it forgets what it has planned by the old clock
 	}
+}
+
+// store adds a restic snapshot, and returns its id.
+func (t *targets) store(content []Write) string {
+	t.made++
+	id := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, t.made)))
+	putInMap(&t.snapshots, id, content)
+	return id
+}
+
+// isBackupIntact reports whether a restic snapshot can be read.
+func (w *World) isBackupIntact(id string) bool {
+	if w.targets.damaged[id] {
+		return false
+	}
+	_, exists := w.targets.snapshots[id]
+	return exists || w.origin != nil // the copy of a cluster assumes that the real backups are there
 }

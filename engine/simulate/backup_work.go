@@ -2,8 +2,6 @@ package simulate
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -20,30 +18,32 @@ import (
 // that stops its tasks has four steps: copy while they run, stop, last pass, and upload once they may run again.
 //
 // A volume snapshot has the same steps without the upload. All other runs have the single step "run".
-//
-// Each step is simulated in two halves. chore.begin reads the data and computes the duration, and chore.end applies the
-// effect when the clock gets there.
 
-// worker does the runs of a node, as agent/backup does, or those of the leader.
-type worker struct {
-	chores map[string]*chore // by id of a run
+// backupWorker does the runs of a node, as agent/backup does, or the leader's runs. A restart loses its progress.
+type backupWorker struct {
+	runs map[string]*runProgress // by id of a run
 }
 
-// chore is the work on a run.
-type chore struct {
-	step        string
-	begun, ends time.Time       // of the step; ends is zero if it hangs
-	work        *api.BackupWork // the result of the step in progress; nil once it was reported
-	content     []Write         // what the volume held when the newest pass began; later writes are missed
+// runProgress is what a worker remembers of a run.
+type runProgress struct {
+	step, previousStep string
+	isWorking          bool            // step has begun, and its result hasn't been reported
+	begun, ends        time.Time       // of step; ends is zero if it hangs
+	result             *api.BackupWork // of step
+	content            []Write         // what the volume held when the newest pass began; later writes are missed
 }
 
-func (c *chore) isWorkingOn(step string) bool { return c.step == step && c.work != nil }
+// backupHost is where a worker runs: on an agent, which has volumes, or on the leader, which has the cluster's state.
+type backupHost interface {
+	// readInput is called when a step begins.
+	readInput(w *World, run *api.BackupRun, p *runProgress) error
+	// storeOutput is called when the time of a step is over, unless it has failed.
+	storeOutput(w *World, run *api.BackupRun, p *runProgress) error
+}
 
-func (c *chore) isDue(now time.Time) bool { return !c.ends.IsZero() && !now.Before(c.ends) }
-
-// doRuns works on the node's runs, and reports the steps that have ended.
-func (a *agent) doRuns(w *World) (worked bool, err error) {
-	for _, c := range a.worker.do(w, a, w.State.View().BackupRunsAt(a.node)) {
+// workOnBackups works on the node's runs, and reports the steps that have ended.
+func (a *agent) workOnBackups(w *World) (worked bool, err error) {
+	for _, c := range a.backups.advance(w, a, w.State.View().BackupRunsAt(a.nodeID)) {
 		if err := w.commit(c); err != nil {
 			return true, err
 		}
@@ -52,41 +52,86 @@ func (a *agent) doRuns(w *World) (worked bool, err error) {
 	return worked, nil
 }
 
-// do begins the steps that runs ask for, and returns the commands that store the work of those that are due. a is nil
-// for the leader.
-func (k *worker) do(w *World, a *agent, runs []*api.BackupRun) (commands []*api.Command) {
-	// The map is rebuilt, which drops the chores of runs that have ended.
-	old := k.chores
-	k.chores = nil
+// advance begins the steps that runs ask for, and returns the commands that report the steps that end now. It forgets
+// all other runs.
+func (b *backupWorker) advance(w *World, host backupHost, runs []*api.BackupRun) (commands []*api.Command) {
+	previous := b.runs
+	b.runs = nil
 	for _, run := range runs {
-		c := cmp.Or(old[run.Id], &chore{})
-		set(&k.chores, run.Id, c)
+		p := cmp.Or(previous[run.Id], &runProgress{})
+		putInMap(&b.runs, run.Id, p)
 		if run.Worked() {
 			continue // the row has the result of its step, and the leader has yet to set the next one
 		}
 		if run.Step == api.BackupStop {
 			continue // the leader stops the tasks
 		}
-		if !c.isWorkingOn(run.Step) {
-			c.begin(w, a, run)
+		if !p.isWorking || p.step != run.Step {
+			p.beginStep(w, host, run)
 		}
-		if c.isDue(w.Now) {
+		if !p.ends.IsZero() && !w.Now.Before(p.ends) {
+			p.endStep(w, host, run)
 			run = proto.CloneOf(run)
-			run.Work = c.end(w, a, run)
+			run.Work = p.result
 			commands = append(commands, backup.Command(&api.ChangeBackups{PutRuns: []*api.BackupRun{run}}))
 		}
 	}
 	return commands
 }
 
-// next returns when a step ends next, or zero.
-func (k *worker) next() (at time.Time) {
-	for _, c := range k.chores {
-		if c.work != nil {
-			at = span.Earlier(at, c.ends)
+// nextStepEnd returns when a step ends next, or zero.
+func (b *backupWorker) nextStepEnd() (at time.Time) {
+	for _, p := range b.runs {
+		if p.isWorking {
+			at = span.Earlier(at, p.ends)
 		}
 	}
 	return at
+}
+
+// beginStep reads the input of a run's step, and works out how long the step takes.
+func (p *runProgress) beginStep(w *World, host backupHost, run *api.BackupRun) {
+	size := cmp.Or(w.Data[run.Subject].Size, defaultSize)
+	p.previousStep, p.step = p.step, run.Step
+	p.isWorking = true
+	p.begun = w.Now
+	p.result = &api.BackupWork{
+		Subject: run.Subject, Run: run.Id, Step: run.Step, Size: size, Files: 1, TakenAt: timestamppb.New(w.Now),
+	}
+	switch w.targets.faultFor(run) {
+	case Hangs:
+		p.ends = time.Time{}
+	case Stalls:
+		p.ends = w.Now.Add(stallTimeout)
+		p.result.Error = "the target doesn't answer"
+	default: // any other fault only shows at the end of the step
+		p.ends = w.Now.Add(scanTime)
+		if run.Step != api.BackupLastPass { // the last pass finds next to nothing to copy
+			p.ends = p.ends.Add(w.transferTime(size))
+		}
+		if err := host.readInput(w, run, p); err != nil {
+			p.result.Error = err.Error()
+		}
+	}
+}
+
+// endStep applies the effect of a step, and completes its result.
+func (p *runProgress) endStep(w *World, host backupHost, run *api.BackupRun) {
+	p.isWorking = false
+	p.result.Took = durationpb.New(p.ends.Sub(p.begun))
+	// Any fault that the target has by now fails the step, even Hangs.
+	p.result.Error = cmp.Or(p.result.Error, w.targets.faultFor(run))
+	if p.result.Error != "" {
+		readsBackup := run.Kind == api.RunVerify || run.Kind == api.RunRestore
+		p.result.Unreadable = usesTarget(run) && readsBackup // the backup itself may be intact
+		return
+	}
+	if run.Step == api.BackupCopy {
+		return // nothing is stored before the last pass
+	}
+	if err := host.storeOutput(w, run, p); err != nil {
+		p.result.Error = err.Error()
+	}
 }
 
 // usesTarget reports whether a run's step needs its target. The copy step of a backup stores nothing there, but the
@@ -95,150 +140,10 @@ func usesTarget(run *api.BackupRun) bool {
 	return run.Kind != api.RunSnapshot && run.Step != api.BackupStop && run.Step != api.BackupLastPass
 }
 
-// begin reads the volume if the step does that, and works out how long it takes.
-func (c *chore) begin(w *World, a *agent, run *api.BackupRun) {
-	size := cmp.Or(w.Data[run.Subject].Size, defaultSize)
-	previousStep := c.step
-	c.step = run.Step
-	c.work = &api.BackupWork{
-		Subject: run.Subject, Run: run.Id, Step: run.Step, Size: size, Files: 1, TakenAt: timestamppb.New(w.Now),
-	}
-	c.begun = w.Now
-	c.ends = w.Now.Add(scanTime)
-	if run.Step != api.BackupLastPass { // the last pass finds next to nothing to copy
-		c.ends = c.ends.Add(w.transferTime(size))
-	}
-
-	// A target that hangs or stalls changes the duration, and nothing is read. Any other fault is a message, with which
-	// end fails the step. The remaining cases take the step's input. Checks, restores and removals have none until end.
-	switch fault := w.targets.faultFor(run); {
-	case fault == Hangs:
-		c.ends = time.Time{}
-	case fault == Stalls:
-		c.ends = w.Now.Add(stallTimeout)
-		c.work.Error = "the target doesn't answer"
-	case a == nil: // the leader works on the cluster's state
-		c.work.Index = w.State.View().Index()
-	case run.Step == api.BackupUpload: // it uploads what the last pass has read
-		c.work.TakenAt = run.Work.GetTakenAt()
-		// A restart replaces the worker, so this chore lacks the content that the last pass has read.
-		if previousStep != api.BackupLastPass {
-			c.work.Error = "the agent was restarted after the last pass"
-		}
-	case run.Kind == api.RunBackup || run.Kind == api.RunSnapshot:
-		c.readVolume(w, a, run)
-	}
-}
-
 // faultFor returns the fault of a run's target, or "" if it has none or the step doesn't need it.
 func (t *targets) faultFor(run *api.BackupRun) string {
 	if !usesTarget(run) {
 		return ""
 	}
 	return t.faults[run.Target]
-}
-
-// readVolume takes the current content of a run's volume, or fails the step.
-func (c *chore) readVolume(w *World, a *agent, run *api.BackupRun) {
-	a.seedDisk(w) // in the copy of a cluster, the disk may not have been made up yet
-	row := w.State.View().Volume(run.VolumeKey)
-	var from *Copy
-	if row != nil {
-		from = w.disk(a.host).copies[locateRow(row, run.Generation)]
-	}
-	if from == nil || isGone(row, from) {
-		c.work.Error = fmt.Sprintf("node %q doesn't have the volume", a.host)
-		return
-	}
-	c.content = from.Writes
-	a.writeAll(w) // a pass misses what is written while it runs
-}
-
-// end carries out a step, and returns its result.
-func (c *chore) end(w *World, a *agent, run *api.BackupRun) *api.BackupWork {
-	work := c.work
-	c.work = nil
-	work.Took = durationpb.New(c.ends.Sub(c.begun))
-	// The fault that the target has now becomes the error's text. That includes Hangs and Stalls if they were set after
-	// the step began.
-	if work.Error == "" {
-		work.Error = w.targets.faultFor(run)
-	}
-	if work.Error != "" {
-		readsBackup := run.Kind == api.RunVerify || run.Kind == api.RunRestore
-		// Unreadable only says that reading has failed. Refuted, below, says that the backup itself is bad.
-		work.Unreadable = usesTarget(run) && readsBackup
-		return work
-	}
-	if run.Step == api.BackupCopy {
-		return work // nothing is stored before the last pass
-	}
-
-	v := w.State.View()
-	switch run.Kind {
-	case api.RunBackup:
-		if usesTarget(run) { // the last pass only copies on the node; the upload stores the result
-			work.Snapshot = w.targets.store(c.content)
-		}
-	case api.RunSnapshot:
-		into := v.Volume(run.IntoKey)
-		a.fill(w, into, into.GetGeneration(), run.Id, c.content, work)
-	case api.RunForget:
-		for _, id := range run.Forget {
-			delete(w.targets.snapshots, id)
-		}
-	case api.RunVerify, api.RunRestore:
-		id := run.Backup.GetId()
-		if !w.isBackupIntact(id) {
-			work.Error = "the backup is damaged"
-			work.Refuted = run.Kind == api.RunVerify
-		} else if run.Kind == api.RunRestore {
-			a.fill(w, v.Volume(run.VolumeKey), run.Generation, run.Operation, w.targets.snapshots[id], work)
-		}
-	}
-	return work
-}
-
-// store adds a restic snapshot, and returns its id.
-func (t *targets) store(content []Write) string {
-	t.made++
-	id := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, t.made)))
-	set(&t.snapshots, id, content)
-	return id
-}
-
-// isBackupIntact reports whether a restic snapshot can be read.
-func (w *World) isBackupIntact(id string) bool {
-	if w.targets.damaged[id] {
-		return false
-	}
-	_, exists := w.targets.snapshots[id]
-	return exists || w.origin != nil // the copy of a cluster assumes that the real backups are there
-}
-
-// fill gives a generation of a row's volume its content, and records the result in work. by is the id of the run or
-// the operation that does it.
-func (a *agent) fill(w *World, row *api.Volume, generation uint64, by string, content []Write, work *api.BackupWork) {
-	if row == nil {
-		work.Error = "the volume has no row"
-		return
-	}
-	d := w.disk(a.host)
-	into := d.copies[locateRow(row, generation)]
-	if into.hasForeignData(by) {
-		work.Error = into.Name + " is not empty"
-		return
-	}
-	if work.Size > d.free {
-		work.Error = "no space left on device"
-		return
-	}
-	if into == nil {
-		into = w.createFor(a.host, row, generation)
-	}
-	w.announceErasing(into) // to World.Witness, the tests' oracle, which checks that this content may be lost
-	into.filledBy = by
-	into.Writes = content
-	work.Mark = into.mark // the row recognizes the copy by it
-	w.markDiskChanged(a.host)
 }

@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeorders"
-	"orch/engine/state"
 )
 
 // Write is one change of data that was acknowledged.
@@ -29,12 +29,12 @@ type Copy struct {
 	Unowned    bool    // it has no cluster's labels
 	Writes     []Write // its content, oldest first
 
-	runtime   string    // empty for a folder
-	mark      string    // tells it from an earlier copy of the same name
-	onRemove  string    // as in api.Volume
-	filledBy  string    // id of the operation that has written all of it, until it is committed
-	copiedAt  time.Time // when the newest pass into it began
-	writtenAt time.Time // of the newest write
+	runtime       string    // empty for a folder
+	mark          string    // tells it from an earlier copy of the same name
+	onRemove      string    // as in api.Volume
+	uncommittedOp string    // id of the operation or backup run that has written all of it
+	copiedAt      time.Time // when the newest pass into it began
+	writtenAt     time.Time // of the newest write
 }
 
 func (c *Copy) isManaged() bool { return c.ID != "" }
@@ -43,7 +43,7 @@ func (c *Copy) location() location { return location{c.runtime, c.Name} }
 
 // hasForeignData reports whether a copy, which may be nil, has data that an operation didn't put there.
 func (c *Copy) hasForeignData(operation string) bool {
-	return c != nil && len(c.Writes) > 0 && c.filledBy != operation
+	return c != nil && len(c.Writes) > 0 && c.uncommittedOp != operation
 }
 
 // disk is what a host stores.
@@ -80,6 +80,8 @@ func locateRow(row *api.Volume, generation uint64) location {
 
 const defaultFree = 1 << 40
 
+var errDiskFull = errors.New("no space left on device")
+
 // disk returns the disk of a host, given by its node's name. A new host gets an empty one.
 func (w *World) disk(host string) *disk {
 	if w.disks[host] == nil {
@@ -88,12 +90,10 @@ func (w *World) disk(host string) *disk {
 	return w.disks[host]
 }
 
-// create puts an empty copy on a disk. id is that of a managed volume, or empty.
-func (w *World) create(host string, at location, id string, generation uint64) *Copy {
-	w.marks++
-	c := &Copy{
-		Host: host, Name: at.name, ID: id, Generation: generation, runtime: at.runtime, mark: fmt.Sprint("m", w.marks),
-	}
+// create puts an empty copy on a disk.
+func (w *World) create(host string, at location) *Copy {
+	w.copiesCreated++
+	c := &Copy{Host: host, Name: at.name, runtime: at.runtime, mark: fmt.Sprint("m", w.copiesCreated)}
 	w.disk(host).copies[at] = c
 	w.markDiskChanged(host)
 	return c
@@ -101,23 +101,24 @@ func (w *World) create(host string, at location, id string, generation uint64) *
 
 // createFor puts an empty copy of a row's volume on a disk.
 func (w *World) createFor(host string, row *api.Volume, generation uint64) *Copy {
+	at := locateRow(row, generation)
+	c := w.create(host, at)
 	// Only a name that orch has chosen encodes an id and a generation. A folder, an external volume and a volume from
 	// before the cluster (row.Former) have other names.
-	if at := locateRow(row, generation); !volumeorders.IsManaged(row) || at.name == row.Former {
-		return w.create(host, at, "", 0)
+	if volumeorders.IsManaged(row) && at.name != row.Former {
+		c.ID, c.Generation = row.Id, generation
+		c.onRemove = row.OnRemove
 	}
-	c := w.create(host, locateRow(row, generation), row.Id, generation)
-	c.onRemove = row.OnRemove
 	return c
 }
 
 // write adds a write to a copy.
 func (w *World) write(c *Copy, by string) {
-	w.writes++
+	w.writesMade++
 	if len(c.Writes) == 0 {
 		w.markDiskChanged(c.Host) // reports only say whether a copy is empty, so only the first write is news
 	}
-	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writes}) // Clip, as other copies share the array
+	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writesMade}) // Clip, as other copies share the array
 	c.writtenAt = w.Now
 	if w.Witness != nil {
 		w.Witness.Wrote(c)
@@ -127,8 +128,8 @@ func (w *World) write(c *Copy, by string) {
 // markDiskChanged has the agent of a host report its disk again.
 func (w *World) markDiskChanged(host string) {
 	if a := w.agents[w.nodeID(host)]; a != nil {
-		a.keeper.isReportDue = true
-		w.roused[a.node] = true
+		a.volumes.isReportDue = true
+		w.needsTurn[a.nodeID] = true
 	}
 }
 
@@ -144,6 +145,13 @@ type Witness interface {
 	Erasing(c *Copy)
 }
 
+// announceErasing tells the Witness that a copy is about to lose its content.
+func (w *World) announceErasing(c *Copy) {
+	if w.Witness != nil {
+		w.Witness.Erasing(c)
+	}
+}
+
 // Copies returns all that is on the disks, also on those of removed nodes, by host and name.
 func (w *World) Copies() (all []*Copy) {
 	for _, host := range sortedKeys(w.disks) {
@@ -157,57 +165,3 @@ func (d *disk) sorted() []*Copy {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.runtime, b.runtime))
 	})
 }
-
-// PutCopy creates a volume of Docker without labels, or a folder if name is a path, as an operator would. It has one
-// write unless by is empty. It replaces what has that name.
-func (w *World) PutCopy(host, name, by string) *Copy {
-	at := location{api.RuntimeDocker, name}
-	if strings.HasPrefix(name, "/") {
-		at.runtime = ""
-	}
-	w.Erase(host, name)
-	c := w.create(host, at, "", 0)
-	if rest, ok := strings.CutPrefix(name, "orch_"); ok {
-		// orch_STACK_NAME looks like the managed volume STACK/NAME, but lacks its labels.
-		c.ID, c.Unowned = strings.Replace(rest, "_", "/", 1), true
-	}
-	if by != "" {
-		w.write(c, by)
-	}
-	return c
-}
-
-// Erase deletes a volume or a folder of a host behind the cluster's back, or all of them if name is empty. The tasks
-// that use them fail.
-func (w *World) Erase(host, name string) {
-	d := w.disk(host)
-	for at, c := range d.copies {
-		if name != "" && c.Name != name {
-			continue
-		}
-		if a := w.agents[w.nodeID(host)]; a != nil {
-			a.failUsers(w, c)
-		}
-		delete(d.copies, at)
-	}
-	if name == "" {
-		d.replaced = nil // a wiped disk also loses the agent's record of replaced copies
-	}
-	w.markDiskChanged(host)
-}
-
-// failUsers ends the tasks that have mounted a copy.
-func (a *agent) failUsers(w *World, c *Copy) {
-	for id, uses := range a.keeper.mounted {
-		if !slices.ContainsFunc(uses, func(u Use) bool { return u.Copy == c }) {
-			continue
-		}
-		delete(a.keeper.mounted, id) // it crashes, so it makes no last write
-		if st := a.local[id]; st != nil && !state.Ended(st.State) {
-			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed)
-		}
-	}
-}
-
-// SetFree sets how many bytes the disk of a host has room for.
-func (w *World) SetFree(host string, bytes uint64) { w.disk(host).free = bytes }

@@ -15,11 +15,8 @@
 // # Terms
 //
 //   - To settle is to let the leader and the agents take turns until neither has anything to do at this instant.
-//   - An agent is roused when something that concerns it has changed. Usually only roused agents get a turn.
 //   - A task's Fate says when it gets ready, turns unhealthy or crashes.
 //   - A Copy is one volume or folder on one disk, and a row is the engine's record of it (api.Volume). A node's orders
 //     are the rows that the leader has sent to it.
-//   - An agent's keeper looks after volumes, and does a job for each step of a move or an import. Its worker does a
-//     chore for each run of a backup, check, snapshot or restore.
 //   - The origin of a World is the cluster that it was copied from, if any.
 package simulate

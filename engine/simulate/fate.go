@@ -28,33 +28,10 @@ func (w *World) fate(t *api.Task) Fate {
 
 // Users' tests compare these messages, so they keep their wording when the agent's changes.
 const (
-	crashed   = "exited with code 1"
-	firstGood = "waits for its first good health check"
-	sick      = "not ready: its health check fails"
+	crashedMessage   = "exited with code 1"
+	startingMessage  = "waits for its first good health check"
+	unhealthyMessage = "not ready: its health check fails"
 )
-
-// override returns the status that a task's fate gives it now, in place of its usual progress. If decided is false, the
-// fate has no effect now. Otherwise a nil status means that the task stays as it is.
-func (f Fate) override(w *World, st *api.TaskStatus) (next *api.TaskStatus, decided bool) {
-	switch st.State {
-	case api.TaskState_TASK_STATE_STARTING:
-		if f.Crash != nil && f.Early {
-			return w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed), true
-		}
-		isStillStarting := f.Start > 0 && !w.hasElapsed(f.Start, st.StartedAt)
-		if f.Never || isStillStarting {
-			return turnNotReady(st, firstGood), true
-		}
-	case api.TaskState_TASK_STATE_RUNNING:
-		if f.Crash != nil && w.hasElapsed(*f.Crash, st.ReadySince) {
-			return w.withState(st, api.TaskState_TASK_STATE_FAILED, crashed), true
-		}
-		if f.Sick != nil && w.hasElapsed(*f.Sick, st.ReadySince) {
-			return turnNotReady(st, sick), true
-		}
-	}
-	return nil, false
-}
 
 // due returns when a task's fate changes its status next after now, or zero.
 func (f Fate) due(st *api.TaskStatus, now time.Time) (at time.Time) {

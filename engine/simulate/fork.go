@@ -15,10 +15,10 @@ func From(v state.View, now time.Time) *World {
 	w := fork(v, now)
 	for _, t := range v.Tasks() {
 		if a := w.agents[t.NodeId]; a != nil && state.Live(t) {
-			a.local[t.Id] = proto.CloneOf(t.Status)
+			a.actual[t.Id] = proto.CloneOf(t.Status)
 		}
 	}
-	w.rouseAll() // each agent has yet to look at its tasks
+	w.giveAllTurns() // each agent has yet to look at its tasks
 	return w
 }
 
@@ -30,10 +30,10 @@ func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
 	w.Prober = Good{}
 	w.JobsEnd = true // the tasks of jobs succeed as soon as they run
 	w.Quick = true   // agents only report the last state that a task reaches at one instant
-	w.flawless = true
+	w.skipsServingTasks = true
 	// Only the nodes with a task that is starting, stopping or reloading, or that belongs to a job, have work to do.
 	for node := range v.ChangingByNode() {
-		w.roused[node] = true
+		w.needsTurn[node] = true
 	}
 	return w
 }
@@ -44,10 +44,11 @@ func fork(v state.View, now time.Time) *World {
 	w.State = v.Fork()
 	w.index = v.Index()
 	w.origin = &v
-	w.hasVolumes = len(v.Volumes()) > 0
+	w.hasHadVolumes = len(v.Volumes()) > 0
 	for _, n := range v.Nodes() {
 		w.agents[n.Id] = &agent{
-			node: n.Id, host: n.Name, down: n.Status == api.NodeDown, local: map[string]*api.TaskStatus{},
+			nodeID: n.Id, host: n.Name, actual: map[string]*api.TaskStatus{},
+			isDisconnected: n.Status == api.NodeDown,
 		}
 		// The node has just joined, and the leader waits for its first report of volumes. A new session sends one.
 		if len(n.VolumesUnreported) > 0 {
@@ -71,52 +72,4 @@ func (Good) Probe(_ string, request rollout.ProbeOf) *api.Sample {
 		return &api.Sample{Ok: true, Requests: 1e6, OldRequests: 1e6}
 	}
 	return &api.Sample{Ok: true, Reason: "supposed to be good"}
-}
-
-// seedDisk makes up a node's disk when it is first needed in a world that is the copy of a cluster. The disk gets what
-// the origin's rows say is there, and the running tasks have it mounted.
-func (a *agent) seedDisk(w *World) {
-	if w.origin == nil || a.keeper.seeded {
-		return
-	}
-	a.keeper.seeded = true
-	a.seedCopies(w)
-	a.seedMounts(w) // this needs the copies
-}
-
-func (a *agent) seedCopies(w *World) {
-	d := w.disk(a.host)
-	for _, row := range w.origin.VolumesAt(a.node) {
-		if row.NodeId != a.node {
-			continue // this node is only the target of its operation
-		}
-		isOnDisk := !row.Missing && (row.Exists || row.Unowned) // an unowned one was found there, not created
-		if !isOnDisk || d.copies[locateRow(row, row.Generation)] != nil {
-			continue
-		}
-		c := w.createFor(a.host, row, row.Generation)
-		c.mark = row.Mark
-		c.Unowned = row.Unowned || row.Adopted // adopting a volume gives it no labels
-		if !row.Empty {
-			w.write(c, "earlier tasks")
-		}
-	}
-}
-
-// seedMounts mounts the copies for the origin's running tasks that have a local status. In a flawless world, that
-// leaves out the tasks that merely serve.
-func (a *agent) seedMounts(w *World) {
-	for id, st := range a.local {
-		t := w.origin.Task(id)
-		if t == nil || st.State != api.TaskState_TASK_STATE_RUNNING {
-			continue
-		}
-		task := w.origin.Version(t.ServiceId, t.Version).GetTask()
-		for _, u := range uses(*w.origin, t, task) {
-			u.Copy = a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
-			if u.Copy != nil {
-				set(&a.keeper.mounted, id, append(a.keeper.mounted[id], u))
-			}
-		}
-	}
 }

@@ -8,20 +8,17 @@ import (
 	"orch/engine/state"
 )
 
-// admit does what a real agent and its runtime do with volumes before a task starts. It runs the agents' own guard
-// (volumeorders.Guard), and then creates the copies that are missing. It returns the mounts with their copies, or why
-// the task must wait. If the engine only wants the task prepared (t.Hold), it checks but creates and returns nothing.
-func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (mounts []Use, refusal string) {
-	mounts = uses(v, t, task)
+// admit checks a task's mounts as a real agent and its runtime do before a start. The error says why it must wait.
+func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec, mounts []Use) error {
 	if len(mounts) == 0 {
-		return nil, ""
+		return nil
 	}
-	if a.keeper.orders == nil { // the node has had no row yet, but the guard needs its orders and its disk
+	if a.volumes.orders == nil { // the node has had no row yet, but the guard needs its orders and its disk
 		a.takeOrders(w)
 	}
 	claims, err := a.guard(w, v, t, task, mounts).Admit()
 	if err != nil {
-		return nil, err.Error()
+		return err
 	}
 	// An unowned volume has a managed volume's name, but not the cluster's labels. The guard only notices that if the
 	// volume has a row. Docker's runtime checks it in any case, and so does this loop.
@@ -31,32 +28,30 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec) (
 		isUnowned := c != nil && c.Unowned && c.ID == u.ID
 		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming // Incoming: an operation will fill it
 		if isUnowned && !mayBeUnowned {
-			return nil, volumeorders.Unowned(u.ID, c.Name).Error()
+			return volumeorders.Unowned(u.ID, c.Name)
 		}
 	}
-	if t.Hold {
-		return nil, ""
+	return nil
+}
+
+// ensureCopy returns the copy that a mount means. If that is missing, it creates an empty one, as Docker does.
+func (a *agent) ensureCopy(w *World, u Use, runtime string, generation uint64) *Copy {
+	if c := a.copyFor(w, u, runtime, generation); c != nil {
+		return c
 	}
-	for i, u := range mounts {
-		generation := t.Generations[u.ID]
-		mounts[i].Copy = a.copyFor(w, u, task.Runtime, generation)
-		if mounts[i].Copy == nil {
-			mounts[i].Copy = w.createFor(a.host, &api.Volume{Id: u.ID, Kind: u.Kind, Runtime: task.Runtime}, generation)
-		}
-	}
-	return mounts, ""
+	return w.createFor(a.host, &api.Volume{Id: u.ID, Kind: u.Kind, Runtime: runtime}, generation)
 }
 
 // copyFor returns the copy on the node that a mount means, or nil.
 func (a *agent) copyFor(w *World, u Use, runtime string, generation uint64) *Copy {
-	if c := a.former(w, u.ID, generation); c != nil {
+	if c := a.formerCopy(w, u.ID, generation); c != nil {
 		return c
 	}
 	return w.disk(a.host).copies[locate(u.Kind, runtime, u.ID, generation)]
 }
 
-// former returns the Docker volume from before the cluster that holds a generation under its former name, or nil.
-func (a *agent) former(w *World, id string, generation uint64) *Copy {
+// formerCopy returns the Docker volume from before the cluster that holds a generation under its former name, or nil.
+func (a *agent) formerCopy(w *World, id string, generation uint64) *Copy {
 	copies := w.disk(a.host).copies
 	exists := func(name string) bool { return copies[location{api.RuntimeDocker, name}] != nil }
 	name := a.rows().Former(id, generation, exists) // "" if there is none, which matches no copy
@@ -65,7 +60,7 @@ func (a *agent) former(w *World, id string, generation uint64) *Copy {
 
 // rows returns the rows in the agent's newest orders.
 func (a *agent) rows() volumeorders.Rows {
-	return volumeorders.Rows{Node: a.node, All: a.keeper.orders.GetVolumes()}
+	return volumeorders.Rows{Node: a.nodeID, All: a.volumes.orders.GetVolumes()}
 }
 
 // guard returns the real agents' guard for a task, which looks at the simulated disk.

@@ -22,10 +22,10 @@ var volumeLoops = []leaderLoop{volume.Next, operation.Next, volumesnapshot.Next}
 
 // runLoops runs each of the leader's loops once, except for the control loop (see pass).
 func (w *World) runLoops() (worked bool, err error) {
-	w.loopsWake = time.Time{}
+	w.loopsDue = time.Time{}
 	for _, next := range w.leaderLoops() {
 		commands, wake := next(w.State.View(), w.Now)
-		w.loopsWake = span.Earlier(w.loopsWake, wake)
+		w.loopsDue = span.Earlier(w.loopsDue, wake)
 		for _, c := range commands {
 			worked = true
 			// A command is stale if its rows have changed since the loop read them. It decides again in the next round.
@@ -65,5 +65,5 @@ func (w *World) managesVolumes() bool {
 	if w.origin != nil && !w.origin.Cluster().GetVolumesRecorded() {
 		return false // the engines of the real cluster may be too old to record them
 	}
-	return w.hasVolumes || !w.State.View().Cluster().GetVolumesRecorded()
+	return w.hasHadVolumes || !w.State.View().Cluster().GetVolumesRecorded()
 }

@@ -19,9 +19,9 @@ type Use struct {
 	name     string // of the volume in its stack, or the path of the folder
 }
 
-// uses returns the volumes and folders of a task, without their copies. It reads the mounts as an agent does, so it
-// also has those that the engine doesn't think of as data.
-func uses(v state.View, t *api.Task, task *api.TaskSpec) (all []Use) {
+// declaredMounts returns the volumes and folders of a task, without their copies. It reads the mounts as an agent does,
+// so it also has those that the engine doesn't think of as data.
+func declaredMounts(v state.View, t *api.Task, task *api.TaskSpec) (all []Use) {
 	if len(task.GetMounts()) == 0 {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (a *agent) mount(w *World, t *api.Task, all []Use) {
 	if len(all) == 0 {
 		return
 	}
-	set(&a.keeper.mounted, t.Id, all)
+	putInMap(&a.mounts, t.Id, all)
 	if w.Witness != nil {
 		w.Witness.Started(t, all)
 	}
@@ -56,7 +56,7 @@ func (a *agent) mount(w *World, t *api.Task, all []Use) {
 
 // writeAs lets a task write once to all that it may write to.
 func (a *agent) writeAs(w *World, task string) {
-	for _, u := range a.keeper.mounted[task] {
+	for _, u := range a.mounts[task] {
 		if !u.ReadOnly {
 			w.write(u.Copy, task)
 		}
@@ -67,7 +67,7 @@ func (a *agent) writeAs(w *World, task string) {
 // shuts down, as a database flushes its buffers. So a move that takes its last pass too early loses a write, which
 // tests notice. A task that has ended releases its mounts.
 func (a *agent) writeOnTransition(w *World, task string, before, after api.TaskState) {
-	if a.keeper.mounted[task] == nil || before == after {
+	if a.mounts[task] == nil || before == after {
 		return
 	}
 	const running = api.TaskState_TASK_STATE_RUNNING
@@ -77,21 +77,21 @@ func (a *agent) writeOnTransition(w *World, task string, before, after api.TaskS
 		a.writeAs(w, task)
 	}
 	if state.Ended(after) {
-		delete(a.keeper.mounted, task)
-		a.keeper.isReportDue = true // a purge may have waited for it
+		delete(a.mounts, task)
+		a.volumes.isReportDue = true // a purge may have waited for it
 	}
 }
 
 // stopGivenUp stops the tasks with data that the engine has given up, before any other task can start on that data.
 // This happens when a node returns after the engine has replaced its tasks.
 func (a *agent) stopGivenUp(w *World, v state.View) {
-	for _, id := range sortedKeys(a.keeper.mounted) {
-		t, st := v.Task(id), a.local[id]
-		isAssigned := t.GetNodeId() == a.node && state.Live(t)
+	for _, id := range sortedKeys(a.mounts) {
+		t, st := v.Task(id), a.actual[id]
+		isAssigned := t.GetNodeId() == a.nodeID && state.Live(t)
 		// A service that was created again uses the same ids, so what runs here may be older than the task with its id.
 		if !isAssigned || st.GetStartedAt().AsTime().Before(t.CreatedAt.AsTime()) {
 			a.writeOnTransition(w, id, st.GetState(), api.TaskState_TASK_STATE_STOPPED)
-			delete(a.local, id)
+			delete(a.actual, id)
 		}
 	}
 }
@@ -104,8 +104,8 @@ func (w *World) Write() {
 }
 
 func (a *agent) writeAll(w *World) {
-	for _, task := range sortedKeys(a.keeper.mounted) {
-		if a.local[task].GetState() == api.TaskState_TASK_STATE_RUNNING {
+	for _, task := range sortedKeys(a.mounts) {
+		if a.actual[task].GetState() == api.TaskState_TASK_STATE_RUNNING {
 			a.writeAs(w, task)
 		}
 	}
@@ -115,7 +115,7 @@ func (a *agent) writeAll(w *World) {
 func (w *World) Mounted() map[string][]Use {
 	all := map[string][]Use{}
 	for _, a := range w.agents {
-		maps.Copy(all, a.keeper.mounted)
+		maps.Copy(all, a.mounts)
 	}
 	return all
 }

@@ -24,7 +24,7 @@ func (w *World) NodeUp(n *api.Node) error {
 		n.Id += "'"
 	}
 	if w.State.View().Node(n.Id) != nil {
-		w.agents[n.Id].down = false
+		w.agents[n.Id].isDisconnected = false
 		w.agents[n.Id].reconnect(w)
 		up := &api.SetNode{Id: n.Id, Status: api.NodeUp, StatusReasonPhrase: phrase.AgentCameBack}
 		return w.commit(&api.Command{Kind: &api.Command_SetNode{SetNode: up}})
@@ -38,7 +38,7 @@ func (w *World) NodeUp(n *api.Node) error {
 // wasRemoved reports whether a node with this id was removed, in this world or in its origin.
 func (w *World) wasRemoved(id string) bool {
 	hasID := func(r *api.RemovedNode) bool { return r.Id == id }
-	return w.removed[id] || slices.ContainsFunc(w.State.View().Cluster().GetRemoved(), hasID)
+	return w.removedNodes[id] || slices.ContainsFunc(w.State.View().Cluster().GetRemoved(), hasID)
 }
 
 func setNodeDefaults(n *api.Node) {
@@ -55,12 +55,12 @@ func setNodeDefaults(n *api.Node) {
 
 // startAgent creates the agent of a new node, and puts the volumes that its facts list on its disk.
 func (w *World) startAgent(n *api.Node) {
-	a := &agent{node: n.Id, host: n.Name, local: map[string]*api.TaskStatus{}}
+	a := &agent{nodeID: n.Id, host: n.Name, actual: map[string]*api.TaskStatus{}}
 	w.agents[n.Id] = a
 	d, bringsDisk := w.disks[n.Name] // as when the host joins again
 	if bringsDisk {
 		for _, c := range d.copies {
-			c.filledBy = "" // the new agent won't clean up after an operation of the removed node
+			c.uncommittedOp = "" // the new agent won't clean up after an operation of the removed node
 		}
 	}
 	for _, r := range n.Facts.Runtimes {
@@ -70,7 +70,7 @@ func (w *World) startAgent(n *api.Node) {
 			}
 		}
 	}
-	if bringsDisk || w.hasVolumes { // it has something to report, or the leader waits for its first report
+	if bringsDisk || w.hasHadVolumes { // it has something to report, or the leader waits for its first report
 		a.reconnect(w)
 	}
 }
@@ -94,7 +94,7 @@ func (w *World) dropAgents(deltas []state.Delta) {
 	for _, d := range deltas {
 		if gone, ok := d.Before.(*api.Node); ok && d.After == nil {
 			delete(w.agents, gone.Id)
-			set(&w.removed, gone.Id, true)
+			putInMap(&w.removedNodes, gone.Id, true)
 			w.replayReports()
 		}
 	}
@@ -139,7 +139,7 @@ func (w *World) Rebalance() ([]*api.Move, error) {
 // Has reports whether a node of that name is in the cluster, and whether it is disconnected.
 func (w *World) Has(name string) (known, down bool) {
 	a := w.agents[w.nodeID(name)]
-	return a != nil, a != nil && a.down
+	return a != nil, a != nil && a.isDisconnected
 }
 
 // Nodes returns the number of nodes.
@@ -149,7 +149,7 @@ func (w *World) Nodes() int { return len(w.agents) }
 func (w *World) Running() map[string]int {
 	n := map[string]int{}
 	for _, a := range w.agents {
-		for id, st := range a.local {
+		for id, st := range a.actual {
 			if hasProcess(st.State) {
 				slot, _, _ := strings.Cut(id, "#")
 				n[slot]++

@@ -19,8 +19,8 @@ import (
 func (w *World) elect() (worked bool, err error) {
 	v := w.State.View()
 	var reports []*api.ReportStatus
-	for _, id := range sortedKeys(w.electing) {
-		delete(w.electing, id)
+	for _, id := range sortedKeys(w.needsElection) {
+		delete(w.needsElection, id)
 		if len(v.Service(id).GetRoles()) == 0 {
 			continue
 		}
@@ -32,8 +32,8 @@ func (w *World) elect() (worked bool, err error) {
 			}
 			st := proto.CloneOf(t.Status)
 			st.TaskId, st.Roles = t.Id, roles
-			if local := w.agents[t.NodeId].local[t.Id]; local != nil {
-				local.Roles = roles // or the agent's next report would undo the change
+			if actual := w.agents[t.NodeId].actual[t.Id]; actual != nil {
+				actual.Roles = roles // or the agent's next report would undo the change
 			}
 			reports = append(reports, &api.ReportStatus{NodeId: t.NodeId, Statuses: []*api.TaskStatus{st}})
 		}
@@ -51,7 +51,7 @@ type roleKey struct{ service, role string }
 func (w *World) candidates(v state.View, service string) (tasks []*api.Task) {
 	for _, t := range v.TasksOf(service) {
 		a := w.agents[t.NodeId]
-		isReachable := a != nil && !a.down
+		isReachable := a != nil && !a.isDisconnected
 		if isReachable && state.Wanted(t) && t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
 			tasks = append(tasks, t)
 		}
@@ -63,7 +63,7 @@ func (w *World) candidates(v state.View, service string) (tasks []*api.Task) {
 func (w *World) rolesOf(v state.View, t *api.Task, running []*api.Task) (roles []string) {
 	for _, r := range v.Version(t.ServiceId, t.Version).GetTask().GetRoles() {
 		has := !r.Single || elected(v, r.Name, running) == t
-		if slots, isSet := w.roles[roleKey{t.ServiceId, r.Name}]; isSet { // a test has called SetRole
+		if slots, isFixed := w.fixedRoles[roleKey{t.ServiceId, r.Name}]; isFixed {
 			has = slices.Contains(slots, t.SlotId)
 		}
 		if has {
@@ -88,11 +88,11 @@ func elected(v state.View, role string, running []*api.Task) (found *api.Task) {
 
 // SetRole gives a role of a service to the tasks in these slots and no others, until ElectRole.
 func (w *World) SetRole(service, role string, slots ...string) {
-	w.roles[roleKey{service, role}], w.electing[service] = slots, true
+	w.fixedRoles[roleKey{service, role}], w.needsElection[service] = slots, true
 }
 
 // ElectRole ends a SetRole.
 func (w *World) ElectRole(service, role string) {
-	delete(w.roles, roleKey{service, role})
-	w.electing[service] = true
+	delete(w.fixedRoles, roleKey{service, role})
+	w.needsElection[service] = true
 }

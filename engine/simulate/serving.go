@@ -7,8 +7,8 @@ import "orch/engine/state"
 func (w *World) Serving(service string) int {
 	slots := map[string]bool{}
 	for _, t := range w.State.View().TasksOf(service) {
-		if a := w.agents[t.NodeId]; a != nil && !a.down {
-			if st := a.local[t.Id]; st.GetReady() && !state.Ended(st.State) {
+		if a := w.agents[t.NodeId]; a != nil && !a.isDisconnected {
+			if st := a.actual[t.Id]; st.GetReady() && !state.Ended(st.State) {
 				slots[t.SlotId] = true
 			}
 		}

@@ -7,42 +7,42 @@ import "orch/engine/api"
 // RestartAgent lets the agent of a node forget its orders and its work on volumes. Its tasks run on.
 func (w *World) RestartAgent(name string) {
 	a := w.agents[w.nodeID(name)]
-	a.keeper.orders = nil
-	a.keeper.jobs = nil
-	a.worker = worker{}
+	a.volumes.orders = nil
+	a.volumes.transfers = nil
+	a.backups = backupWorker{}
 	a.reconnect(w)
 }
 
 // Reboot ends the tasks of a node without warning, and restarts its agent.
 func (w *World) Reboot(name string) {
 	a := w.agents[w.nodeID(name)]
-	for id, st := range a.local {
+	for id, st := range a.actual {
 		if hasProcess(st.State) {
-			a.local[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, "its host was restarted")
+			a.actual[id] = w.withState(st, api.TaskState_TASK_STATE_FAILED, "its host was restarted")
 		}
 	}
-	a.keeper.mounted = nil // the tasks make no last write
+	a.mounts = nil // the tasks make no last write
 	w.RestartAgent(name)
 }
 
 // Cut disconnects a node before the leader notices; NodeDown is when it does. NodeUp ends either.
-func (w *World) Cut(name string) { w.agents[w.nodeID(name)].down = true }
+func (w *World) Cut(name string) { w.agents[w.nodeID(name)].isDisconnected = true }
 
 // reconnect starts a new session: what was on its way is lost, and the agent gets its orders again.
 func (a *agent) reconnect(w *World) {
-	a.keeper.pending = nil
-	a.keeper.delivered = nil
-	a.keeper.needsOrders = true
-	w.roused[a.node] = true
+	a.volumes.unsent = nil
+	a.volumes.lastDelivered = nil
+	a.volumes.needsOrders = true
+	w.needsTurn[a.nodeID] = true
 }
 
 // replayReports has the leader evaluate the nodes' last reports again, as it does when a node is down or removed. Its
 // host may have joined again under a new id, and reported the same volumes.
 func (w *World) replayReports() {
 	for _, a := range w.agents {
-		if a.keeper.delivered != nil && len(a.keeper.pending) == 0 { // otherwise a newer report is on its way
-			a.keeper.pending = append(a.keeper.pending, a.keeper.delivered)
-			w.roused[a.node] = true
+		if a.volumes.lastDelivered != nil && len(a.volumes.unsent) == 0 { // otherwise a newer report is on its way
+			a.volumes.unsent = append(a.volumes.unsent, a.volumes.lastDelivered)
+			w.needsTurn[a.nodeID] = true
 		}
 	}
 }
@@ -50,14 +50,14 @@ func (w *World) replayReports() {
 // DelayReports keeps a node's reports of volumes from the leader, or delivers them in their order.
 func (w *World) DelayReports(name string, delay bool) {
 	a := w.agents[w.nodeID(name)]
-	a.keeper.delays = delay
-	w.roused[a.node] = true
+	a.volumes.delaysReports = delay
+	w.needsTurn[a.nodeID] = true
 }
 
 // RepeatReport gives the leader a node's last report of volumes again.
 func (w *World) RepeatReport(name string) (err error) {
-	if a := w.agents[w.nodeID(name)]; !a.down && a.keeper.delivered != nil {
-		_, err = w.observe(a.node, a.keeper.delivered)
+	if a := w.agents[w.nodeID(name)]; !a.isDisconnected && a.volumes.lastDelivered != nil {
+		_, err = w.observe(a.nodeID, a.volumes.lastDelivered)
 	}
 	return err
 }

@@ -15,27 +15,50 @@ import (
 // rest. It is not a user's limit.
 const maxPasses = 3000
 
-// errRestless means that the leader never came to rest.
-var errRestless = fmt.Errorf("not at rest after %d passes", maxPasses)
+// errNeverSettles means that the leader never came to rest.
+var errNeverSettles = fmt.Errorf("not at rest after %d passes", maxPasses)
 
 // Settle lets the leader and the agents work until neither has anything left to do at this instant.
-func (w *World) Settle() error { return w.settle(2 * rollout.MaxOps) } // a rollout and its rollback
+func (w *World) Settle() error {
+	// A rollout may take all of its ops at one instant, so each new op counts as progress.
+	return w.settle(newestOps{}.advance)
+}
+
+// settleWithinMaxPasses is like Settle, but also gives up on a rollout that keeps beginning ops.
+func (w *World) settleWithinMaxPasses() error {
+	return w.settle(func([]*api.Changes) bool { return false })
+}
+
+// newestOps has the number of the newest op that each rollout has begun, by the rollout's id.
+type newestOps map[string]uint64
+
+// advance records the ops that changes begin, and reports whether a rollout has got further.
+func (newest newestOps) advance(changes []*api.Changes) (advanced bool) {
+	const lastOp = 2 * rollout.MaxOps // of a rollout and its rollback; later ones don't count, so Settle always ends
+	for _, c := range changes {
+		for _, step := range c.Rollouts {
+			if step.Begin != nil && step.Seq > newest[step.Id] && step.Seq <= lastOp {
+				newest[step.Id] = step.Seq
+				advanced = true
+			}
+		}
+	}
+	return advanced
+}
 
 // settle repeats rounds of the control loop, the leader's other loops and the agents until none of them does anything.
-// It gives up after maxPasses rounds. That count restarts whenever a rollout begins a new op whose number is at most
-// lastOp, so with 0 it never restarts.
-func (w *World) settle(lastOp uint64) error {
+// It gives up after maxPasses rounds without progress.
+func (w *World) settle(makesProgress func([]*api.Changes) bool) error {
 	for _, a := range w.agents {
 		a.stopOverdue(w)
 	}
-	begun := map[string]uint64{}
 	for left := maxPasses; left > 0; left-- {
 		changes, err := w.pass()
 		if err != nil {
 			return err
 		}
-		if advanced := noteOps(begun, changes, lastOp); advanced {
-			left = maxPasses // a rollout may take all of its ops at one instant, and has a limit of its own
+		if makesProgress(changes) {
+			left = maxPasses
 		}
 		loopsWorked, err := w.runLoops()
 		if err != nil {
@@ -49,13 +72,13 @@ func (w *World) settle(lastOp uint64) error {
 			return nil
 		}
 	}
-	return errRestless
+	return errNeverSettles
 }
 
 // stepAgents gives a turn to each agent that may have something to do, and then lets the tasks elect their roles.
 func (w *World) stepAgents() (worked bool, err error) {
-	for _, id := range w.awake() {
-		delete(w.roused, id) // before the turn, which may rouse it again
+	for _, id := range w.collectTurns() {
+		delete(w.needsTurn, id) // before the turn, which may call for another one
 		stepped, err := w.agents[id].step(w)
 		if err != nil {
 			return false, err
@@ -64,19 +87,6 @@ func (w *World) stepAgents() (worked bool, err error) {
 	}
 	rolesChanged, err := w.elect()
 	return worked || rolesChanged, err
-}
-
-// noteOps records in begun, by rollout, the number of the newest op that changes begin, and reports whether one has
-// risen. Ops after lastOp don't count, so that settle always ends.
-func noteOps(begun map[string]uint64, changes []*api.Changes, lastOp uint64) (advanced bool) {
-	for _, c := range changes {
-		for _, a := range c.Rollouts {
-			if a.Begin != nil && a.Seq > begun[a.Id] && a.Seq <= lastOp {
-				begun[a.Id], advanced = a.Seq, true
-			}
-		}
-	}
-	return advanced
 }
 
 // Plan returns what the leader would do now with all services.
@@ -112,12 +122,12 @@ func (w *World) pass() ([]*api.Changes, error) {
 	if w.Planned != nil {
 		w.Planned(p)
 	}
-	w.wake = time.Time{}
+	w.controlDue = time.Time{}
 	for _, at := range p.Wake {
-		w.wake = span.Earlier(w.wake, at)
+		w.controlDue = span.Earlier(w.controlDue, at)
 	}
 	if w.NextWake != nil {
-		w.wake = w.NextWake() // p.Wake only covers the services that Choose has picked
+		w.controlDue = w.NextWake() // p.Wake only covers the services that Choose has picked
 	}
 	for _, c := range p.Changes {
 		if err := w.commit(&api.Command{Kind: &api.Command_Changes{Changes: c}}); err != nil {
@@ -149,13 +159,13 @@ func (w *World) nextWake() (next time.Time) {
 			next = span.Earlier(next, at)
 		}
 	}
-	consider(w.wake)
-	consider(w.loopsWake)
+	consider(w.controlDue)
+	consider(w.loopsDue)
 	for _, a := range w.agents {
-		if !a.down { // a disconnected agent takes no turns
+		if !a.isDisconnected {
 			consider(a.nextTaskChange(w))
-			consider(a.nextJob())
-			consider(a.worker.next())
+			consider(a.nextTransferEnd())
+			consider(a.backups.nextStepEnd())
 		}
 	}
 	return next

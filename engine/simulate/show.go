@@ -59,8 +59,8 @@ func (w *World) ShowRunning() string {
 	var out strings.Builder
 	for _, id := range sortedKeys(w.agents) {
 		fmt.Fprintf(&out, "%s:", cmp.Or(w.State.View().Node(id).GetName(), id))
-		for _, task := range sortedKeys(w.agents[id].local) {
-			if st := w.agents[id].local[task].State; hasProcess(st) {
+		for _, task := range sortedKeys(w.agents[id].actual) {
+			if st := w.agents[id].actual[task].State; hasProcess(st) {
 				out.WriteString(" " + task)
 			}
 		}

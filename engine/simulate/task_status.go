@@ -10,43 +10,144 @@ import (
 	"orch/engine/state"
 )
 
-// nextStatus is the state machine of a simulated task. It returns the status that follows st, or nil if the task stays
-// as it is. A nil result means the same for stopTask, afterPreparing, afterStarting and afterRunning.
-//
-// Two things can hold a task back. World.Hold (isHeld) is a delay that a test injects. Task.Hold is the engine's order
-// to prepare a task, but not to start it yet, as while its predecessor still runs.
-func (a *agent) nextStatus(w *World, v state.View, t *api.Task, st *api.TaskStatus) *api.TaskStatus {
-	if state.Ended(st.State) {
-		return nil
+// taskStep is a task whose agent decides on its next status.
+type taskStep struct {
+	world   *World
+	task    *api.Task
+	spec    *api.TaskSpec
+	current *api.TaskStatus // never modified
+}
+
+// nextStatus is the state machine of a simulated task. It returns a new status, or current itself if nothing changes.
+func (a *agent) nextStatus(w *World, v state.View, t *api.Task, current *api.TaskStatus) *api.TaskStatus {
+	if state.Ended(current.State) {
+		return current
 	}
+	s := taskStep{world: w, task: t, spec: v.Version(t.ServiceId, t.Version).GetTask(), current: current}
 	if w.isDueToStop(t) {
-		return w.stopTask(t, st)
+		return s.stop()
 	}
-	if st.StartedAt != nil && st.Revision != t.Revision.GetId() { // it reloads its secrets and configs
-		st = proto.CloneOf(st)
-		st.Revision, st.RevisionSince = t.Revision.GetId(), timestamppb.New(w.Now)
-		return st
+	if current.StartedAt != nil && current.Revision != t.Revision.GetId() { // it reloads its secrets and configs
+		next := proto.CloneOf(current)
+		next.Revision, next.RevisionSince = t.Revision.GetId(), timestamppb.New(w.Now)
+		return next
 	}
-	if next, decided := w.fate(t).override(w, st); decided {
+	switch current.State {
+	case api.TaskState_TASK_STATE_ASSIGNED:
+		if w.isHeldByTest(t.Id, api.TaskState_TASK_STATE_PREPARING) {
+			return current
+		}
+		return s.enter(api.TaskState_TASK_STATE_PREPARING)
+	case api.TaskState_TASK_STATE_PREPARING:
+		return s.afterPreparing(a, v)
+	case api.TaskState_TASK_STATE_STARTING:
+		return s.afterStarting()
+	case api.TaskState_TASK_STATE_RUNNING:
+		return s.afterRunning()
+	}
+	return current
+}
+
+// stop stops the task at once, unless a test keeps it in STOPPING.
+func (s taskStep) stop() *api.TaskStatus {
+	if !s.world.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_STOPPED) {
+		return s.world.withState(s.current, api.TaskState_TASK_STATE_STOPPED, "")
+	}
+	if s.current.State == api.TaskState_TASK_STATE_STOPPING {
+		return s.current
+	}
+	return s.world.withState(s.current, api.TaskState_TASK_STATE_STOPPING, "")
+}
+
+// afterPreparing starts the task with its volumes. If something prevents that, it reports the reason once.
+func (s taskStep) afterPreparing(a *agent, v state.View) *api.TaskStatus {
+	w := s.world
+	if fault := w.hostFaults[a.nodeID]; fault != "" {
+		if s.current.HostFaultSince != nil {
+			return s.current
+		}
+		next := proto.CloneOf(s.current)
+		next.HostFaultSince, next.Message = timestamppb.New(w.Now), fault
 		return next
 	}
 
-	task := v.Version(t.ServiceId, t.Version).GetTask()
-	image := task.GetImage()
-	switch st.State {
-	case api.TaskState_TASK_STATE_ASSIGNED:
-		if w.isHeld(t.Id, api.TaskState_TASK_STATE_PREPARING) {
-			return nil
+	// The host works, so each new status below also ends an earlier fault.
+	mounts := declaredMounts(v, s.task, s.spec)
+	if err := a.admit(w, v, s.task, s.spec, mounts); err != nil {
+		if s.current.HostFaultSince == nil && s.current.Message == err.Error() {
+			return s.current
 		}
-		return w.proceed(st, api.TaskState_TASK_STATE_PREPARING, image)
-	case api.TaskState_TASK_STATE_PREPARING:
-		return a.afterPreparing(w, v, t, task, st)
-	case api.TaskState_TASK_STATE_STARTING:
-		return w.afterStarting(t, st, image)
-	case api.TaskState_TASK_STATE_RUNNING:
-		return w.afterRunning(t, st, image)
+		next := proto.CloneOf(s.current)
+		next.HostFaultSince, next.Message = nil, err.Error()
+		next.PreparedAt = nil // the engine must no longer count on it to start
+		return next
 	}
-	return nil
+	isHeldByTest := w.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_STARTING)
+	if s.task.Hold { // the engine wants it prepared, but not started yet, as while its predecessor still runs
+		if isHeldByTest || s.current.PreparedAt != nil {
+			return s.current
+		}
+		next := proto.CloneOf(s.current)
+		next.HostFaultSince, next.Message = nil, ""
+		next.PreparedAt = timestamppb.New(w.Now)
+		return next
+	}
+	for i, u := range mounts {
+		mounts[i].Copy = a.ensureCopy(w, u, s.spec.Runtime, s.task.Generations[u.ID])
+	}
+	if isHeldByTest {
+		return s.current
+	}
+	a.mount(w, s.task, mounts)
+	next := s.enter(api.TaskState_TASK_STATE_STARTING)
+	next.HostFaultSince = nil
+	return next
+}
+
+// afterStarting makes the task ready, unless its fate or its broken image prevents that.
+func (s taskStep) afterStarting() *api.TaskStatus {
+	w := s.world
+	fate := w.fate(s.task)
+	isStillStarting := fate.Start > 0 && !w.hasElapsed(fate.Start, s.current.StartedAt)
+	switch {
+	case fate.Crash != nil && fate.Early:
+		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
+	case fate.Never || isStillStarting:
+		return ensureNotReady(s.current, startingMessage)
+	case s.task.Console != nil:
+		return s.current // a console is never ready
+	case w.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_RUNNING):
+		return s.current
+	case w.brokenImages[s.spec.GetImage()].failsAtStart():
+		return w.failBroken(s.task, s.current, s.spec.GetImage())
+	}
+	return s.enter(api.TaskState_TASK_STATE_RUNNING)
+}
+
+// afterRunning lets the task fail or turn unhealthy when that is due, and completes a job's task.
+func (s taskStep) afterRunning() *api.TaskStatus {
+	w := s.world
+	fate := w.fate(s.task)
+	broken := w.brokenImages[s.spec.GetImage()]
+	isJob := s.task.Run > 0
+	switch {
+	case fate.Crash != nil && w.hasElapsed(*fate.Crash, s.current.ReadySince):
+		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
+	case fate.Sick != nil && w.hasElapsed(*fate.Sick, s.current.ReadySince):
+		return ensureNotReady(s.current, unhealthyMessage)
+	case isJob && w.JobsEnd:
+		return w.withState(s.current, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")
+	case broken.failsLater() && w.hasElapsed(broken.readyFor, s.current.ReadySince):
+		return w.failBroken(s.task, s.current, s.spec.GetImage())
+	}
+	return s.current
+}
+
+// enter returns the status in a state on the way to RUNNING, with the health check that the image declares.
+func (s taskStep) enter(to api.TaskState) *api.TaskStatus {
+	next := s.world.withState(s.current, to, "")
+	next.ImageHealth = s.world.ImageHealth[s.spec.GetImage()]
+	return next
 }
 
 // isDueToStop reports whether a task should stop and needn't wait for its requests to drain.
@@ -59,93 +160,8 @@ func (w *World) isDueToStop(t *api.Task) bool {
 	return t.Drained || drainsAtOnce
 }
 
-// stopTask stops a task at once, unless a Hold keeps it in STOPPING.
-func (w *World) stopTask(t *api.Task, st *api.TaskStatus) *api.TaskStatus {
-	if !w.isHeld(t.Id, api.TaskState_TASK_STATE_STOPPED) {
-		return w.withState(st, api.TaskState_TASK_STATE_STOPPED, "")
-	}
-	if st.State == api.TaskState_TASK_STATE_STOPPING {
-		return nil
-	}
-	return w.withState(st, api.TaskState_TASK_STATE_STOPPING, "")
-}
-
-// afterPreparing starts a task with its volumes. If something prevents that, it reports the reason once.
-func (a *agent) afterPreparing(
-	w *World, v state.View, t *api.Task, task *api.TaskSpec, st *api.TaskStatus,
-) *api.TaskStatus {
-	if fault := w.faults[a.node]; fault != "" {
-		if st.HostFaultSince != nil {
-			return nil
-		}
-		st = proto.CloneOf(st)
-		st.HostFaultSince, st.Message = timestamppb.New(w.Now), fault
-		return st
-	}
-	if st.HostFaultSince != nil { // the host has been repaired; that is reported with the next change below
-		st = proto.CloneOf(st)
-		st.HostFaultSince, st.Message = nil, ""
-	}
-
-	mounts, refusal := a.admit(w, v, t, task)
-	if refusal != "" {
-		if st.Message == refusal {
-			return nil
-		}
-		st = proto.CloneOf(st)
-		st.Message, st.PreparedAt = refusal, nil // the engine must no longer count on it to start
-		return st
-	}
-	if w.isHeld(t.Id, api.TaskState_TASK_STATE_STARTING) {
-		return nil
-	}
-	if t.Hold { // the engine wants the task prepared, but not started yet
-		if st.PreparedAt != nil {
-			return nil
-		}
-		st = proto.CloneOf(st)
-		st.PreparedAt, st.Message = timestamppb.New(w.Now), ""
-		return st
-	}
-	a.mount(w, t, mounts)
-	return w.proceed(st, api.TaskState_TASK_STATE_STARTING, task.GetImage())
-}
-
-// afterStarting makes a task ready, or fails it if its image is broken.
-func (w *World) afterStarting(t *api.Task, st *api.TaskStatus, image string) *api.TaskStatus {
-	if t.Console != nil {
-		return nil // a console is never ready
-	}
-	if w.isHeld(t.Id, api.TaskState_TASK_STATE_RUNNING) {
-		return nil
-	}
-	if w.broken[image].failsAtStart() {
-		return w.failBroken(t, st, image)
-	}
-	return w.proceed(st, api.TaskState_TASK_STATE_RUNNING, image)
-}
-
-// afterRunning ends a task that belongs to a job, or whose broken image is due to fail.
-func (w *World) afterRunning(t *api.Task, st *api.TaskStatus, image string) *api.TaskStatus {
-	if w.JobsEnd && t.Run > 0 { // only the tasks of jobs belong to a run
-		return w.withState(st, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")
-	}
-	if b := w.broken[image]; b.failsLater() && w.hasElapsed(b.after, st.ReadySince) {
-		return w.failBroken(t, st, image)
-	}
-	return nil
-}
-
-// hasElapsed reports whether at least d has passed since a time.
 func (w *World) hasElapsed(d time.Duration, since *timestamppb.Timestamp) bool {
 	return !w.Now.Before(since.AsTime().Add(d))
-}
-
-// proceed returns a copy of st in a state on the way to RUNNING, with the health check that its image declares.
-func (w *World) proceed(st *api.TaskStatus, next api.TaskState, image string) *api.TaskStatus {
-	st = w.withState(st, next, "")
-	st.ImageHealth = w.ImageHealth[image]
-	return st
 }
 
 // withState returns a copy of st in another state since now.
@@ -177,10 +193,10 @@ func notReady(st *api.TaskStatus, message string) *api.TaskStatus {
 	return st
 }
 
-// turnNotReady is like notReady, but returns nil if st says so already.
-func turnNotReady(st *api.TaskStatus, message string) *api.TaskStatus {
+// ensureNotReady is like notReady, but returns st itself if it says so already.
+func ensureNotReady(st *api.TaskStatus, message string) *api.TaskStatus {
 	if st.Message == message && !st.Ready {
-		return nil
+		return st
 	}
 	return notReady(st, message)
 }

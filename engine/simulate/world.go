@@ -59,24 +59,29 @@ type World struct {
 	// Witness is told what happens on the disks; it may be nil.
 	Witness Witness
 
-	index    uint64                   // of the newest entry
-	agents   map[string]*agent        // by node id
-	flawless bool                     // nothing fails
-	roused   map[string]bool          // nodes whose tasks have changed since their agents looked
-	electing map[string]bool          // services whose tasks have changed since their roles were given out
-	holds    map[string]api.TaskState // see Hold; by prefix of task ids
-	broken   map[string]broken        // see Break; by image
-	faults   map[string]string        // see HostFault; by node id
-	roles    map[roleKey][]string     // see SetRole: slots, by service and role
-	wake     time.Time                // when the control loop is due
-	removed  map[string]bool          // ids of nodes; the cluster forgets them after a while
+	index   uint64            // of the newest entry
+	origin  *state.View       // the cluster that the world is a copy of; nil: none
+	agents  map[string]*agent // by node id
+	disks   map[string]*disk  // by node name
+	targets targets
 
-	disks         map[string]*disk // by name of the node
-	origin        *state.View      // the cluster that the world is a copy of; nil: none
-	hasVolumes    bool             // it has had a row of a volume
-	loopsWake     time.Time        // when one of the leader's other loops is due
-	marks, writes int              // how many copies were created, and how many writes made; they number the next ones
-	targets       targets
+	removedNodes  map[string]bool // by id; the cluster forgets them after a while
+	hasHadVolumes bool            // the state has had a row of a volume
+	copiesCreated int
+	writesMade    int
+
+	// Who has work to do, and when.
+	controlDue        time.Time       // the control loop's next pass
+	loopsDue          time.Time       // the earliest of the leader's other loops
+	needsTurn         map[string]bool // by node id; see turns.go
+	needsElection     map[string]bool // by service id; see role.go
+	skipsServingTasks bool            // nothing fails in the world of a plan, so agents needn't look at those tasks
+
+	// What a test has injected.
+	holds        map[string]api.TaskState // see Hold; by prefix of task ids
+	brokenImages map[string]breakage      // see Break
+	hostFaults   map[string]string        // see HostFault; by node id
+	fixedRoles   map[roleKey][]string     // see SetRole; the slots that have each role
 }
 
 // Epoch is when the time of a new world starts: at noon of a Tuesday.
@@ -104,10 +109,11 @@ func withCluster(c *api.Cluster) *World {
 
 func empty(now time.Time) *World {
 	return &World{
-		State: state.New(), Now: now, agents: map[string]*agent{}, roused: map[string]bool{},
-		holds: map[string]api.TaskState{}, broken: map[string]broken{}, faults: map[string]string{},
-		Data: map[string]Data{}, disks: map[string]*disk{},
-		roles: map[roleKey][]string{}, electing: map[string]bool{},
+		State: state.New(), Now: now, Data: map[string]Data{},
+		agents: map[string]*agent{}, disks: map[string]*disk{},
+		needsTurn: map[string]bool{}, needsElection: map[string]bool{},
+		holds: map[string]api.TaskState{}, brokenImages: map[string]breakage{},
+		hostFaults: map[string]string{}, fixedRoles: map[roleKey][]string{},
 	}
 }
 
@@ -129,7 +135,7 @@ func (w *World) Propose(c *api.Command) (state.Result, error) {
 		return r, r.Err
 	}
 	w.dropAgents(r.Deltas)
-	w.rouse(r.Deltas)
+	w.giveTurns(r.Deltas)
 	w.noteBackups(r.Deltas)
 	if w.Committed != nil {
 		return r, w.Committed(w.State.View(), r.Deltas)
@@ -152,7 +158,7 @@ func (w *World) KillLeader() error {
 	}
 	for _, a := range w.agents {
 		// The new leader has no reports of volumes, so each agent that has had orders reports again.
-		if a.keeper.orders != nil {
+		if a.volumes.orders != nil {
 			a.reconnect(w)
 		}
 	}
@@ -181,8 +187,8 @@ func (w *World) Upgrade() error {
 	return w.commit(&api.Command{Kind: &api.Command_SetCluster{SetCluster: raise}})
 }
 
-// set stores a value in a map that may be nil: most agents never need theirs.
-func set[T any](m *map[string]T, key string, value T) {
+// putInMap stores a value in a map that may be nil: most agents never need theirs.
+func putInMap[T any](m *map[string]T, key string, value T) {
 	if *m == nil {
 		*m = map[string]T{}
 	}
