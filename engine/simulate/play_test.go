@@ -99,6 +99,23 @@ func TestPlayedCounts(t *testing.T) {
 	}
 }
 
+func TestANewServiceIsNeverUnavailable(t *testing.T) {
+	for mode, replicas := range map[string]int32{api.ModeReplicated: 2, api.ModeGlobal: 0} {
+		t.Run(mode, func(t *testing.T) {
+			p := newPlay()
+			p.After.Spec.Services = append(p.After.Spec.Services, &api.ServiceSpec{
+				Name: "log", Mode: mode, Replicas: replicas, Task: &api.TaskSpec{Runtime: "docker", Image: "log:1"},
+			})
+			added := run(t, p).Services["log"]
+			require.Len(t, added.Tasks, 2)
+			require.Zero(t, added.Unavailable)
+
+			p.Before, p.After = p.After, p.Before
+			require.Zero(t, run(t, p).Services["log"].Unavailable, "when it is removed")
+		})
+	}
+}
+
 func TestLeaderOfAPlayDies(t *testing.T) {
 	p := newPlay()
 	want := run(t, p)

@@ -51,6 +51,7 @@ type ServicePlayed struct {
 	// The range of the replicas that both releases and autoscale have asked for. Unavailable counts what is missing
 	// below it, and Surge what runs above it.
 	minReplicas, maxReplicas int
+	isInBothReleases         bool
 }
 
 // PlayedOp is an op of a rollout, with short names of slots.
@@ -83,10 +84,8 @@ func newPlayed(p *Play, w *World) *Played {
 			}
 		}
 	}
-	for name, s := range out.Services { // a service that is new or removed is never unavailable
-		if VersionOf(p.Before.Spec, name) == "" || VersionOf(p.After.Spec, name) == "" {
-			s.minReplicas = 0
-		}
+	for name, s := range out.Services {
+		s.isInBothReleases = VersionOf(p.Before.Spec, name) != "" && VersionOf(p.After.Spec, name) != ""
 	}
 	return out
 }
@@ -160,7 +159,9 @@ func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
 			servingSlots++
 		}
 	}
-	s.Unavailable = max(s.Unavailable, needed-servingSlots)
+	if s.isInBothReleases { // a service that is new or removed is never unavailable
+		s.Unavailable = max(s.Unavailable, needed-servingSlots)
+	}
 	s.Surge = max(s.Surge, runningTasks-allowed)
 }
 
