@@ -3,11 +3,9 @@ package simulate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/control"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 	"orch/engine/spec"
@@ -24,7 +21,7 @@ import (
 	"orch/internal/span"
 )
 
-// maxLookAhead and maxTurns bound how far Ahead goes, in simulated time and in iterations.
+// maxLookAhead and maxTurns bound how far a plan or a Play goes, in simulated time and in iterations.
 const (
 	maxLookAhead = 7 * 24 * time.Hour
 	maxTurns     = 20_000
@@ -40,14 +37,12 @@ const (
 func Ahead(
 	ctx context.Context, v state.View, p *api.PutRelease, s rollout.Strategy, now time.Time,
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, after state.View, err error) {
-	w := flawless(v, s, now)
+	w := newPlanWorld(v, s, now)
 	stack := p.Release.Stack
 	forecast := newForecast()
 	w.planOnly(stack, func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
-			forecast.notePlacement(v, d)
-			forecast.noteAdvice(v, d, w.Now)
-			forecast.noteDown(v, d)
+			forecast.note(v, d, w.Now)
 		}
 		return ctx.Err()
 	})
@@ -68,7 +63,7 @@ func Ahead(
 		if ro := after.Rollout(svc.RolloutId); ro != nil && ro.Release == r.Release {
 			planned := plannedRollout(after, ro, w.Now)
 			// A service that is scaled to 0 loses its last task on purpose, so that isn't shown as downtime.
-			planned.Down = forecast.down[svc.Id] && after.Declared(svc.Id) > 0
+			planned.Down = forecast.hadDowntime[svc.Id] && after.Declared(svc.Id) > 0
 			rollouts = append(rollouts, planned)
 		}
 	}
@@ -79,60 +74,13 @@ func Ahead(
 
 // Started is like Ahead for the start of a stopped stack. It returns the cluster once the stack has converged.
 func Started(ctx context.Context, v state.View, stack string, s rollout.Strategy, now time.Time) (state.View, error) {
-	w := flawless(v, s, now)
+	w := newPlanWorld(v, s, now)
 	w.planOnly(stack, func(state.View, []state.Delta) error { return ctx.Err() })
 	if err := w.SetStack(stack, api.StackStart); err != nil {
 		return v, err
 	}
 	err := w.runUntil(ctx, stack, func(v state.View) bool { return status.Stack(v, stack, w.Now).GetConverged() })
 	return w.State.View(), err
-}
-
-// planOnly has the leader plan only for the changed services of one stack, so that the rest of a large cluster costs no
-// time. committed is called after each entry, and an error from it ends the simulation.
-func (w *World) planOnly(stack string, committed func(state.View, []state.Delta) error) {
-	// As on a real leader, dirty learns from each entry and each pass which services need a pass, and when.
-	dirty := control.NewDirty(w.State.View().ServicesOf(stack))
-	w.Choose = func(_ state.View, now time.Time) []string {
-		var ids []string
-		for _, id := range dirty.Take(now) {
-			if strings.HasPrefix(id, stack+"/") {
-				ids = append(ids, id)
-			}
-		}
-		return ids
-	}
-	w.Planned, w.NextWake = dirty.Note, dirty.Next
-	w.Committed = func(v state.View, deltas []state.Delta) error {
-		dirty.Changed(v, []state.Change{{Deltas: deltas}})
-		return committed(v, deltas)
-	}
-}
-
-// runUntil lets time pass and sends the signals that a stack's rollouts wait for, until isDone, until nothing is due
-// any more, or until it reaches maxLookAhead or maxTurns. Reaching a limit is no error: the state shows how far it got.
-func (w *World) runUntil(ctx context.Context, stack string, isDone func(state.View) bool) error {
-	started := w.Now
-	for range maxTurns {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		// A strategy is replayed from its start for each op, so with Settle an endless one would take quadratic time.
-		if err := w.settleWithinMaxPasses(); errors.Is(err, errNeverSettles) {
-			break // the journals show which strategy never ends
-		} else if err != nil {
-			return err
-		}
-		if w.sendAwaitedSignals(stack) {
-			continue
-		}
-		next := w.nextWake()
-		if isDone(w.State.View()) || next.IsZero() || next.Sub(started) > maxLookAhead {
-			break
-		}
-		w.Now = next
-	}
-	return nil
 }
 
 // PushImages gives a stack a row for each stored image that it names and lacks, as if that had been built and pushed.
@@ -149,20 +97,6 @@ func (w *World) PushImages(s *api.StackSpec) error {
 		}
 	}
 	return nil
-}
-
-// sendAwaitedSignals sends the signals that the stack's rollouts wait for, and reports whether it sent any.
-func (w *World) sendAwaitedSignals(stack string) (sent bool) {
-	v := w.State.View()
-	for _, svc := range v.ServicesOf(stack) {
-		if op := waitsForSignal(v.Rollout(svc.RolloutId)); op != nil {
-			// If the signal is refused, the rollout keeps waiting and is shown as unfinished.
-			if err := w.Signal(svc.Id, op.Text); err == nil {
-				sent = true
-			}
-		}
-	}
-	return sent
 }
 
 // plannedRollout returns a rollout as a plan shows it: without times.

@@ -62,7 +62,7 @@ func (w *World) RunBackup(r *api.RunBackupRequest) error {
 
 // Restore starts a restore or a recovery, as `orch volume restore` and `orch volume recover` do.
 func (w *World) Restore(r *api.RestoreVolumeRequest) (*backup.Restoration, error) {
-	plan, err := backup.Restore(w.State.View(), r, w.operationID(), operator, w.Now)
+	plan, err := backup.Restore(w.State.View(), r, w.nextOperationID(), operator, w.Now)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func Coming(
 		return out, nil
 	}
 
-	w := flawless(v, s, now)
+	w := newPlanWorld(v, s, now)
 	past := len(r.Journal) // ops that have begun in the real cluster
 	if state.Halted(r) {
 		if err := w.Signal(svc.Id, api.SignalResume); err != nil {

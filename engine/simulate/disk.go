@@ -152,7 +152,7 @@ func (w *World) announceErasing(c *Copy) {
 	}
 }
 
-// Copies returns all that is on the disks, also on those of removed nodes, by host and name.
+// Copies returns all that is on the disks, including removed nodes' disks, by host and name.
 func (w *World) Copies() (all []*Copy) {
 	for _, host := range sortedKeys(w.disks) {
 		all = append(all, w.disks[host].sorted()...)

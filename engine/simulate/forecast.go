@@ -11,13 +11,29 @@ import (
 
 // forecast collects what a plan shows about tasks, from the entries of a simulation.
 type forecast struct {
-	tasks  map[string]*api.PlannedTask // the newest task that was created in a slot, by slot id
-	down   map[string]bool             // ids of the services that have lost their last serving task at some time
-	advice map[string]string           // caches control.Advice, which is expensive, by service id
+	tasks       map[string]*api.PlannedTask // the newest task that was created in a slot, by slot id
+	hadDowntime map[string]bool             // by service id: it has lost its last serving task at some time
+	advice      map[string]string           // caches control.Advice, which is expensive, by service id
 }
 
 func newForecast() *forecast {
-	return &forecast{tasks: map[string]*api.PlannedTask{}, down: map[string]bool{}, advice: map[string]string{}}
+	return &forecast{
+		tasks: map[string]*api.PlannedTask{}, hadDowntime: map[string]bool{}, advice: map[string]string{},
+	}
+}
+
+// note records all that the plan of a release shows about a change.
+func (f *forecast) note(v state.View, d state.Delta, now time.Time) {
+	f.notePlacement(v, d)
+	f.noteDowntime(v, d)
+	t, isTask := d.After.(*api.Task)
+	if !isTask {
+		return
+	}
+	fitsNowhere := t.NodeId == "" && phrase.IsAboutNodes(t.Wait.GetReasonPhrase())
+	if planned := f.tasks[t.SlotId]; planned != nil && fitsNowhere {
+		planned.Advice = f.adviceFor(v, t.ServiceId, now)
+	}
 }
 
 // notePlacement records where the newest task of a slot is placed, or why it isn't.
@@ -41,18 +57,17 @@ func (f *forecast) notePlacement(v state.View, d state.Delta) {
 		return // t is older than the simulation, or has a successor
 	}
 
-	// This goes by the code of the reason. The fields below need its text.
 	planned.AwaitsData = t.NodeId == "" && phrase.IsAboutData(t.Wait.GetReasonPhrase())
-	t = phrase.Worded(t)
+	worded := phrase.Worded(t)
 	// HoldWhy says why a start-first service has to stop its old task first. The plan keeps it after the hold ends.
-	if t.HoldWhy != "" {
-		planned.HoldWhy = t.HoldWhy
+	if worded.HoldWhy != "" {
+		planned.HoldWhy = worded.HoldWhy
 	}
 	if n := v.Node(t.NodeId); n != nil {
 		planned.Node = n.Name
 		planned.Reason, planned.Advice = "", ""
 	} else if t.Wait != nil {
-		planned.Reason = t.Wait.Reason
+		planned.Reason = worded.Wait.Reason
 	}
 }
 
@@ -66,28 +81,20 @@ func predecessorOf(v state.View, t *api.Task) (id string) {
 	return id
 }
 
-// noteAdvice records what an operator could do for a new task that no node fits. notePlacement must have seen the delta
-// first.
-func (f *forecast) noteAdvice(v state.View, d state.Delta, now time.Time) {
-	t, ok := d.After.(*api.Task)
-	if !ok || f.tasks[t.GetSlotId()] == nil {
-		return
+// adviceFor returns what an operator could do for a service whose tasks no node fits.
+func (f *forecast) adviceFor(v state.View, service string, now time.Time) string {
+	if _, ok := f.advice[service]; !ok {
+		f.advice[service] = control.Advice(v, v.Service(service), now)
 	}
-	if t.NodeId != "" || !phrase.IsAboutNodes(t.Wait.GetReasonPhrase()) {
-		return
-	}
-	if _, ok := f.advice[t.ServiceId]; !ok {
-		f.advice[t.ServiceId] = control.Advice(v, v.Service(t.ServiceId), now)
-	}
-	f.tasks[t.SlotId].Advice = f.advice[t.ServiceId]
+	return f.advice[service]
 }
 
-// noteDown records the service of a task that was the last one to serve, and no longer does.
-func (f *forecast) noteDown(v state.View, d state.Delta) {
+// noteDowntime records the service of a task that was the last one to serve, and no longer does.
+func (f *forecast) noteDowntime(v state.View, d state.Delta) {
 	before, _ := d.Before.(*api.Task)
 	after, _ := d.After.(*api.Task)
 	stopsServing := state.Serving(before) && !state.Serving(after)
-	if !stopsServing || f.down[before.ServiceId] {
+	if !stopsServing || f.hadDowntime[before.ServiceId] {
 		return
 	}
 	for t := range v.EachTaskOf(before.ServiceId) {
@@ -95,5 +102,5 @@ func (f *forecast) noteDown(v state.View, d state.Delta) {
 			return
 		}
 	}
-	f.down[before.ServiceId] = true
+	f.hadDowntime[before.ServiceId] = true
 }

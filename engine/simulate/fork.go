@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
@@ -19,22 +18,6 @@ func From(v state.View, now time.Time) *World {
 		}
 	}
 	w.giveAllTurns() // each agent has yet to look at its tasks
-	return w
-}
-
-// flawless is like From for the world of a plan, in which nothing fails. So its agents needn't look at tasks that
-// serve. They start without local statuses, and take a task's status from its row when they need it.
-func flawless(v state.View, s rollout.Strategy, now time.Time) *World {
-	w := fork(v, now)
-	w.Strategy = s
-	w.Prober = Good{}
-	w.JobsEnd = true // the tasks of jobs succeed as soon as they run
-	w.Quick = true   // agents only report the last state that a task reaches at one instant
-	w.skipsServingTasks = true
-	// Only the nodes with a task that is starting, stopping or reloading, or that belongs to a job, have work to do.
-	for node := range v.ChangingByNode() {
-		w.needsTurn[node] = true
-	}
 	return w
 }
 
@@ -60,16 +43,4 @@ func fork(v state.View, now time.Time) *World {
 		w.outdateOrders(row) // its node and its target fetch their orders
 	}
 	return w
-}
-
-// Good is a Prober whose probes always succeed.
-type Good struct{}
-
-// Probe implements rollout.Prober. A probe that counts requests finds a million, so that no strategy waits for more
-// traffic or skips a step for lack of it.
-func (Good) Probe(_ string, request rollout.ProbeOf) *api.Sample {
-	if request.Probe.GetType() == api.ProbeCount {
-		return &api.Sample{Ok: true, Requests: 1e6, OldRequests: 1e6}
-	}
-	return &api.Sample{Ok: true, Reason: "supposed to be good"}
 }

@@ -21,7 +21,7 @@ const lossHorizon = 10 * time.Minute
 func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
-	w := flawless(v, s, now)
+	w := newPlanWorld(v, s, now)
 	forecast := newForecast()
 	w.Committed = func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {

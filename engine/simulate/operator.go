@@ -16,7 +16,7 @@ const operator = "ann"
 // Move starts a move, as `orch volume move` does.
 func (w *World) Move(m Move) error {
 	started, err := operation.Move(w.State.View(), operation.MoveRequest{
-		ID: w.operationID(), By: operator, Volume: m.Volume,
+		ID: w.nextOperationID(), By: operator, Volume: m.Volume,
 		From: w.nodeID(m.From), To: w.nodeID(m.To), MaxStop: m.MaxStop, Force: m.Force,
 	}, w.Now)
 	if err != nil {
@@ -29,7 +29,7 @@ func (w *World) Move(m Move) error {
 // node's name is optional, as it is for that command.
 func (w *World) Import(id, node string) error {
 	started, err := operation.Import(w.State.View(), operation.ImportRequest{
-		ID: w.operationID(), By: operator, Volume: id, Node: w.nodeID(node),
+		ID: w.nextOperationID(), By: operator, Volume: id, Node: w.nodeID(node),
 	}, w.Now)
 	if err != nil {
 		return err
@@ -37,8 +37,8 @@ func (w *World) Import(id, node string) error {
 	return w.changeVolumes(started.Change)
 }
 
-// operationID returns an unused id. Starting an operation takes an entry, so the index differs for the next one.
-func (w *World) operationID() string { return fmt.Sprint("op", w.index) }
+// nextOperationID returns the id for an operation that starts now. That takes an entry, so no id is used twice.
+func (w *World) nextOperationID() string { return fmt.Sprint("op", w.index) }
 
 // Cancel cancels the operation that is in progress on a volume.
 func (w *World) Cancel(id string) error {

@@ -38,54 +38,52 @@ type PlayedMove struct {
 // drainTimeout is how long a Play waits for tasks to leave a drained node, as `orch node drain --wait` does.
 const drainTimeout = 10 * time.Minute
 
-// mover is how far a run has come with what follows its release.
-type mover struct {
-	moved, drained int       // how many of the Play's Moves and Drain have begun
-	tried          []string  // ids of the volumes that were asked to leave the node that was drained last
-	actedAt        time.Time // of the operator's last request
+// operatorRequests is how far the operator has come.
+type operatorRequests struct {
+	movesLeft  []Move
+	drainsLeft []string  // names of nodes
+	draining   string    // the node that was drained last, if any
+	tried      []string  // ids of the volumes that were asked to leave it
+	lastAt     time.Time // zero before the first request
 }
 
-// operate makes the operator's next request, unless a move is in progress, and reports whether it has made one.
-func (r *run) operate() (requested bool, err error) {
-	v := r.State.View()
-	if len(v.BusyVolumes()) > 0 {
+// makeNextRequest makes the operator's next request, unless a move is in progress or nothing is left.
+func (r *playRun) makeNextRequest() (requested bool, err error) {
+	if len(r.world.State.View().BusyVolumes()) > 0 {
 		return false, nil
 	}
-	if r.moved < len(r.Moves) {
-		r.moved++
-		return true, r.move(r.Moves[r.moved-1])
+	if moves := r.requests.movesLeft; len(moves) > 0 {
+		r.requests.movesLeft = moves[1:]
+		return true, r.requestMove(moves[0])
 	}
-	if r.drained > 0 { // each volume gets one attempt to leave its node before the next node is drained
-		node := r.Drain[r.drained-1] // the one that was drained last
-		for _, row := range r.TiedTo(node) {
-			if !slices.Contains(r.tried, row.Id) {
-				return true, r.move(Move{Volume: row.Id, From: node})
+	// Each volume gets one attempt to leave its node before the next node is drained.
+	if node := r.requests.draining; node != "" {
+		for _, row := range r.world.TiedTo(node) {
+			if !slices.Contains(r.requests.tried, row.Id) {
+				return true, r.requestMove(Move{Volume: row.Id, From: node})
 			}
 		}
 	}
-	if r.drained == len(r.Drain) {
-		return false, nil
+	if nodes := r.requests.drainsLeft; len(nodes) > 0 {
+		r.requests = operatorRequests{draining: nodes[0], drainsLeft: nodes[1:], lastAt: r.world.Now}
+		return true, r.world.NodeSet(nodes[0], &api.SetNode{Availability: api.NodeDrain})
 	}
-	r.drained++
-	r.tried = nil
-	r.actedAt = r.Now
-	return true, r.NodeSet(r.Drain[r.drained-1], &api.SetNode{Availability: api.NodeDrain})
+	return false, nil
 }
 
-// move requests a move. A refusal is one of the Play's results.
-func (r *run) move(m Move) error {
-	m.Volume = r.State.View().StoredVolume(m.Volume) // a renamed volume keeps its first id
-	m.MaxStop = r.MaxStop                            // a Play has one limit for all moves
-	r.tried = append(r.tried, m.Volume)
-	r.actedAt = r.Now
-	number := len(r.out.Moves)
-	// If this starts an operation, its entry passes through noteMove, which appends to r.out.Moves. err may then still
-	// be errKilled, a simulated crash of the leader, which the caller handles.
-	err := r.Move(m)
-	if hasBegun := len(r.out.Moves) > number; hasBegun {
-		// noteMove has recorded it, with all the volumes that move along.
-		for _, name := range r.out.Moves[number].Volumes {
-			r.tried = append(r.tried, api.VolumeID(r.After.Spec.Name, name))
+// requestMove requests a move. A refusal is one of the Play's results, and no error.
+func (r *playRun) requestMove(m Move) error {
+	m.Volume = r.world.State.View().StoredVolume(m.Volume) // a renamed volume keeps its first id
+	m.MaxStop = r.play.MaxStop
+	r.requests.tried = append(r.requests.tried, m.Volume)
+	r.requests.lastAt = r.world.Now
+
+	result := r.recorder.result
+	id := r.world.nextOperationID()
+	err := r.world.Move(m)
+	if i := result.indexOfMove(id); i >= 0 { // it has begun, even if err is errKilled
+		for _, name := range result.Moves[i].Volumes { // other volumes may move along
+			r.requests.tried = append(r.requests.tried, api.VolumeID(r.play.After.Spec.Name, name))
 		}
 		return err
 	}
@@ -93,7 +91,7 @@ func (r *run) move(m Move) error {
 	played := &PlayedMove{
 		Volumes: []string{rollout.Short(m.Volume)}, From: m.From, To: m.To, Outcome: api.OutcomeSucceeded,
 	}
-	r.out.Moves = append(r.out.Moves, played)
+	result.Moves = append(result.Moves, played)
 	var refusal *state.Refusal
 	if errors.As(err, &refusal) {
 		played.Outcome, played.Reason = "refused", refusal.Text
@@ -104,42 +102,45 @@ func (r *run) move(m Move) error {
 
 // isOperatorWaiting reports whether a move or a drain is unfinished, and the operator's patience lasts until next,
 // which is the time of the next event.
-func (r *run) isOperatorWaiting(next time.Time) bool {
-	if next.IsZero() || r.actedAt.IsZero() {
+func (r *playRun) isOperatorWaiting(next time.Time) bool {
+	if next.IsZero() || r.requests.lastAt.IsZero() {
 		return false // nothing will happen any more, or nothing was requested
 	}
-	v := r.State.View()
-	waited := next.Sub(r.actedAt)
+	v := r.world.State.View()
+	waited := next.Sub(r.requests.lastAt)
 	if len(v.BusyVolumes()) > 0 {
 		return waited <= maxLookAhead
 	}
-	hasLiveTasks := func(node string) bool { return slices.ContainsFunc(v.TasksOn(r.nodeID(node)), state.Live) }
-	return waited < drainTimeout && slices.ContainsFunc(r.Drain, hasLiveTasks)
+	hasLiveTasks := func(node string) bool {
+		return slices.ContainsFunc(v.TasksOn(r.world.nodeID(node)), state.Live)
+	}
+	return waited < drainTimeout && slices.ContainsFunc(r.play.Drain, hasLiveTasks)
 }
 
-// noteMove records the change of a row. If a move has entered a step with it, noteMove returns the number of the move
-// and the step.
-func (p *Played) noteMove(v state.View, row *api.Volume) (number int, entered string) {
+// indexOfMove returns the index of an operation in p.Moves, or -1.
+func (p *Played) indexOfMove(id string) int {
+	return slices.IndexFunc(p.Moves, func(m *PlayedMove) bool { return m.operation == id })
+}
+
+// noteMove records the progress of a row's move, and returns the move's index in Played.Moves.
+func (r *recorder) noteMove(v state.View, row *api.Volume) (number int, isNewStep bool) {
 	op := row.Operation
-	if op == nil {
-		return 0, ""
-	}
-	number = slices.IndexFunc(p.Moves, func(m *PlayedMove) bool { return m.operation == op.Id })
+	number = r.result.indexOfMove(op.Id)
 	if number < 0 {
-		number = len(p.Moves)
-		p.Moves = append(p.Moves, &PlayedMove{
+		number = len(r.result.Moves)
+		r.result.Moves = append(r.result.Moves, &PlayedMove{
 			operation: op.Id, From: v.Node(op.Source).GetName(), To: v.Node(op.Target).GetName(),
 		})
 	}
-	m := p.Moves[number]
+	m := r.result.Moves[number]
 	m.Outcome, m.Stopped = cmp.Or(op.Outcome, "under_way"), op.Stopped.AsDuration()
 	m.Reason = cmp.Or(phrase.Reason(op), phrase.Reason(op.Wait))
 	if !slices.Contains(m.Volumes, row.Name()) {
 		m.Volumes = append(m.Volumes, row.Name())
 	}
 	if slices.Contains(m.Steps, op.Step) {
-		return number, ""
+		return number, false
 	}
 	m.Steps = append(m.Steps, op.Step)
-	return number, op.Step
+	return number, true
 }

@@ -8,55 +8,52 @@ import (
 	"orch/internal/span"
 )
 
-// agenda is what one turn of a run finds out about the events from outside the cluster.
-type agenda struct {
-	happened bool      // an event was caused in this turn
-	next     time.Time // when the next event is due, from inside or outside; zero: never
-}
+// signalAfter is how long operators take to send a signal.
+const signalAfter = time.Minute
 
-// takeNodesDown disconnects the nodes in Play.Down whose time has come.
-func (r *run) takeNodesDown(events *agenda) error {
-	for _, name := range sortedKeys(r.Down) {
+// takeNodesDown disconnects the nodes in Play.Down whose time has come. nextDue is zero if none is scheduled.
+func (r *playRun) takeNodesDown() (nextDue time.Time, err error) {
+	for _, name := range sortedKeys(r.play.Down) {
 		// A negative time means: as soon as the first task of the release is ready. From then on, it is overdue below.
-		after := r.Down[name]
-		awaitsReadyTask := after < 0 && !r.newReady
-		if r.down[name] || awaitsReadyTask {
+		after := r.play.Down[name]
+		awaitsReadyTask := after < 0 && !r.hadReadyFreshTask
+		if r.nodesTakenDown[name] || awaitsReadyTask {
 			continue
 		}
-		if due := r.started.Add(after); r.Now.Before(due) {
-			events.next = span.Earlier(events.next, due)
+		if due := r.started.Add(after); r.world.Now.Before(due) {
+			nextDue = span.Earlier(nextDue, due)
 			continue
 		}
-		r.down[name] = true
-		events.happened = true
-		if err := r.survive(r.NodeDown(name)); err != nil { // survive fails over if the leader was killed
-			return err
+		r.nodesTakenDown[name] = true
+		r.isDisturbed = true
+		if err := r.failOverIfKilled(r.world.NodeDown(name)); err != nil {
+			return nextDue, err
 		}
 	}
-	return nil
+	return nextDue, nil
 }
 
-// sendSignals sends those of the Play's signals for which a rollout has waited for signalAfter.
-func (r *run) sendSignals(events *agenda) error {
-	v := r.State.View()
-	for _, svc := range v.ServicesOf(r.After.Spec.Name) {
+// sendSignals sends each of the Play's signals for which a rollout has waited for signalAfter.
+func (r *playRun) sendSignals() (nextDue time.Time, err error) {
+	v := r.world.State.View()
+	for _, svc := range v.ServicesOf(r.play.After.Spec.Name) {
 		op := waitsForSignal(v.Rollout(svc.RolloutId))
 		if op == nil {
 			continue
 		}
-		if !r.All && !slices.Contains(r.Signals, op.Text) {
+		if !r.play.All && !slices.Contains(r.play.Signals, op.Text) {
 			continue // the operator never sends this one
 		}
-		if due := op.BegunAt.AsTime().Add(signalAfter); r.Now.Before(due) {
-			events.next = span.Earlier(events.next, due)
+		if due := op.BegunAt.AsTime().Add(signalAfter); r.world.Now.Before(due) {
+			nextDue = span.Earlier(nextDue, due)
 			continue
 		}
-		events.happened = true
-		if err := r.survive(r.Signal(svc.Id, op.Text)); err != nil {
-			return err
+		r.isDisturbed = true
+		if err := r.failOverIfKilled(r.world.Signal(svc.Id, op.Text)); err != nil {
+			return nextDue, err
 		}
 	}
-	return nil
+	return nextDue, nil
 }
 
 // waitsForSignal returns the op in which a rollout waits for an operator, or nil.

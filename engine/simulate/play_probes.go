@@ -11,23 +11,28 @@ import (
 type playProber struct {
 	play    *Play
 	world   *World
+	meters  meters
 	used    map[string]int         // how many results of Play.Probes were returned, by their name there
 	answers map[string]*api.Sample // by key
+}
+
+func newPlayProber(p *Play, w *World, all meters) *playProber {
+	return &playProber{play: p, world: w, meters: all, used: map[string]int{}, answers: map[string]*api.Sample{}}
 }
 
 // Probe implements rollout.Prober.
 func (a *playProber) Probe(key string, request rollout.ProbeOf) *api.Sample {
 	if a.answers[key] == nil {
 		_, name := spec.SplitServiceID(request.Service)
-		a.answers[key] = a.sample(name, request)
+		a.answers[key] = a.nextSample(name, request)
 	}
 	return a.answers[key]
 }
 
-// sample answers a probe of traffic from the simulated load, if there is one. Otherwise it returns the next result in
-// Play.Probes[name], where name is "SERVICE" or "SERVICE:ALERT". The last result repeats.
-func (a *playProber) sample(name string, request rollout.ProbeOf) *api.Sample {
-	if measured := a.play.measured(a.world, request, a.play.Measure); measured != nil {
+// nextSample answers a probe of traffic from the simulated load, if there is one. Otherwise it returns the next result
+// in Play.Probes[name], where name is "SERVICE" or "SERVICE:ALERT". The last result repeats.
+func (a *playProber) nextSample(name string, request rollout.ProbeOf) *api.Sample {
+	if measured := a.meters.sample(a.world, request, a.play.Measure); measured != nil {
 		return measured
 	}
 	ok := true

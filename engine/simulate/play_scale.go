@@ -14,7 +14,7 @@ import (
 )
 
 // Without autoscale, a Play's clock jumps from one event to the next. With it, the time in between passes in ticks of
-// api.LoadInterval: flow lets requests arrive until the next tick, and autoscale then lets each scaler decide.
+// api.LoadInterval: serveRequests lets requests arrive until the next tick, and autoscale then lets each scaler decide.
 
 // LeadIn is how long autoscale works on the older release of a Play, so that its counts fit the load at the start.
 const LeadIn = 30 * time.Minute
@@ -37,25 +37,31 @@ func (p *Play) leadIn() time.Duration {
 	return LeadIn
 }
 
-// scaleOlder lets autoscale work until the release starts.
-func (r *run) scaleOlder(ctx context.Context) error {
-	for _, name := range r.autoscaled() {
-		r.loaded = append(r.loaded, &loaded{
-			id: spec.ServiceID(r.After.Spec.Name, name), name: name, queue: queue{capacity: r.Capacity[name]},
-		})
+func newScalers(p *Play) (all []*serviceScaler) {
+	for _, name := range p.autoscaled() {
+		id := spec.ServiceID(p.After.Spec.Name, name)
+		all = append(all, &serviceScaler{id: id, name: name, queue: queue{capacity: p.Capacity[name]}})
 	}
-	r.tick = r.Now.Add(api.LoadInterval)
-	for r.Now.Before(r.started) {
-		if err := r.advance(ctx, span.Earlier(r.started, r.nextWake())); err != nil {
+	return all
+}
+
+// runLeadIn lets autoscale work until the release starts. Only the traffic is recorded in that time.
+func (r *playRun) runLeadIn(ctx context.Context) error {
+	r.world.Committed = func(state.View, []state.Delta) error {
+		r.meters.note(r.world, r.play.After.Spec.Name, r.world.Now)
+		return nil
+	}
+	for r.world.Now.Before(r.started) {
+		if err := r.advance(ctx, span.Earlier(r.started, r.world.nextWake())); err != nil {
 			return err
 		}
-		if err := r.Settle(); err != nil {
+		if err := r.world.Settle(); err != nil {
 			return err
 		}
 	}
-	for _, l := range r.loaded { // the lead-in doesn't count in the results
-		l.out = newScaled(state.Replicas(r.State.View().Service(l.id)))
-		l.queue.backlog = 0
+	for _, s := range r.scalers { // the lead-in doesn't count in the results
+		s.result = newScaled(state.Replicas(r.world.State.View().Service(s.id)))
+		s.queue.backlog = 0
 	}
 	return nil
 }
@@ -63,71 +69,71 @@ func (r *run) scaleOlder(ctx context.Context) error {
 // advance moves the clock of a settled world to a time. It stops earlier if autoscale has committed something, which
 // the caller then settles. The many intervals without a change thus need no pass of the leader. A tick at exactly until
 // is left to the next call.
-func (r *run) advance(ctx context.Context, until time.Time) error {
-	if len(r.loaded) == 0 {
-		r.Now = until
+func (r *playRun) advance(ctx context.Context, until time.Time) error {
+	if len(r.scalers) == 0 {
+		r.world.Now = until
 		return nil
 	}
-	for _, l := range r.loaded {
-		l.refresh(r)
+	for _, s := range r.scalers {
+		s.readState(r.world)
 	}
-	entriesBefore := r.Entries
-	for r.Now.Before(until) {
+	entriesBefore := r.world.Entries
+	for r.world.Now.Before(until) {
 		if err := r.autoscale(); err != nil {
 			return err
 		}
-		if err := tooLong(ctx); err != nil {
+		if err := checkTimeout(ctx); err != nil {
 			return err
 		}
-		if r.Entries != entriesBefore {
+		if r.world.Entries != entriesBefore {
 			return nil
 		}
-		r.flow(span.Earlier(until, r.tick))
+		r.serveRequests(span.Earlier(until, r.nextTick))
 	}
 	return nil
 }
 
-// flow lets requests arrive until a time, or until one of their rates changes, and moves the clock there.
-func (r *run) flow(until time.Time) {
-	from, to := r.Now.Sub(r.started), until.Sub(r.started)
-	for _, l := range r.loaded {
-		_, changes := r.Load[l.name].at(from)
+// serveRequests lets requests arrive until a time, or until one of their rates changes, and moves the clock there.
+func (r *playRun) serveRequests(until time.Time) {
+	from, to := r.world.Now.Sub(r.started), until.Sub(r.started)
+	for _, s := range r.scalers {
+		_, changes := r.play.Load[s.name].at(from)
 		to = min(to, changes)
 	}
-	for _, l := range r.loaded {
-		rate, _ := r.Load[l.name].at(from)
-		queued := l.queue.pass(to-from, rate, int32(len(l.serving)))
-		l.out.spend(to-from, queued)
+	for _, s := range r.scalers {
+		rate, _ := r.play.Load[s.name].at(from)
+		queued := s.queue.pass(to-from, rate, int32(len(s.readySince)))
+		s.result.spend(to-from, queued)
 	}
-	r.Now = r.started.Add(to)
+	r.world.Now = r.started.Add(to)
 }
 
 // autoscale commits what the leader decides now: a request wakes a service at any time, and all else waits for a tick.
-func (r *run) autoscale() error {
-	isTick := !r.Now.Before(r.tick)
+func (r *playRun) autoscale() error {
+	isTick := !r.world.Now.Before(r.nextTick)
 	if isTick {
-		r.tick = r.Now.Add(api.LoadInterval)
+		r.nextTick = r.world.Now.Add(api.LoadInterval)
 	}
 	// A service has to stay awake while another one's policy probes it, so these are collected before any decision.
 	probers := scale.Probers{}
-	for _, l := range r.loaded {
-		if l.isAutoscaled() {
-			probers.Add(r.State.View(), l.id, &l.scaler)
+	for _, s := range r.scalers {
+		if s.isAutoscaled() {
+			probers.Add(r.world.State.View(), s.id, &s.scaler)
 		}
 	}
-	for _, l := range r.loaded {
-		if !l.isAutoscaled() {
+	for _, s := range r.scalers {
+		if !s.isAutoscaled() {
 			continue
 		}
 		if isTick {
-			if err := l.decide(r, probers); err != nil {
+			if err := s.decide(r, probers); err != nil {
 				return err
 			}
 		}
-		rate, _ := r.Load[l.name].at(r.Now.Sub(r.started))
-		hasRequests := rate+l.queue.backlog > 0
-		if l.situation.Count == 0 && hasRequests { // the count is from before decide, so wakeUp checks it again
-			if err := r.wakeUp(l.id); err != nil {
+		rate, _ := r.play.Load[s.name].at(r.world.Now.Sub(r.started))
+		hasRequests := rate+s.queue.backlog > 0
+		if s.situation.Count == 0 && hasRequests { // the count is from before decide, so wakeUp checks it again
+			if err := r.wakeUp(s.id); err != nil {
 				return err
 			}
 		}
@@ -137,26 +143,12 @@ func (r *run) autoscale() error {
 
 // wakeUp wakes a service, as the first node that is up would.
 // Any node may receive the request; its name only appears in the reason.
-func (r *run) wakeUp(service string) error {
-	v := r.State.View()
+func (r *playRun) wakeUp(service string) error {
+	v := r.world.State.View()
 	for _, n := range v.Nodes() {
 		if n.Status == api.NodeUp && state.IsAsleep(v.Service(service)) {
-			return r.commit(scale.Wake(service, phrase.ScaleRequest(n.Name)))
+			return r.world.commit(scale.Wake(service, phrase.ScaleRequest(n.Name)))
 		}
 	}
 	return nil
-}
-
-// failOver lets the time pass in which there is no leader. Requests keep arriving. The scalers are reset,
-// because their measurements were only in the old leader's memory.
-func (r *run) failOver() {
-	for _, l := range r.loaded {
-		l.refresh(r)
-	}
-	for end := r.Now.Add(failover); r.Now.Before(end); {
-		r.flow(end)
-	}
-	for _, l := range r.loaded {
-		l.scaler = scale.Scaler{}
-	}
 }

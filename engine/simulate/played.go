@@ -18,7 +18,7 @@ import (
 
 // Played is the result of a Play.
 type Played struct {
-	// Outcome is that of the release: succeeded, rolled_back, paused or failed; or needs_operator;
+	// Outcome is the release's: succeeded, rolled_back, paused or failed; or needs_operator;
 	// or under_way if it didn't end.
 	Outcome, Reason string
 	Took            time.Duration
@@ -28,15 +28,12 @@ type Played struct {
 	Moves           []*PlayedMove
 	Volumes         map[string][]string // names of the nodes that have each volume or folder at the end, sorted
 
-	play    *Play
-	world   *World
 	started time.Time
-	last    time.Time // of the newest entry
 }
 
 // ServicePlayed is the result of a Play for one service.
 type ServicePlayed struct {
-	// Outcome is that of the service's rollout: succeeded, rolled_back, paused, failed,
+	// Outcome is how the service's rollout has ended: succeeded, rolled_back, paused, failed,
 	// needs_operator or under_way. For a service without a rollout it is unchanged, changed (no
 	// task had to be replaced), created or removed; for a job that ran, succeeded or failed, or
 	// rolled_back with the release.
@@ -47,11 +44,6 @@ type ServicePlayed struct {
 	Tasks           []PlayedTask
 	Alerts          []*api.Alert // that are raised at the end
 	Scaled          *Scaled      // from the start of the release; nil: the Play hasn't run autoscale for it
-
-	// The range of the replicas that both releases and autoscale have asked for. Unavailable counts what is missing
-	// below it, and Surge what runs above it.
-	minReplicas, maxReplicas int
-	isInBothReleases         bool
 }
 
 // PlayedOp is an op of a rollout, with short names of slots.
@@ -68,124 +60,29 @@ type PlayedTask struct {
 	Serving           bool
 }
 
-func newPlayed(p *Play, w *World) *Played {
-	out := &Played{play: p, world: w, started: w.Now, last: w.Now, Services: map[string]*ServicePlayed{}}
-	for _, s := range []*api.StackSpec{p.Before.Spec, p.After.Spec} {
-		for _, svc := range s.Services {
-			n := int(svc.Replicas)
-			// With autoscale, the count is in the service's row and not in its spec.
-			if row := w.State.View().Service(spec.ServiceID(s.Name, svc.Name)); row != nil && svc.Autoscale != nil {
-				n = int(state.Replicas(row))
-			}
-			if known := out.Services[svc.Name]; known != nil {
-				known.allowReplicas(n)
-			} else {
-				out.Services[svc.Name] = &ServicePlayed{minReplicas: n, maxReplicas: n}
-			}
-		}
-	}
-	for name, s := range out.Services {
-		s.isInBothReleases = VersionOf(p.Before.Spec, name) != "" && VersionOf(p.After.Spec, name) != ""
-	}
-	return out
+// Notification is an event that a webhook of the playbook would get.
+type Notification struct {
+	To, Type, Text string
+	At             time.Duration // since the release began
 }
 
 // Started returns when the release started.
 func (p *Played) Started() time.Time { return p.started }
 
-// note records one entry that was committed.
-func (p *Played) note(v state.View, w *World, deltas []state.Delta) {
-	p.last = w.Now
-	touched := map[string]bool{}
-	for _, d := range deltas {
-		p.notify(v, d)
-		if text := w.Describe(d); text != "" {
-			p.Events = append(p.Events, strings.Split(text, "\n")...)
-		}
-		for _, row := range []any{d.Before, d.After} {
-			switch row := row.(type) {
-			case *api.Task:
-				touched[row.ServiceId] = true
-			case *api.Slot:
-				touched[row.ServiceId] = true
-			}
-		}
-	}
-	for id := range touched {
-		_, name := spec.SplitServiceID(id)
-		if !p.play.isPlayed(id) {
-			continue
-		}
-		s, svc := p.Services[name], v.Service(id)
-		if s != nil && svc != nil && svc.Spec.Mode != api.ModeJob {
-			s.updatePeaks(v, svc)
-		}
-	}
-}
-
-// allowReplicas widens the range of replicas to include n.
-func (s *ServicePlayed) allowReplicas(n int) {
-	s.minReplicas = min(s.minReplicas, n)
-	s.maxReplicas = max(s.maxReplicas, n)
-}
-
-// updatePeaks raises Unavailable and Surge to their current values.
-func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service) {
-	declared := map[string]bool{} // ids of slots
-	for _, slot := range v.SlotsOf(svc.Id) {
-		if state.Declared(slot) {
-			declared[slot.Id] = true
-		}
-	}
-	if svc.Spec.Autoscale != nil { // scaling is neither an outage nor a surge
-		s.allowReplicas(int(state.Replicas(svc)))
-	}
-	needed, allowed := s.minReplicas, s.maxReplicas
-	// A global service declares no count: it has a slot on each node that fits.
-	if svc.Spec.Mode == api.ModeGlobal {
-		needed, allowed = len(declared), len(declared)
-	}
-
-	var runningTasks, servingSlots int
-	for _, t := range v.TasksOf(svc.Id) {
-		if v.Node(t.NodeId).GetStatus() != api.NodeUp {
-			continue
-		}
-		if hasProcess(t.Status.GetState()) {
-			runningTasks++
-		}
-		if slot := servedSlot(v, t); declared[slot] && state.Serving(t) {
-			delete(declared, slot) // a slot counts once, even if two of its tasks serve
-			servingSlots++
-		}
-	}
-	if s.isInBothReleases { // a service that is new or removed is never unavailable
-		s.Unavailable = max(s.Unavailable, needed-servingSlots)
-	}
-	s.Surge = max(s.Surge, runningTasks-allowed)
-}
-
-// servedSlot returns the id of the slot that a task serves for. That is its own, except for an adopted twin such as
-// web.2+, which serves for web.2 until that has been updated.
-func servedSlot(v state.View, t *api.Task) string {
-	if regular, isTwin := state.TwinOf(t.SlotId); isTwin && state.SlotRoleOf(v.Slot(t.SlotId)) == state.SlotStandingIn {
-		return regular
-	}
-	return t.SlotId
-}
-
-// end fills in the results once the Play has ended.
-func (p *Played) end(number uint64) *Played {
-	v := p.world.State.View()
-	rel := v.Release(p.play.After.Spec.Name, number)
+// finish completes the result once the Play has ended. number identifies its release.
+func (r *recorder) finish(number uint64) *Played {
+	p := r.result
+	v := r.world.State.View()
+	rel := v.Release(r.play.After.Spec.Name, number)
 	p.Outcome, p.Reason = rel.GetOutcome(), phrase.Reason(rel)
-	p.Took = p.last.Sub(p.started)
+	p.Took = r.lastEntryAt.Sub(p.started)
 	if rel.GetEndedAt() != nil {
 		p.Took = rel.EndedAt.AsTime().Sub(p.started)
 	}
+	old := r.play.oldVersions()
 	for _, name := range sortedKeys(p.Services) {
 		s := p.Services[name]
-		p.endService(v, rel, number, name)
+		r.finishService(v, rel, name, old)
 		// A release has no outcome of its own while one of its rollouts waits for an operator.
 		isHalted := s.Outcome == "paused" || s.Outcome == "needs_operator"
 		if p.Outcome == "" && isHalted {
@@ -193,27 +90,27 @@ func (p *Played) end(number uint64) *Played {
 		}
 	}
 	if p.Outcome == "" {
-		p.Outcome, p.Reason = "under_way", p.world.whyUnfinished(rel)
+		p.Outcome, p.Reason = "under_way", r.world.whyUnfinished(rel)
 	}
-	p.Volumes = nodesByVolume(v, p.play.After.Spec.Name)
+	p.Volumes = nodesByVolume(v, r.play.After.Spec.Name)
 	return p
 }
 
-// endService fills in the results of one service. number is that of rel, which is nil if it is no longer stored.
-func (p *Played) endService(v state.View, rel *api.Release, number uint64, name string) {
-	s := p.Services[name]
+// finishService completes one service's result. rel is nil if the release is no longer stored.
+func (r *recorder) finishService(v state.View, rel *api.Release, name string, old oldVersions) {
+	s := r.result.Services[name]
 	svc := v.Service(spec.ServiceID(rel.GetStack(), name)) // nil if it was removed
 	ro := v.Rollout(svc.GetRolloutId())
-	if ro.GetRelease() != number {
+	if ro.GetRelease() != rel.GetNumber() {
 		ro = nil // it belongs to another release
 	}
-	s.setOutcome(v, rel, ro, name, p.world.Now)
+	s.setOutcome(v, rel, ro, name, r.world.Now)
 	for _, op := range ro.GetJournal() {
 		// The first op is "begin", which records where the slots were.
-		s.Ops = append(s.Ops, p.playedOp(v, ro.Journal[0].Places, op))
+		s.Ops = append(s.Ops, r.result.playedOp(v, ro.Journal[0].Places, op))
 	}
 	if svc != nil {
-		s.Tasks = p.liveTasks(v, svc)
+		s.Tasks = liveTasks(v, svc, old)
 		s.Alerts = svc.Alerts
 	}
 }
@@ -284,13 +181,13 @@ func (p *Played) playedOp(v state.View, places map[string]string, op *api.Op) Pl
 	return out
 }
 
-func (p *Played) liveTasks(v state.View, svc *api.Service) []PlayedTask {
+func liveTasks(v state.View, svc *api.Service, old oldVersions) []PlayedTask {
 	var all []PlayedTask
 	for _, t := range v.TasksOf(svc.Id) {
 		if st := t.Status.GetState(); !state.Ended(st) {
 			all = append(all, PlayedTask{
 				Slot: rollout.Short(t.SlotId), Node: v.Node(t.NodeId).GetName(), State: api.StateName(st),
-				Version: p.play.version(t),
+				Version: old.classify(t),
 				Serving: getsRequests(v, t),
 			})
 		}

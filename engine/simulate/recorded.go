@@ -16,7 +16,7 @@ import (
 // Recorded returns how a service has fared in a history. Its changes only have their counts and times. Queued, Capacity
 // and Start are estimates: a history shows neither why a request waits, nor single tasks.
 func Recorded(h *api.LoadHistory) Scaled {
-	if !isWhole(h) {
+	if !isComplete(h) {
 		return Scaled{}
 	}
 	out := newScaled(h.Count[0])
@@ -24,7 +24,7 @@ func Recorded(h *api.LoadHistory) Scaled {
 	waiting := backlogs(h)
 	for i, count := range h.Count {
 		if count != out.Last {
-			out.change(&api.ScaleChange{From: out.Last, To: count, At: timestamppb.New(startOf(h, i))})
+			out.change(&api.ScaleChange{From: out.Last, To: count, At: timestamppb.New(intervalStart(h, i))})
 		}
 		var queued time.Duration
 		if waiting[i] > 0 {
@@ -32,13 +32,13 @@ func Recorded(h *api.LoadHistory) Scaled {
 		}
 		out.spend(interval, queued)
 	}
-	out.Capacity, out.IsLowerBound = capacityIn(h, waiting)
-	out.Start = startIn(h)
+	out.Capacity, out.IsLowerBound = estimateCapacity(h, waiting)
+	out.Start = estimateStartTime(h)
 	return out
 }
 
-// isWhole reports whether a history has at least one interval, and all of its lists.
-func isWhole(h *api.LoadHistory) bool {
+// isComplete reports whether a history has at least one interval, and all of its lists.
+func isComplete(h *api.LoadHistory) bool {
 	n := len(h.GetCount())
 	if n == 0 || h.Interval.AsDuration() <= 0 {
 		return false
@@ -51,11 +51,11 @@ func isWhole(h *api.LoadHistory) bool {
 	return true
 }
 
-// startOf returns when an interval of a history has begun.
-func startOf(h *api.LoadHistory, i int) time.Time { return endOf(h, i-1) }
+// intervalStart returns when an interval of a history has begun.
+func intervalStart(h *api.LoadHistory, i int) time.Time { return intervalEnd(h, i-1) }
 
-// endOf returns when an interval of a history has ended.
-func endOf(h *api.LoadHistory, i int) time.Time {
+// intervalEnd returns when an interval of a history has ended.
+func intervalEnd(h *api.LoadHistory, i int) time.Time {
 	return h.Until.AsTime().Add(-time.Duration(len(h.Count)-1-i) * h.Interval.AsDuration())
 }
 
@@ -86,9 +86,9 @@ func backlogs(h *api.LoadHistory) []float64 {
 	return all
 }
 
-// capacityIn returns how many requests per second a task has handled while there was a backlog. If there never was one,
-// it returns the most that a task has handled.
-func capacityIn(h *api.LoadHistory, waiting []float64) (capacity float64, isLowerBound bool) {
+// estimateCapacity returns how many requests per second a task has handled while there was a backlog. If there never
+// was one, it returns the most that a task has handled.
+func estimateCapacity(h *api.LoadHistory, waiting []float64) (capacity float64, isLowerBound bool) {
 	var overloaded []float64
 	for i, rate := range h.Requests {
 		before := max(i-1, 0)
@@ -112,8 +112,8 @@ func capacityIn(h *api.LoadHistory, waiting []float64) (capacity float64, isLowe
 	return capacity, capacity > 0
 }
 
-// startIn returns the median time from a rise of the count until the new tasks were ready.
-func startIn(h *api.LoadHistory) time.Duration {
+// estimateStartTime returns the median time from a rise of the count until the new tasks were ready.
+func estimateStartTime(h *api.LoadHistory) time.Duration {
 	var starting []int // for each new task, the last interval without it
 	var took []float64 // intervals
 	for i := 1; i < len(h.Count); i++ {

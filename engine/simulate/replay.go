@@ -15,6 +15,7 @@ import (
 	"orch/engine/control/scale"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/internal/span"
 )
 
 // Replay is a recorded load, and a policy to try on it. Arrivals, CPU time and the values of probes are the recorded
@@ -31,7 +32,7 @@ type Replay struct {
 
 // Run replays the load, from the count that it starts with. It returns an error if the policy fails.
 func (r Replay) Run() (Scaled, error) {
-	if !isWhole(r.Load) { // it is empty, or its lists differ in length
+	if !isComplete(r.Load) {
 		return Scaled{}, errors.New("no load has been recorded yet; try again in a minute")
 	}
 	if r.Policy.Spec.GetPolicy() == "" && !spec.GetsRequests(r.Spec) {
@@ -43,7 +44,7 @@ func (r Replay) Run() (Scaled, error) {
 	for i := range r.Load.Requests {
 		p.serve(i)
 		p.observe(i)
-		if err := p.decide(endOf(r.Load, i)); err != nil {
+		if err := p.decide(intervalEnd(r.Load, i)); err != nil {
 			elapsed := time.Duration(i+1) * r.Load.Interval.AsDuration()
 			return Scaled{}, fmt.Errorf("cannot replay the load, %s into it: %w", elapsed, err)
 		}
@@ -82,20 +83,24 @@ func newReplayer(r Replay) *replayer {
 			Service: r.Policy.Service, Spec: r.Policy.Spec, GetsRequests: spec.GetsRequests(r.Spec),
 		},
 		queue: queue{capacity: out.Capacity},
-		tasks: alwaysReady.resize(count, startOf(h, 0).Add(out.Start)),
+		tasks: alwaysReady.resize(count, intervalStart(h, 0).Add(out.Start)),
 		out:   out,
 	}
 }
 
 // serve lets the requests of interval i arrive. They wake a service that is asleep.
 func (p *replayer) serve(i int) {
-	now, end := startOf(p.Load, i), endOf(p.Load, i)
+	now, end := intervalStart(p.Load, i), intervalEnd(p.Load, i)
 	rate := float64(p.Load.Requests[i])
 	if p.out.Last == 0 && p.situation.Sleeps() && rate > 0 {
 		p.changeCount(&api.ScaleChange{Kind: api.ScaleWake, To: 1, ReasonPhrase: phrase.ScaleReplayed}, now)
 	}
 	for now.Before(end) { // in parts, as tasks may get ready within the interval
-		ready, until := p.tasks.ready(now, end)
+		ready := p.tasks.readyAt(now)
+		until := end
+		if int(ready) < len(p.tasks) {
+			until = span.Earlier(end, p.tasks[ready])
+		}
 		queued := p.queue.pass(until.Sub(now), rate, ready)
 		p.out.spend(until.Sub(now), queued)
 		now = until
@@ -104,9 +109,9 @@ func (p *replayer) serve(i int) {
 
 // observe gives the scaler the recorded load of interval i, with the simulated backlog in place of the recorded one.
 func (p *replayer) observe(i int) {
-	h, now := p.Load, endOf(p.Load, i)
+	h, now := p.Load, intervalEnd(p.Load, i)
 	p.situation.Count = p.out.Last
-	p.situation.Ready, _ = p.tasks.ready(now, now)
+	p.situation.Ready = p.tasks.readyAt(now)
 	// This is negative if the tried policy keeps up better than the deployed one did. The readings still include at
 	// least the requests that wait in the simulation.
 	extraBacklog := p.queue.backlog - p.recordedBacklogs[i]
@@ -207,13 +212,10 @@ func (t readyTimes) resize(count int32, ready time.Time) readyTimes {
 	return t[:count]
 }
 
-// ready returns how many tasks are ready now, and until when that holds, up to a limit.
-func (t readyTimes) ready(now, limit time.Time) (n int32, until time.Time) {
+// readyAt returns how many tasks are ready at a time.
+func (t readyTimes) readyAt(now time.Time) (n int32) {
 	for int(n) < len(t) && !t[n].After(now) {
 		n++
 	}
-	if int(n) < len(t) && t[n].Before(limit) {
-		return n, t[n]
-	}
-	return n, limit
+	return n
 }

@@ -132,26 +132,27 @@ func (m *meter) count(version string, from, to time.Time) *api.TrafficCount {
 	return sum
 }
 
-// startMeters creates a meter for each service with a load. started is time 0 of the curves.
-func (p *Play) startMeters(w *World, started time.Time) {
-	p.meters = map[string]*meter{}
+// meters has a meter for each service in Play.Load, by name.
+type meters map[string]*meter
+
+// newMeters starts to count the requests in a world. started is time 0 of the curves.
+func newMeters(p *Play, w *World, started time.Time) meters {
+	all := meters{}
 	for service, rate := range p.Load {
-		p.meters[service] = &meter{rate: rate, started: started}
+		all[service] = &meter{rate: rate, started: started}
 	}
-	p.noteTraffic(w.State.View(), w)
 	// A probe's window may reach into the past, when the requests were spread as they are now.
-	for _, m := range p.meters {
-		for i := range m.sections {
-			m.sections[i].from = time.Time{}
-		}
-	}
+	var sinceEver time.Time
+	all.note(w, p.After.Spec.Name, sinceEver)
+	return all
 }
 
-// noteTraffic updates the meters after an entry was committed.
-func (p *Play) noteTraffic(v state.View, w *World) {
-	for _, svc := range v.ServicesOf(p.After.Spec.Name) {
-		if m := p.meters[svc.Spec.GetName()]; m != nil {
-			m.note(w.Now, flows(v, svc, w.fate))
+// note records that the requests to a stack's services have been spread as they are now since a time.
+func (all meters) note(w *World, stack string, since time.Time) {
+	v := w.State.View()
+	for _, svc := range v.ServicesOf(stack) {
+		if m := all[svc.Spec.GetName()]; m != nil {
+			m.note(since, flows(v, svc, w.fate))
 		}
 	}
 }
@@ -160,11 +161,10 @@ func (p *Play) noteTraffic(v state.View, w *World) {
 // new version, or to the one before.
 type Measure func(request rollout.ProbeOf, count func(before bool, window time.Duration) *api.TrafficCount) *api.Sample
 
-// measured returns the sample of a probe of traffic, or nil if the Play has no load for
-// its service.
-func (p *Play) measured(w *World, request rollout.ProbeOf, measure Measure) *api.Sample {
+// sample answers a probe of traffic. It returns nil for other probes, and for a service without a meter.
+func (all meters) sample(w *World, request rollout.ProbeOf, measure Measure) *api.Sample {
 	_, name := spec.SplitServiceID(request.Service)
-	m := p.meters[name]
+	m := all[name]
 	if m == nil || !slices.Contains([]string{api.ProbeTraffic, api.ProbeCompare, api.ProbeCount}, request.Probe.Type) {
 		return nil
 	}
