@@ -129,6 +129,28 @@ func drawUpdate(t *rapid.T, w *simulate.World) *api.StackSpec {
 	return next
 }
 
+type eventKind int
+
+const (
+	newStack eventKind = iota
+	updateStack
+	stackAction
+	nodeUpOrDown
+	nodeChange
+	nodeRemoval
+	rebalance
+	taskEnd
+	rolloutSignal
+	newLeader
+	newCount
+)
+
+// eventKinds repeats a kind to make it more likely. Another order would change the script that each seed generates.
+var eventKinds = []eventKind{
+	newStack, newStack, nodeUpOrDown, nodeChange, stackAction, taskEnd, taskEnd, taskEnd, rolloutSignal, newLeader,
+	newCount, updateStack, updateStack, updateStack, nodeChange, nodeRemoval, rebalance,
+}
+
 // RandomEvent causes one random event: a release, a change of a node, the end of a task, an
 // operator's signal, another leader, another count.
 func RandomEvent(t *rapid.T, w *simulate.World) error {
@@ -139,49 +161,48 @@ func RandomEvent(t *rapid.T, w *simulate.World) error {
 			return err
 		}
 	}
-	// An event with several numbers is that much more likely.
-	switch rapid.IntRange(0, 16).Draw(t, "event") {
-	case 0, 1:
+	switch eventKinds[rapid.IntRange(0, len(eventKinds)-1).Draw(t, "event")] {
+	case newStack:
 		_, err := w.Apply(withAutoscale(w, drawStack(t)), "run")
 		return err
-	case 11, 12, 13:
+	case updateStack:
 		_, err := w.Apply(drawUpdate(t, w), "run")
 		return err
-	case 2:
+	case nodeUpOrDown:
 		if known, down := w.Has(id); !known || down {
 			return w.NodeUp(&api.Node{Id: id})
 		}
 		return w.NodeDown(id)
-	case 3, 14:
+	case nodeChange:
 		if known, _ := w.Has(id); known {
 			return w.NodeSet(id, &api.SetNode{
 				Availability: rapid.SampledFrom([]string{"", "active", "drain", "pause"}).Draw(t, "availability"),
 				Labels:       map[string]string{"disk": rapid.SampledFrom([]string{"", "ssd"}).Draw(t, "disk")},
 			})
 		}
-	case 15:
+	case nodeRemoval:
 		if known, _ := w.Has(id); known && rapid.IntRange(0, 2).Draw(t, "remove") == 0 {
 			return w.NodeRemove(id)
 		}
-	case 16:
+	case rebalance:
 		_, err := w.Rebalance()
 		return err
-	case 4:
+	case stackAction:
 		if v.Stack("app") != nil {
 			return w.SetStack("app", rapid.SampledFrom([]string{"stop", "start", "start", "remove"}).Draw(t, "action"))
 		}
-	case 5, 6, 7:
+	case taskEnd:
 		if tasks := v.Tasks(); len(tasks) > 0 {
 			w.End(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
 		}
-	case 8:
+	case rolloutSignal:
 		if all := v.Services(); len(all) > 0 {
 			signal := rapid.SampledFrom([]string{"pause", "resume", "abort"}).Draw(t, "signal")
 			_ = w.Signal(rapid.SampledFrom(all).Draw(t, "service").Id, signal) // refused where it makes no sense
 		}
-	case 9:
+	case newLeader:
 		return w.KillLeader()
-	case 10:
+	case newCount:
 		return RandomScale(t, w)
 	}
 	return nil

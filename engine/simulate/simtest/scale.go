@@ -19,7 +19,7 @@ func Autoscale(least, most int32) *api.AutoscaleSpec {
 // policysReason stands for what a policy returns beside its count.
 const policysReason = "its load"
 
-// SetScale changes the count of a service, as the leader or an operator does. kind is that of api.ScaleChange.
+// SetScale changes the count of a service, as the leader or an operator does. kind is as in api.ScaleChange.
 func SetScale(w *simulate.World, service, kind string, to int32) error {
 	c := &api.ScaleChange{Kind: kind, From: state.Replicas(w.State.View().Service(service)), To: to}
 	switch kind {
