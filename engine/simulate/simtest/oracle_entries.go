@@ -3,10 +3,8 @@ package simtest
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"orch/engine/api"
-	"orch/engine/simulate"
 	"orch/engine/state"
 )
 
@@ -14,8 +12,6 @@ import (
 // verifies a committed move and an automatic return to a snapshot against the disks. It accepts what an operator has
 // asked for, such as a restore. Any other change of a row leaves its expectations as they are, so a wrong one is caught
 // when a task starts.
-//
-// A dataset is the data in one copy. Marking it as optional allows tasks to start without it.
 
 // rowChange is what an entry does to the row of a copy. One of the two may be nil.
 type rowChange struct{ before, after *api.Volume }
@@ -31,13 +27,9 @@ func (c rowChange) commitsOperation() bool {
 // Committed takes note of an entry. isAsked reports whether the change of a row is what an operator has asked for.
 func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool) {
 	var dropped, current []rowChange
-	removesService := false
 	rollsDataBack := false
 	for _, d := range deltas {
 		o.noteDelta(d)
-		if before, after := rowsOf[*api.Service](d); after.GetRemoved() && !before.GetRemoved() {
-			removesService = true
-		}
 		before, after := rowsOf[*api.Volume](d)
 		// A snapshot becomes the current copy although no operator has asked for it: a failed release rolls back.
 		if state.VolumeSnapshotOf(before) != nil && isCurrent(after) && !isAsked(after) {
@@ -64,11 +56,16 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			o.acceptDecision(c)
 		}
 	}
-	// A task must not write beside one of a removed service, but Oracle.succeeds only applies that to tasks in isFresh.
-	// Those placed so far, including in this entry, were planned while the service was still declared.
-	if removesService {
-		clear(o.isFresh)
+	// The tasks placed so far, including in this entry, were planned while the service was still declared. So they may
+	// write beside its tasks.
+	if slices.ContainsFunc(deltas, removesService) {
+		clear(o.isPlacedByCurrentPlaybook)
 	}
+}
+
+func removesService(d state.Delta) bool {
+	before, after := rowsOf[*api.Service](d)
+	return after.GetRemoved() && !before.GetRemoved()
 }
 
 // rowsOf returns the two sides of a delta. Both are nil if it is about another kind of row.
@@ -83,22 +80,23 @@ func (o *Oracle) noteDelta(d state.Delta) {
 	if before, after := rowsOf[*api.Node](d); before != nil && after == nil {
 		o.noteRemovedHost(before.Name)
 	}
-	if stack := changedStack(d); stack != "" {
+	if stack := stackWithChangedPlaybook(d); stack != "" {
 		// The playbook has changed, so earlier placements can no longer be judged by it: neither a slot's choice of its
 		// first copy, nor whom a task replaces.
-		o.excuse(api.VolumeID(stack, ""))
-		clear(o.isFresh)
+		o.exemptPlacements(api.VolumeID(stack, ""))
+		clear(o.isPlacedByCurrentPlaybook)
 	}
 	if before, after := rowsOf[*api.Task](d); after.GetNodeId() != "" && before.GetNodeId() == "" {
-		o.placed(after)
+		o.notePlacement(after)
 	}
 	if mayDropMounts(rowsOf[*api.Service](d)) {
-		o.returnFoldersToHosts()
+		o.allowLossOfGlobalFolders()
 	}
 }
 
-// changedStack returns the name of a stack that has got a release, is being rolled back, or was stopped or removed.
-func changedStack(d state.Delta) string {
+// stackWithChangedPlaybook returns the name of a stack that has got a release, is being rolled back, or was stopped or
+// removed.
+func stackWithChangedPlaybook(d state.Delta) string {
 	if before, after := rowsOf[*api.Release](d); after != nil {
 		endsBadly := before.GetOutcome() != after.Outcome && after.Outcome != api.OutcomeSucceeded
 		if before.GetPhase() != after.Phase || endsBadly {
@@ -119,23 +117,23 @@ func mayDropMounts(before, after *api.Service) bool {
 }
 
 // noteRemovedHost notes that a host has left the cluster. Tasks may start without its unowned copies, unless the leader
-// has heard that they have data (reported).
+// has heard that they have data.
 func (o *Oracle) noteRemovedHost(host string) {
 	o.removedHosts[host] = true
-	o.returnFoldersToHosts()
-	for _, d := range o.sets {
-		if d.copy.Host == host && d.copy.Unowned && !d.reported {
-			d.optional = true
+	o.allowLossOfGlobalFolders()
+	for _, d := range o.datasets {
+		if d.copy.Host == host && d.copy.Unowned && !d.isKnownToLeader {
+			d.mayBeLost = true
 		}
 	}
 }
 
-// returnFoldersToHosts notes that services or nodes have changed. The cluster may then forget the folders that only
+// allowLossOfGlobalFolders notes that services or nodes have changed. The cluster may then forget the folders that only
 // global services have used.
-func (o *Oracle) returnFoldersToHosts() {
-	for _, d := range o.sets {
-		if isFolder(d.copy) && !slices.ContainsFunc(d.slots, isNumberedSlot) {
-			d.optional = true
+func (o *Oracle) allowLossOfGlobalFolders() {
+	for _, d := range o.datasets {
+		if isUnmanaged(d.copy) && !slices.ContainsFunc(d.slots, isNumberedSlot) {
+			d.mayBeLost = true
 		}
 	}
 }
@@ -147,7 +145,7 @@ func (o *Oracle) isDisplaced(c rowChange) bool {
 	if !entersTrash || row.Trash.Until != nil { // without Until, it stays in the trash until an operator acts
 		return false
 	}
-	for _, d := range o.setsOf(row.Id) {
+	for _, d := range o.datasetsOf(row.Id) {
 		if d.copy.Host == row.NodeName && slices.ContainsFunc(d.slots, o.isDeclared) {
 			return false
 		}
@@ -157,54 +155,4 @@ func (o *Oracle) isDisplaced(c rowChange) bool {
 		isArriving := other.Busy() && other.Operation.Target == row.NodeId
 		return isArriving && v.Node(other.NodeId).GetAvailability() == api.NodeDrain
 	})
-}
-
-// checkRollback checks an automatic return to a snapshot. It may only drop the writes of migrations, which tests call
-// "migrate". A simulated task only writes once it is ready, so any other write stands for data of clients.
-func (o *Oracle) checkRollback(snapshot *api.Volume) {
-	for _, d := range o.setsOf(snapshot.Id) {
-		if d.copy.Host != snapshot.NodeName {
-			continue
-		}
-		// A snapshot has a generation of its own, so its name identifies one copy.
-		inSnapshot := o.Named(snapshot.NodeName, NameOnDisk(snapshot))[0].Writes
-		for _, write := range d.writes {
-			if !slices.Contains(inSnapshot, write) && !strings.Contains(write.By, "/migrate.") {
-				o.failf("a rollback drops what %s has written to %s", write.By, where(d.copy))
-			}
-		}
-		for id, uses := range o.world.Mounted() {
-			if slices.ContainsFunc(uses, func(u simulate.Use) bool { return u.Copy == d.copy && !u.ReadOnly }) {
-				o.failf("a rollback replaces %s while %s may write to it", where(d.copy), id)
-			}
-		}
-	}
-}
-
-// checkMove checks that a move which the cluster calls committed has brought all writes along, and follows the data.
-func (o *Oracle) checkMove(from, to *api.Volume) {
-	for _, d := range o.sets {
-		source := d.copy
-		if !isCopyOf(source, from) {
-			continue
-		}
-		// The slots of a global service stay on their nodes, so they no longer count as users of data that has moved.
-		d.slots = slices.DeleteFunc(d.slots, isGlobalSlot)
-		for _, c := range o.Named(to.NodeName, NameOnDisk(to)) {
-			if d.isIn(c) || len(d.writes) == 0 {
-				d.copy = c
-			}
-		}
-		hasArrived := d.copy != source
-		if !hasArrived && d.matters() {
-			o.failf("the move of %s to %s has lost some of its %d writes", where(source), to.NodeName, len(d.writes))
-		}
-		// Nobody may write to the source any more, and its time in the trash begins.
-		o.history(source).moved = true
-		o.history(source).lastUse = o.world.Now
-		// The result is now protected from being erased, although no task has started on it yet. As long as it is
-		// untouched, its node may still empty it if an operator gives it up.
-		o.history(d.copy).used = len(d.copy.Writes) > 0
-		o.history(d.copy).untouched = hasArrived
-	}
 }

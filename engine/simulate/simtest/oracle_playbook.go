@@ -22,6 +22,12 @@ func isGlobalSlot(slot string) bool {
 
 func isNumberedSlot(slot string) bool { return !isGlobalSlot(slot) }
 
+// regularSlot returns web.2 for its twin web.2+, which must have the same data, and any other slot as it is.
+func regularSlot(slot string) string {
+	regular, _ := state.TwinOf(slot)
+	return regular
+}
+
 // haveSameKey reports whether two slots have the same number or node, as a slot has before and after a rename.
 func haveSameKey(a, b string) bool {
 	_, keyA, _ := strings.Cut(a, ".")
@@ -57,27 +63,27 @@ func (o *Oracle) playbookOf(t *api.Task) (playbook *api.StackSpec) {
 	return playbook
 }
 
-// mountsOf returns the ids of the volumes and folders that a task would have with a specification. A folder that it
+// volumesOf returns the ids of the volumes and folders that a task would have with a specification. A folder that it
 // only reads is configuration of its host, unless another service writes to it.
-func (o *Oracle) mountsOf(t *api.Task, task *api.TaskSpec) (ids []string) {
+func (o *Oracle) volumesOf(t *api.Task, task *api.TaskSpec) (ids []string) {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
 	for _, m := range task.GetMounts() {
-		id := api.VolumeID(stack, state.NamesOf(o.world.State.View(), t).Fill(m.Source))
-		isDataFolder := m.Type == api.MountBind && (!m.ReadOnly || o.hasWriter(t, id))
+		volume := api.VolumeID(stack, state.NamesOf(o.world.State.View(), t).Fill(m.Source))
+		isDataFolder := m.Type == api.MountBind && (!m.ReadOnly || o.hasOtherWriter(t, volume))
 		if m.Type == api.MountVolume || isDataFolder {
-			ids = append(ids, id)
+			ids = append(ids, volume)
 		}
 	}
 	return ids
 }
 
-// hasWriter reports whether another service writes to a task's folder, and neither of the two is global.
-func (o *Oracle) hasWriter(t *api.Task, id string) bool {
+// hasOtherWriter reports whether another service writes to a task's folder, and neither of the two is global.
+func (o *Oracle) hasOtherWriter(t *api.Task, volume string) bool {
 	if isGlobalSlot(t.SlotId) {
 		return false
 	}
 	stack, name := spec.SplitServiceID(t.ServiceId)
-	writes := func(m *api.Mount) bool { return !m.ReadOnly && api.VolumeID(stack, m.Source) == id }
+	writes := func(m *api.Mount) bool { return !m.ReadOnly && api.VolumeID(stack, m.Source) == volume }
 	for _, s := range o.playbookOf(t).GetServices() {
 		if s.Name != name && s.Mode != api.ModeGlobal && slices.ContainsFunc(s.Task.Mounts, writes) {
 			return true
@@ -86,21 +92,21 @@ func (o *Oracle) hasWriter(t *api.Task, id string) bool {
 	return false
 }
 
-// uses reports whether a slot that has had a volume is still declared with it. The copy of a global service belongs to
-// its node for as long as any global service mounts the volume.
-func (o *Oracle) uses(slot, id string) bool {
+// isDeclaredWith reports whether a slot that has had a volume is still declared with it. The copy of a global service
+// belongs to its node for as long as any global service mounts the volume.
+func (o *Oracle) isDeclaredWith(slot, volume string) bool {
 	if isNumberedSlot(slot) {
-		return o.isDeclared(slot) && o.mounts(o.serviceOf(slot), slot, id)
+		return o.isDeclared(slot) && o.wouldMount(o.serviceOf(slot), slot, volume)
 	}
-	stack, _, _ := strings.Cut(id, "/")
+	stack, _, _ := strings.Cut(volume, "/")
 	_, node, _ := strings.Cut(slot, ".")
 	return slices.ContainsFunc(o.world.State.View().ServicesOf(stack), func(svc *api.Service) bool {
-		return o.mounts(svc, state.SlotID(svc.Id, node), id) // false unless svc is global
+		return o.wouldMount(svc, state.SlotID(svc.Id, node), volume) // false unless svc is global
 	})
 }
 
-// mounts reports whether the next task of a service in a slot would mount a volume. svc may be nil.
-func (o *Oracle) mounts(svc *api.Service, slot, id string) bool {
+// wouldMount reports whether the next task of a service in a slot would mount a volume. svc may be nil.
+func (o *Oracle) wouldMount(svc *api.Service, slot, volume string) bool {
 	if svc == nil || svc.Removed {
 		return false
 	}
@@ -109,19 +115,19 @@ func (o *Oracle) mounts(svc *api.Service, slot, id string) bool {
 		return false // the slot is from before a change of the mode
 	}
 	next := &api.Task{ServiceId: svc.Id, SlotId: slot, Version: svc.Version}
-	return slices.Contains(o.mountsOf(next, svc.Spec.GetTask()), id)
+	return slices.Contains(o.volumesOf(next, svc.Spec.GetTask()), volume)
 }
 
 // isPerNode reports whether a task's playbook gives each node its own copy of a volume.
-func (o *Oracle) isPerNode(t *api.Task, id string) bool {
-	_, name, _ := strings.Cut(id, "/")
+func (o *Oracle) isPerNode(t *api.Task, volume string) bool {
+	_, name, _ := strings.Cut(volume, "/")
 	return spec.DeclaredVolume(o.playbookOf(t), name).GetCopies() == api.CopiesPerNode
 }
 
 // mustShare reports whether the newest release gives a numbered slot the same copy of a volume as another slot.
-func (o *Oracle) mustShare(slot, other, id string) bool {
+func (o *Oracle) mustShare(slot, other, volume string) bool {
 	v := o.world.State.View()
-	stack, name, _ := strings.Cut(id, "/")
+	stack, name, _ := strings.Cut(volume, "/")
 	newest := v.Release(stack, v.Stack(stack).GetRelease())
 	if newest.Outcome != api.OutcomeSucceeded {
 		return false // the slots may run what different releases have declared
@@ -149,8 +155,8 @@ func (o *Oracle) lacksCommonNode(stack string) bool {
 	return true
 }
 
-// isRuledOut reports whether a slot's constraints keep it off a host of the cluster.
-func (o *Oracle) isRuledOut(slot, host string) bool {
+// isExcludedByConstraints reports whether a slot's constraints keep it off a host of the cluster.
+func (o *Oracle) isExcludedByConstraints(slot, host string) bool {
 	svc := o.serviceOf(slot)
 	node := o.world.State.View().NodeNamed(host)
 	return svc != nil && node != nil && !spec.Fits(svc.Spec, node)

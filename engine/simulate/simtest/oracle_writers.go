@@ -24,21 +24,18 @@ func (w writer) slot() string {
 	return slot
 }
 
-// isIn reports whether the writer is in a slot or its twin.
-func (w writer) isIn(slot string) bool {
-	regular, _ := state.TwinOf(w.slot())
-	return regular == slot
+// sharesSlotWith reports whether the writer and a task are in the same slot, or in a slot and its twin.
+func (w writer) sharesSlotWith(t *api.Task) bool {
+	return regularSlot(w.slot()) == regularSlot(t.SlotId)
 }
 
-// checkOtherWriters checks that a task doesn't start to write while one that it replaces still does. If t runs in a
-// twin, Started has already set t.SlotId to the regular slot. Volumes with on_remove = "delete" (IsTemporary) are
-// exempt.
+// checkOtherWriters checks that a task doesn't start to write while one that it replaces still does.
 func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
 	if u.ReadOnly || IsTemporary(u.ID) {
 		return
 	}
 	for _, other := range o.writersOf(u.ID) {
-		if other.task == t.Id || o.history(other.Copy).givenUp { // an operator has accepted the loss of its writes
+		if other.task == t.Id || o.history(other.Copy).isGivenUp { // an operator has accepted the loss of its writes
 			continue
 		}
 		var conflicts bool
@@ -55,10 +52,10 @@ func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
 }
 
 // writersOf returns the tasks that may write to any copy of a volume.
-func (o *Oracle) writersOf(id string) (writers []writer) {
+func (o *Oracle) writersOf(volume string) (writers []writer) {
 	for task, uses := range o.world.Mounted() {
 		for _, u := range uses {
-			if u.ID == id && !u.ReadOnly {
+			if u.ID == volume && !u.ReadOnly {
 				writers = append(writers, writer{task, u})
 			}
 		}
@@ -74,32 +71,31 @@ func (o *Oracle) corruptsCopy(t *api.Task, u simulate.Use, other writer) bool {
 	if other.Shared && o.isSurgeBeside(t, other.slot()) {
 		return false // the release in progress lets both versions write
 	}
-	return other.isIn(t.SlotId) || o.succeeds(t, o.world.State.View().Task(other.task))
+	return other.sharesSlotWith(t) || o.replacesAcrossSlots(t, o.world.State.View().Task(other.task))
 }
 
 // splitsData reports whether a task starts on one copy while an earlier task of its slot writes to another one.
 func (o *Oracle) splitsData(t *api.Task, other writer) bool {
-	if !other.isIn(t.SlotId) {
+	if !other.sharesSlotWith(t) {
 		return false
 	}
 	// An operator has adopted another copy for the replicas, and so has left the old one to the global service on its
 	// node (leaveToGlobalServices). A replica's last writes to the old copy no longer count.
-	if o.history(other.Copy).onlyGlobal && isNumberedSlot(t.SlotId) {
+	if o.history(other.Copy).isLeftToGlobalServices && isNumberedSlot(t.SlotId) {
 		return false
 	}
-	// dataOf is nil if the oracle no longer ties the slot to a copy. leaveDispensableCopy unties it from one with
-	// writes only if the operator's constraints send the slot to a copy that its service used while it was global. That
-	// split is the operator's choice.
-	isChosenByConstraint := len(other.Copy.Writes) > 0 && o.dataOf(t.SlotId, other.ID) == nil
+	// A slot only leaves a copy with writes if the operator's constraints send it to another one, which its service
+	// used while it was global (leaveDispensableCopy). That split is the operator's choice.
+	isChosenByConstraint := len(other.Copy.Writes) > 0 && o.datasetOfSlot(regularSlot(t.SlotId), other.ID) == nil
 	return !isChosenByConstraint
 }
 
 // isSurgeBeside reports whether a slot is in a surge of the rollout of a task's service, or was when the task was
 // placed.
 func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
-	// A release has begun or turned back since t was placed (see isFresh), so the twin's row may no longer show the
+	// A release has begun or turned back since t was placed, so the twin's row may no longer show the
 	// surge that it was in.
-	if _, isTwin := state.TwinOf(slotID); isTwin && !o.isFresh[t.Id] {
+	if _, isTwin := state.TwinOf(slotID); isTwin && !o.isPlacedByCurrentPlaybook[t.Id] {
 		return true
 	}
 	v := o.world.State.View()
@@ -111,11 +107,11 @@ func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
 	return strings.HasPrefix(slot.RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
 }
 
-// succeeds reports whether a task has been placed for a release that removes the service of another one, or changes its
-// mode. Replicas, and services that are declared together, may write to the same copy.
-func (o *Oracle) succeeds(t, other *api.Task) bool {
-	if other == nil || !o.isFresh[t.Id] {
-		return false // the other's row is gone, or t was placed before the playbook last changed
+// replacesAcrossSlots reports whether a task has been placed for a release that removes the service of another one, or
+// changes its mode. Replicas, and services that are declared together, may write to the same copy.
+func (o *Oracle) replacesAcrossSlots(t, other *api.Task) bool {
+	if other == nil || !o.isPlacedByCurrentPlaybook[t.Id] {
+		return false
 	}
 	if other.ServiceId != t.ServiceId {
 		return o.world.State.View().Service(other.ServiceId).GetRemoved()
