@@ -19,7 +19,7 @@ func (s Schedule) Next(from time.Time) time.Time {
 	limit := from.AddDate(maxYears, 0, 0)
 	// Each round assumes that the zone keeps the offset that it has at periodStart. If it doesn't, the search continues
 	// from the change, with the new offset. from is the exclusive start of the search, and may be just before
-	// periodStart. s.fixed marks a job at fixed times of day.
+	// periodStart.
 	periodStart := from
 	for periodStart.Before(limit) {
 		oldOffset := offset(periodStart)
@@ -29,7 +29,7 @@ func (s Schedule) Next(from time.Time) time.Time {
 
 		change := nextChange(periodStart, due)
 		if change.IsZero() {
-			if s.fixed && isRepeated(due) {
+			if s.hasFixedTimes && isRepeated(due) {
 				// The clocks were put back, and the job was due when they showed this time first.
 				periodStart, from = due, due
 				continue
@@ -39,7 +39,7 @@ func (s Schedule) Next(from time.Time) time.Time {
 
 		newOffset := offset(change)
 		isSkipped := reading.Add(-newOffset).Before(change) // the clocks jump over that reading
-		if s.fixed && isSkipped && newOffset-oldOffset < maxShift {
+		if s.hasFixedTimes && isSkipped && newOffset-oldOffset < maxShift {
 			return change
 		}
 		periodStart = change
@@ -70,8 +70,7 @@ func (s Schedule) nextOnClock(t time.Time) time.Time {
 
 func (s Schedule) hasDay(t time.Time) bool {
 	day, weekday := s.days.has(t.Day()), s.weekdays.has(int(t.Weekday()))
-	// As in cron, one match is enough if neither field is a wildcard.
-	if s.either {
+	if s.eitherDaySuffices {
 		return day || weekday
 	}
 	return day && weekday

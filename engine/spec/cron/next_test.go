@@ -63,7 +63,7 @@ func daemon(s Schedule, from, until time.Time) (runs []time.Time) {
 	handled := clock(from)
 	for now := from.Add(time.Minute); !now.After(until); now = now.Add(time.Minute) {
 		due := false
-		if !s.fixed || clock(now).Sub(handled).Abs() > 3*time.Hour {
+		if !s.hasFixedTimes || clock(now).Sub(handled).Abs() > 3*time.Hour {
 			due, handled = matches(clock(now)), clock(now)
 		}
 		for handled.Before(clock(now)) {

@@ -15,10 +15,11 @@ import (
 // Schedule is a parsed schedule.
 type Schedule struct {
 	minutes, hours, days, months, weekdays set
-	// either says that a date is due if its day of the month or its day of the week matches. Otherwise both have to.
-	either bool
-	// fixed says that the job runs at particular times of day: neither its minute nor its hour starts with "*".
-	fixed bool
+	// eitherDaySuffices says that a date is due if its day of the month or its day of the week matches. Otherwise both
+	// have to.
+	eitherDaySuffices bool
+	// hasFixedTimes says that the job runs at particular times of day: neither its minute nor its hour starts with "*".
+	hasFixedTimes bool
 }
 
 // set has one bit for each value of a field.
@@ -79,15 +80,10 @@ func parseFields(words []string, seed string) (s Schedule, err error) {
 	}
 	// Like cron, look only at the first character: "*/2" counts as a wildcard.
 	isWild := func(i int) bool { return words[i][0] == '*' }
-	s.fixed = !isWild(minuteField) && !isWild(hourField)
-	s.either = !isWild(dayField) && !isWild(weekdayField)
-	// cron never runs "0 0 31 2 */2": "*/2" is a wildcard, so both days have to match, and February 31 doesn't exist.
-	// But earlier versions of orch took "*/2" for no wildcard, and ran such a job on those days of the week. Stored
-	// jobs may have such a schedule, so it keeps that meaning instead of becoming an error.
-	if !s.occurs() && IsNumeric(strings.Join(words, " ")) {
-		firstItem, _, _ := strings.Cut(words[weekdayField], ",")
-		weekdays, _ := fields[weekdayField].parseRange(firstItem) // it was parsed above
-		s.either = weekdays.step > 1
+	s.hasFixedTimes = !isWild(minuteField) && !isWild(hourField)
+	s.eitherDaySuffices = !isWild(dayField) && !isWild(weekdayField)
+	if !s.occurs() && ranOnWeekdaysAlone(words) {
+		s.eitherDaySuffices = true
 	}
 	return s, nil
 }
@@ -98,7 +94,7 @@ func (s Schedule) occurs() bool {
 	for month := time.January; month <= time.December; month++ {
 		// Day 0 of the next month is the last day of this one.
 		length := time.Date(leapYear, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-		if s.months.has(int(month)) && (s.either || s.days.hasAnyUpTo(length)) {
+		if s.months.has(int(month)) && (s.eitherDaySuffices || s.days.hasAnyUpTo(length)) {
 			return true
 		}
 	}
@@ -221,34 +217,4 @@ func (f field) invalid(item string) error {
 		values += fmt.Sprintf(" or %s to %s", f.names[0], f.names[len(f.names)-1])
 	}
 	return fmt.Errorf("%q is not a valid %s (%s, *, a-b with a up to b, */n, a-b/n, or a~b)", item, f.name, values)
-}
-
-// IsNumeric reports whether a schedule uses only numbers, "*", lists, ranges and steps, and writes Sunday only as 0 and
-// not at the end of a range. Engines before command set 11 accept no other schedules.
-func IsNumeric(text string) bool {
-	words := strings.Fields(text)
-	if len(words) != len(fields) || strings.Trim(text, "0123456789+*,-/ ") != "" {
-		return false
-	}
-	sundayToSaturday := field{max: 6, last: 6}
-	_, err := sundayToSaturday.parseList(words[weekdayField], "")
-	return err == nil
-}
-
-// WithEarlierDays returns s, which was parsed from text, with the days that engines before command set 11 gave it. For
-// them, "*/2" was no wildcard, and "1,*" was one.
-func (s Schedule) WithEarlierDays(text string) Schedule {
-	isWild := func(list string) bool {
-		items := strings.Split(list, ",")
-		return slices.Contains(items, "*") || slices.Contains(items, "*/1")
-	}
-	earlier := s
-	if IsNumeric(text) {
-		words := strings.Fields(text)
-		earlier.either = !isWild(words[dayField]) && !isWild(words[weekdayField])
-	}
-	if !earlier.occurs() {
-		return s // Next would search forever
-	}
-	return earlier
 }
