@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"regexp"
 	"slices"
 
 	"orch/engine/api"
@@ -31,13 +30,12 @@ func ListsNetwork(n *api.Node, name string) bool {
 	return slices.Contains(Runtime(n, api.RuntimeDocker).GetNetworks(), name)
 }
 
+// IsDockerNetwork reports whether a stack expects a network to exist in Docker. External alone doesn't tell, because it
+// is also set for a network of another stack.
+func IsDockerNetwork(n *api.NetworkSpec) bool { return n.External && !IsInOtherStack(n.Name) }
+
 // HasDockerNames reports whether the name of an external network means one on which Docker gives names to containers.
 func HasDockerNames(network string) bool {
 	isPredefined := network == "host" || network == "none" || network == "bridge"
 	return !isPredefined && !IsInOtherStack(network)
 }
-
-var composeProject = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
-
-// IsComposeProject reports whether a service's compose_project may have this value.
-func IsComposeProject(name string) bool { return composeProject.MatchString(name) }

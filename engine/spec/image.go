@@ -1,54 +1,25 @@
 package spec
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
 )
 
-// Tag returns an image's name as a playbook gives it, without the digest that a release adds to it.
+// Tag returns an image's name without its digest: "nginx:1" for "nginx:1@sha256:...".
 func Tag(image string) string {
-	tag, _, _ := strings.Cut(image, "@")
-	return tag
+	name, _, _ := strings.Cut(image, "@")
+	return name
 }
 
-// ComposeLabel is the label of a stack that is run from a Compose file. Its value is the project's name.
-const ComposeLabel = "compose.project"
-
-// CorrectedLabel is a label that the Compose importer gives to services. Code tests it to see whether a service comes
-// from a Compose file and has the present translation. Services that still have the translation of orch 0.1.0 lack it.
-// Its name has no dot, because such a label would need a grant.
-const CorrectedLabel = "orch-compose"
-
-// IsFromComposeFile reports whether a Compose file has declared a stack or a service, which may be a nil pointer.
-func IsFromComposeFile(s interface{ GetOrigin() string }) bool {
-	file, _, _ := strings.Cut(strings.ToLower(s.GetOrigin()), ":")
-	return strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml")
-}
-
-// UnmountedDataHint returns a hint about the paths where an image keeps data and its service mounts nothing, or "" if
-// they are scratch paths or a Compose file has asked for that. stack may be nil.
-func UnmountedDataHint(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) string {
-	paths = slices.DeleteFunc(slices.Clone(paths), api.IsScratchPath)
-	// A service with this label gets volumes for such paths, unless its Compose file has turned that off.
-	if len(paths) == 0 || svc.Labels[CorrectedLabel] != "" {
-		return ""
-	}
-	advice := ": mount a volume there, or tmpfs() if it may be lost"
-	if IsFromComposeFile(stack) {
-		advice = ", as an earlier version of orch deployed it; the next change of the service's image or environment " +
-			"gives it a volume, and asks before it deletes the present data"
-	}
-	return fmt.Sprintf("its image's data in %s is deleted with each task%s", strings.Join(paths, " and "), advice)
-}
+// HasDigest reports whether an image's name includes a digest.
+func HasDigest(image string) bool { return strings.Contains(image, "@") }
 
 // HasMutableTag reports whether a task's image comes from a registry and is named by a tag alone, which may
 // refer to another image tomorrow.
 func HasMutableTag(t *api.TaskSpec) bool {
 	isFromRegistry := t.GetRuntime() == api.RuntimeDocker && t.Build == nil && t.Pull != api.PullNever
-	return isFromRegistry && t.Image == Tag(t.Image)
+	return isFromRegistry && !HasDigest(t.Image)
 }
 
 // KeptImage returns the image that a service keeps from the stack's previous release, so that a moved
@@ -82,4 +53,13 @@ func PreviousImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 		}
 	}
 	return found
+}
+
+// ShortImage returns a task's image for tables: without a registry's digest, but with the short id of a build, which
+// has no tag that tells its images apart.
+func ShortImage(image string) string {
+	if strings.HasPrefix(image, "build:") && !strings.Contains(image, "@sha256:") {
+		return image
+	}
+	return Tag(image)
 }

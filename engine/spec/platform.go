@@ -2,7 +2,6 @@ package spec
 
 import (
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 )
@@ -39,13 +38,4 @@ func MissingPlatform(t *api.TaskSpec, n *api.Node) string {
 // CanRun reports whether a node satisfies the constraints of a service, which has an image for its platform.
 func CanRun(s *api.ServiceSpec, n *api.Node) bool {
 	return Fits(s, n) && MissingPlatform(s.GetTask(), n) == ""
-}
-
-// ShortImage returns a task's image for tables: without a registry's digest, but with the short id of a build, which
-// has no tag that tells its images apart.
-func ShortImage(image string) string {
-	if strings.HasPrefix(image, "build:") && !strings.Contains(image, "@sha256:") {
-		return image
-	}
-	return Tag(image)
 }

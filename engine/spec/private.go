@@ -117,7 +117,7 @@ func (p *Private) addConfigs(configs []*api.ConfigSpec) {
 // version didn't record who may read them. Such services lack CorrectedLabel.
 func (p *Private) addUnknownModes(s *api.StackSpec) {
 	for _, svc := range s.Services {
-		if s.Labels[ComposeLabel] != "" && svc.Labels[CorrectedLabel] == "" {
+		if s.Labels[ComposeLabel] != "" && !HasComposeSemantics(svc) {
 			for _, f := range svc.Task.GetConfigs() {
 				p.digests[f.Digest] = true
 			}

@@ -12,7 +12,7 @@ import (
 // ProjectVolume returns the volume of a service's mount if it follows a folder of a Compose project, or else nil. The
 // files of a playbook's volume only reach its new copies.
 func ProjectVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount) *api.VolumeSpec {
-	if m.Type == api.MountVolume && svc.Labels[CorrectedLabel] != "" { // the Compose importer sets this label
+	if m.Type == api.MountVolume && HasComposeSemantics(svc) {
 		if vol := DeclaredVolume(stack, m.Source); len(vol.GetFiles()) > 0 {
 			return vol
 		}
