@@ -13,11 +13,11 @@ import (
 
 // Diff returns the fields in which two messages of one type differ, in the schema's order. A nil pointer of that type
 // counts as an empty message, but an untyped nil panics. The elements of a list of messages are matched by their names
-// (see key), and the entries of a map by their keys. Other lists are compared as a whole.
+// (see elementKey), and the entries of a map by their keys. Other lists are compared as a whole.
 //
-// An origin is the place in a playbook that declares a message. Origins aren't compared, but each change gets that of
-// the innermost message around it that the new side has. So a removed port points to its service, since its own line is
-// gone. If that message only has an origin on the old side, the old origin is used.
+// An origin is the place in a playbook that declares a message. Origins aren't compared, but each change gets the
+// origin of the innermost message around it that the new side has. So a removed port points to its service, since its
+// own line is gone. If that message only has an origin on the old side, the old origin is used.
 func Diff(old, new proto.Message) []*api.FieldChange {
 	d := differ{}
 	d.message("", old.ProtoReflect(), new.ProtoReflect(), "")
@@ -38,7 +38,7 @@ func (d *differ) message(path string, old, new protoreflect.Message, origin stri
 		if f.Name() == originField {
 			continue
 		}
-		at := join(path, f)
+		at := fieldPath(path, f)
 		a := old.Get(f)
 		b := new.Get(f)
 		switch {
@@ -69,28 +69,28 @@ func (d *differ) message(path string, old, new protoreflect.Message, origin stri
 func (d *differ) mapping(path string, f protoreflect.FieldDescriptor, old, new protoreflect.Map, origin string) {
 	for _, k := range sortedKeys(old) {
 		if !new.Has(k) {
-			d.add(fmt.Sprintf("%s[%s]", path, k.String()), text(f.MapValue(), old.Get(k)), "", origin)
+			d.add(fmt.Sprintf("%s[%s]", path, k.String()), valueText(f.MapValue(), old.Get(k)), "", origin)
 		}
 	}
 	for _, k := range sortedKeys(new) {
 		oldText := ""
 		if old.Has(k) {
-			oldText = text(f.MapValue(), old.Get(k))
+			oldText = valueText(f.MapValue(), old.Get(k))
 		}
-		if newText := text(f.MapValue(), new.Get(k)); newText != oldText {
+		if newText := valueText(f.MapValue(), new.Get(k)); newText != oldText {
 			d.add(fmt.Sprintf("%s[%s]", path, k.String()), oldText, newText, origin)
 		}
 	}
 }
 
 func (d *differ) list(path string, old, new protoreflect.List, origin string) {
-	oldKeys := keys(old)
+	oldKeys := elementKeys(old)
 	oldByKey := map[string]protoreflect.Message{}
 	for i, k := range oldKeys {
 		oldByKey[k] = old.Get(i).Message()
 	}
 	inNew := map[string]bool{}
-	for i, k := range keys(new) {
+	for i, k := range elementKeys(new) {
 		element := new.Get(i).Message()
 		inNew[k] = true
 		at := fmt.Sprintf("%s[%s]", path, k)
@@ -107,13 +107,13 @@ func (d *differ) list(path string, old, new protoreflect.List, origin string) {
 	}
 }
 
-// keys returns the names of the elements of a list; duplicates of a name get a number: "80",
+// elementKeys returns the names of the elements of a list; duplicates of a name get a number: "80",
 // "80#2".
-func keys(l protoreflect.List) []string {
+func elementKeys(l protoreflect.List) []string {
 	all := make([]string, l.Len())
 	times := map[string]int{}
 	for i := range all {
-		k := key(l.Get(i).Message(), i)
+		k := elementKey(l.Get(i).Message(), i)
 		times[k]++
 		// The second "80" becomes "80#2". This is a loop because an earlier element may really be named "80#2".
 		for times[k] > 1 {
@@ -125,9 +125,9 @@ func keys(l protoreflect.List) []string {
 	return all
 }
 
-// key returns the name of the element at index i of a list of messages. For most types, that is the first identifying
-// field that is set, or else the index. A UDP port gets a suffix, because TCP may use the same number.
-func key(m protoreflect.Message, i int) string {
+// elementKey returns the name of the element at index i of a list of messages. For most types, that is the first
+// identifying field that is set, or else the index. A UDP port gets a suffix, because TCP may use the same number.
+func elementKey(m protoreflect.Message, i int) string {
 	switch m := m.Interface().(type) {
 	case *api.RouteSpec:
 		return m.Host + strings.TrimSuffix(m.Path, "/")
@@ -148,7 +148,7 @@ func key(m protoreflect.Message, i int) string {
 	return fmt.Sprint(i)
 }
 
-func join(path string, f protoreflect.FieldDescriptor) string {
+func fieldPath(path string, f protoreflect.FieldDescriptor) string {
 	if path == "" {
 		return string(f.Name())
 	}
@@ -163,13 +163,13 @@ func originOf(m protoreflect.Message) string {
 }
 
 // hasFields reports whether a field holds a single message whose own fields are compared one by one.
-func hasFields(f protoreflect.FieldDescriptor) bool { return isSingleMessage(f) && !isLeaf(f) }
+func hasFields(f protoreflect.FieldDescriptor) bool { return isSingleMessage(f) && !isTimeValue(f) }
 
 func isSingleMessage(f protoreflect.FieldDescriptor) bool {
 	return !f.IsList() && !f.IsMap() && f.Kind() == protoreflect.MessageKind
 }
 
-// isLeaf reports whether the messages of a field count as single values, as durations and times do.
-func isLeaf(f protoreflect.FieldDescriptor) bool {
+// isTimeValue reports whether the messages of a field count as single values, as durations and times do.
+func isTimeValue(f protoreflect.FieldDescriptor) bool {
 	return f.Message().FullName() == "google.protobuf.Duration" || f.Message().FullName() == "google.protobuf.Timestamp"
 }

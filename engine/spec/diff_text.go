@@ -14,7 +14,7 @@ func fieldText(m protoreflect.Message, f protoreflect.FieldDescriptor) string {
 	if !isPresent(m, f) {
 		return ""
 	}
-	return text(f, m.Get(f))
+	return valueText(f, m.Get(f))
 }
 
 func listText(f protoreflect.FieldDescriptor, l protoreflect.List) string {
@@ -23,13 +23,13 @@ func listText(f protoreflect.FieldDescriptor, l protoreflect.List) string {
 	}
 	var all []json.RawMessage
 	for i := range l.Len() {
-		all = append(all, json.RawMessage(text(f, l.Get(i))))
+		all = append(all, json.RawMessage(valueText(f, l.Get(i))))
 	}
 	return plainJSON(all)
 }
 
-// text returns a value as JSON.
-func text(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
+// valueText returns a value as JSON.
+func valueText(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	switch f.Kind() {
 	case protoreflect.MessageKind:
 		return messageText(v.Message())

@@ -59,7 +59,7 @@ func edit(m protoreflect.Message, path, value string) error {
 		m.Clear(f)
 		return nil
 	}
-	parsed, err := parse(m, f, value)
+	parsed, err := parseField(m, f, value)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func editMapEntry(m protoreflect.Message, f protoreflect.FieldDescriptor, key, v
 		m.Mutable(f).Map().Clear(mapKey)
 		return nil
 	}
-	parsed, err := parse(m, f, fmt.Sprintf("{%s: %s}", quote(key), literal(f.MapValue(), value)))
+	parsed, err := parseField(m, f, fmt.Sprintf("{%s: %s}", quote(key), quoteIfNeeded(f.MapValue(), value)))
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, re
 		return fmt.Errorf("%s has no elements with names", f.Name())
 	}
 	list := m.Mutable(f).List()
-	at := slices.Index(keys(list), key)
+	at := slices.Index(elementKeys(list), key)
 	switch {
 	case rest != "" && at < 0:
 		return fmt.Errorf("there is no %s[%s]", f.Name(), key)
@@ -103,7 +103,7 @@ func editElement(m protoreflect.Message, f protoreflect.FieldDescriptor, key, re
 		removeElement(list, at)
 		return nil
 	}
-	parsed, err := parse(m, f, "["+value+"]")
+	parsed, err := parseField(m, f, "["+value+"]")
 	switch {
 	case err != nil:
 		return err
@@ -125,26 +125,26 @@ func removeElement(list protoreflect.List, at int) {
 	list.Truncate(last)
 }
 
-// parse returns a message like m with one field, whose value is given in JSON.
-func parse(m protoreflect.Message, f protoreflect.FieldDescriptor, value string) (protoreflect.Message, error) {
+// parseField returns a message like m with one field, whose value is given in JSON.
+func parseField(m protoreflect.Message, f protoreflect.FieldDescriptor, value string) (protoreflect.Message, error) {
 	out := m.New()
 	if f.Name() == "params_json" { // as Diff shows it
 		out.Set(f, protoreflect.ValueOfString(value))
 		return out, nil
 	}
 	if !f.IsMap() && !f.IsList() {
-		value = literal(f, value)
+		value = quoteIfNeeded(f, value)
 	}
 	text := fmt.Sprintf("{%s: %s}", quote(string(f.Name())), value)
 	if err := protojson.Unmarshal([]byte(text), out.Interface()); err != nil {
-		return nil, fmt.Errorf("it is not a %s", expected(f))
+		return nil, fmt.Errorf("it is not a %s", describeType(f))
 	}
 	return out, nil
 }
 
-// literal returns a value as JSON, though texts may be written without quotes.
-func literal(f protoreflect.FieldDescriptor, value string) string {
-	isTime := f.Kind() == protoreflect.MessageKind && isLeaf(f)
+// quoteIfNeeded returns a value as JSON, though texts may be written without quotes.
+func quoteIfNeeded(f protoreflect.FieldDescriptor, value string) string {
+	isTime := f.Kind() == protoreflect.MessageKind && isTimeValue(f)
 	needsQuotes := f.Kind() == protoreflect.StringKind || isTime
 	isQuoted := strings.HasPrefix(value, `"`) && json.Valid([]byte(value))
 	if needsQuotes && !isQuoted {
@@ -153,11 +153,11 @@ func literal(f protoreflect.FieldDescriptor, value string) string {
 	return value
 }
 
-func expected(f protoreflect.FieldDescriptor) string {
+func describeType(f protoreflect.FieldDescriptor) string {
 	switch {
 	case f.IsList():
 		return `list in JSON, such as ["a", "b"]`
-	case f.IsMap(), f.Kind() == protoreflect.MessageKind && !isLeaf(f):
+	case f.IsMap(), f.Kind() == protoreflect.MessageKind && !isTimeValue(f):
 		return "JSON object with the fields that `orch service inspect` shows"
 	case f.Kind() == protoreflect.MessageKind:
 		return "duration, such as 1.5s"

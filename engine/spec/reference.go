@@ -130,3 +130,18 @@ func (v *validator) checkOtherStacksNetwork(n *api.NetworkSpec, origin string) {
 		v.problem(origin, "network %q belongs to this stack: use network(%q), without external", n.Name, name)
 	}
 }
+
+// ServiceID returns the id of a service, which is unique in the cluster: "tick/influxdb". A service
+// of another stack is referred to by its id, which is returned as it is.
+func ServiceID(stack, service string) string {
+	if IsInOtherStack(service) {
+		return service
+	}
+	return stack + "/" + service
+}
+
+// SplitServiceID is the inverse of ServiceID.
+func SplitServiceID(id string) (stack, service string) {
+	stack, service, _ = strings.Cut(id, "/")
+	return stack, service
+}

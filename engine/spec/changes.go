@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -27,10 +26,10 @@ func Changes(old, new *api.StackSpec) []*api.Change {
 		})
 	}
 	all = append(all, serviceChanges(old.Services, new.Services)...)
-	all = append(all, compare(old.Networks, new.Networks, kind[*api.NetworkSpec]("network"), nil)...)
-	all = append(all, compare(old.Volumes, new.Volumes, kind[*api.VolumeSpec]("volume"), nil)...)
+	all = append(all, objectChanges(old.Networks, new.Networks, "network")...)
+	all = append(all, objectChanges(old.Volumes, new.Volumes, "volume")...)
 	all = append(all, secretChanges(old.Secrets, new.Secrets)...)
-	configs := compare(old.Configs, new.Configs, kind[*api.ConfigSpec]("config"), nil)
+	configs := objectChanges(old.Configs, new.Configs, "config")
 	// Only an update shows a config's content. The search for private configs reads every file, so it is skipped
 	// otherwise.
 	showsContent := slices.ContainsFunc(configs, func(c *api.Change) bool { return c.Action == api.ChangeUpdate })
@@ -40,19 +39,21 @@ func Changes(old, new *api.StackSpec) []*api.Change {
 	return append(all, configs...)
 }
 
-func serviceChanges(old, new []*api.ServiceSpec) []*api.Change {
-	all := compare(old, new, kindOf, serviceEffect)
-	for _, c := range all {
-		if c.Action == api.ChangeUpdate {
-			c.Fields = autoscaleFields(Find(old, c.Name), Find(new, c.Name), c.Fields)
+func serviceChanges(old, new []*api.ServiceSpec) (all []*api.Change) {
+	for _, d := range differences(old, new) {
+		d.change.Kind = kindOf(cmp.Or(d.new, d.old))
+		d.change.Effect = serviceEffect(d.old, d.new)
+		if d.change.Action == api.ChangeUpdate {
+			d.change.Fields = autoscaleFields(d.old, d.new, d.change.Fields)
 		}
+		all = append(all, d.change)
 	}
 	return all
 }
 
 // secretChanges marks generated secrets whose length changed: existing values are kept.
 func secretChanges(old, new []*api.SecretSpec) []*api.Change {
-	all := compare(old, new, kind[*api.SecretSpec]("secret"), nil)
+	all := objectChanges(old, new, "secret")
 	for _, c := range all {
 		for _, f := range c.Fields {
 			if f.Path == "generate" && f.Old != "" && f.New != "" {
@@ -69,44 +70,45 @@ type object interface {
 	GetOrigin() string
 }
 
-// compare returns the changes between two lists of objects, which it matches by name. effect says what creating or
-// updating one does to tasks, and gets nil as the old version of a new one. It is nil for objects without tasks.
-func compare[T object](old, new []T, kind func(T) string, effect func(old, new T) string) []*api.Change {
+// objectChanges returns the changes to objects that have no tasks.
+func objectChanges[T object](old, new []T, kind string) (all []*api.Change) {
+	for _, d := range differences(old, new) {
+		d.change.Kind = kind
+		d.change.Effect = api.EffectNone
+		all = append(all, d.change)
+	}
+	return all
+}
+
+// difference is an object that is created (old is nil), deleted (new is nil) or updated.
+type difference[T object] struct {
+	old, new T
+	change   *api.Change // without its kind and effect
+}
+
+// differences matches two lists of objects by name. Deletions come last.
+func differences[T object](old, new []T) (all []difference[T]) {
 	oldByName := map[string]T{}
 	for _, o := range old {
 		oldByName[o.GetName()] = o
 	}
 	inNew := map[string]bool{}
-	var all []*api.Change
 	for _, next := range new {
 		inNew[next.GetName()] = true
-		c := &api.Change{
-			Action: api.ChangeCreate, Kind: kind(next), Name: next.GetName(),
-			Origin: next.GetOrigin(), Effect: api.EffectNone,
-		}
-		o, ok := oldByName[next.GetName()] // nil for a new object
-		if ok {
+		c := &api.Change{Action: api.ChangeCreate, Name: next.GetName(), Origin: next.GetOrigin()}
+		previous, existed := oldByName[next.GetName()]
+		if existed {
 			c.Action = api.ChangeUpdate
-			c.Fields = Diff(o, next)
-			if len(c.Fields) == 0 {
-				continue
-			}
+			c.Fields = Diff(previous, next)
 		}
-		if effect != nil {
-			c.Effect = effect(o, next)
+		if !existed || len(c.Fields) > 0 {
+			all = append(all, difference[T]{old: previous, new: next, change: c})
 		}
-		all = append(all, c)
 	}
 	for _, o := range old {
 		if !inNew[o.GetName()] {
-			c := &api.Change{
-				Action: api.ChangeDelete, Kind: kind(o), Name: o.GetName(),
-				Origin: o.GetOrigin(), Effect: api.EffectNone, Kept: isKept(o),
-			}
-			if effect != nil {
-				c.Effect = api.EffectStop
-			}
-			all = append(all, c)
+			c := &api.Change{Action: api.ChangeDelete, Name: o.GetName(), Origin: o.GetOrigin(), Kept: isKept(o)}
+			all = append(all, difference[T]{old: o, change: c})
 		}
 	}
 	return all
@@ -125,9 +127,6 @@ func isKept(o object) bool {
 	return false
 }
 
-// kind returns an argument of compare for objects that all have the same kind.
-func kind[T any](name string) func(T) string { return func(T) string { return name } }
-
 func kindOf(s *api.ServiceSpec) string {
 	if s.Mode == api.ModeJob {
 		return api.KindJob
@@ -139,6 +138,8 @@ func serviceEffect(old, new *api.ServiceSpec) string {
 	switch {
 	case old == nil:
 		return api.EffectStart
+	case new == nil:
+		return api.EffectStop
 	case Version(old.Task) != Version(new.Task) || old.Mode != new.Mode:
 		return api.EffectRollout
 	case !SameRevision(old, new):
@@ -158,19 +159,4 @@ func stackOnly(s *api.StackSpec) *api.StackSpec {
 		Name: s.Name, OnFailure: s.OnFailure, MaxParallel: s.MaxParallel, Labels: s.Labels, Notify: s.Notify,
 		Ttl: s.Ttl,
 	}
-}
-
-// ServiceID returns the id of a service, which is unique in the cluster: "tick/influxdb". A service
-// of another stack is referred to by its id, which is returned as it is.
-func ServiceID(stack, service string) string {
-	if IsInOtherStack(service) {
-		return service
-	}
-	return stack + "/" + service
-}
-
-// SplitServiceID is the inverse of ServiceID.
-func SplitServiceID(id string) (stack, service string) {
-	stack, service, _ = strings.Cut(id, "/")
-	return stack, service
 }
