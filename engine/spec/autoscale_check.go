@@ -101,17 +101,16 @@ func (v *validator) checkAutoscale(s *api.ServiceSpec) {
 		refuse("its process listens on the published port %d itself, so the ingress can't count or hold its requests: "+
 			"publish another port than the target, or use a route", bypassedPort(s))
 	case a.Max > 1:
-		// Data only lets the service scale if the stack has chosen how many copies it has. This leaves the volumes and
-		// folders without such a choice.
-		if data := slices.DeleteFunc(v.dataOf(s), v.hasCopies); len(data) > 0 {
+		// Data only lets the service scale if the stack has chosen how many copies it has.
+		if undecided := slices.DeleteFunc(v.dataOf(s), v.hasChosenCopies); len(undecided) > 0 {
 			kind := "volume"
-			if data[0].Kind == api.VolumeFolder {
+			if undecided[0].Kind == api.VolumeFolder {
 				kind = "folder"
 			}
 			refuse("its %s %q stays on one node, so it may only sleep: write autoscale(min = 0, max = 1), or set "+
 				"pin = False if its tasks don't need the same data; to scale it, set "+
 				`copies = "one" to run all tasks on one node with the same files, or copies = "per_node" for `+
-				"separate copies", kind, data[0].Name)
+				"separate copies", kind, undecided[0].Name)
 		}
 	}
 }

@@ -18,7 +18,7 @@ type Build struct {
 	Services []*api.ServiceSpec
 }
 
-// BuildKey identifies a build among those of its stack: equal declarations have the same key.
+// BuildKey identifies a build within its stack: equal declarations have the same key.
 func BuildKey(b *api.BuildSpec) string { return Hash(WithoutCaches(b))[:12] }
 
 // BuildName returns what TaskSpec.image says for a build: "build:.", "build:api/Dockerfile.prod" or "build:app:dev".

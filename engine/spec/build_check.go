@@ -19,7 +19,7 @@ import (
 // maxBuild is the size of a build's declaration, in bytes. Each assignment of a task carries it.
 const maxBuild = 64 << 10
 
-// architectures are those of Linux, as Go and images name them.
+// architectures lists Linux's architectures, as Go and images name them.
 var architectures = strings.Fields(
 	"386 amd64 arm arm64 loong64 mips mips64 mips64le mipsle ppc64 ppc64le riscv64 s390x")
 

@@ -10,8 +10,8 @@ import (
 // Contradict reports whether the constraints of two services keep them apart in any cluster. It only compares
 // constraints with a single == or !=.
 func Contradict(a, b *api.ServiceSpec) bool {
-	for _, x := range plainTerms(a) {
-		for _, y := range plainTerms(b) {
+	for _, x := range equalityTerms(a) {
+		for _, y := range equalityTerms(b) {
 			if x.contradicts(y) {
 				return true
 			}
@@ -33,14 +33,14 @@ func (t term) contradicts(other term) bool {
 
 // NamesOneNode reports whether the constraints of a service allow only one node in any cluster.
 func NamesOneNode(svc *api.ServiceSpec) bool {
-	return slices.ContainsFunc(plainTerms(svc), func(t term) bool {
+	return slices.ContainsFunc(equalityTerms(svc), func(t term) bool {
 		isUniqueKey := t.key == "node.id" || t.key == "node.name" || t.key == "node.hostname"
 		return t.op == "==" && isUniqueKey
 	})
 }
 
-// plainTerms returns the constraints of a service that consist of a single term with == or !=.
-func plainTerms(svc *api.ServiceSpec) (all []term) {
+// equalityTerms returns the constraints of a service that consist of a single term with == or !=.
+func equalityTerms(svc *api.ServiceSpec) (all []term) {
 	for _, text := range svc.GetPlacement().GetConstraints() {
 		c, err := ParseConstraint(text)
 		if err != nil || len(c.terms) != 1 {

@@ -24,8 +24,8 @@ func SetFolderCopies(svc *api.ServiceSpec, m *api.Mount, copies string) {
 	svc.FolderCopies[m.Target] = copies
 }
 
-// hasCopies reports whether the stack has chosen the copies of some data.
-func (v *validator) hasCopies(d Data) bool {
+// hasChosenCopies reports whether the stack has chosen the copies of some data.
+func (v *validator) hasChosenCopies(d Data) bool {
 	for _, svc := range v.spec.Services {
 		for _, m := range svc.Task.GetMounts() {
 			if CopiesOf(v.spec, svc, m) != "" && SourceOf(v.spec, svc.Name, m) == d.Name {
@@ -48,7 +48,7 @@ func (v *validator) checkCopies() {
 			}
 			kind := "folder"
 			origin := cmp.Or(m.Origin, svc.Origin)
-			isPinned := mayHoldData(m)
+			isPinned := isDataFolder(m)
 			if m.Type == api.MountVolume {
 				kind = "volume"
 				isPinned = IsLocal(DeclaredVolume(v.spec, m.Source))

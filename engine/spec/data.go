@@ -26,7 +26,7 @@ type Data struct {
 // DataOf returns the data that ties a task of a service to its node, sorted by name; sidecars have the mounts of their
 // task. The task may be of an earlier release than the stack: a volume that the stack doesn't declare counts as a
 // managed one. Tasks whose data has a name in common, with placeholders filled in, have to run on one node.
-// folders are those of the stack.
+// folders is FoldersOf(stack).
 func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskSpec) []Data {
 	var all []Data
 	for _, m := range t.GetMounts() {
@@ -47,12 +47,12 @@ func DataOf(stack *api.StackSpec, folders *Folders, service string, t *api.TaskS
 				d.Formerly = vol.GetFormerly()
 			}
 			all = append(all, d)
-		case mayHoldData(m): // a bind mount, unless it is unpinned, a system path, or named after the task's id
+		case isDataFolder(m):
 			if !m.ReadOnly {
 				all = append(all, Data{Kind: api.VolumeFolder, Name: name, Writes: true, Shared: m.Shared})
 			}
 			// Even a task that only reads /srv has to run where another service writes to /srv/uploads.
-			all = append(all, folders.writtenNear(service, name)...)
+			all = append(all, folders.writtenByOthers(service, name)...)
 		}
 	}
 	// A task may reach the same data through several mounts. The strongest use sorts first, and only that is kept.

@@ -14,15 +14,15 @@ func CheckVolumeFiles(v *api.VolumeSpec) string {
 	if len(v.Files) == 0 {
 		return ""
 	}
-	if v.External || v.Unpinned || api.OptionsHash(v.Driver, v.Options) != plainOptions {
+	if v.External || v.Unpinned || api.OptionsHash(v.Driver, v.Options) != defaultOptionsHash {
 		return "only a volume without external, driver, options and pin can start with files, because any other " +
 			"may have data already"
 	}
 	return ""
 }
 
-// plainOptions is the hash of a volume with the default driver and no options.
-var plainOptions = api.OptionsHash("", nil)
+// defaultOptionsHash is the hash of a volume with the default driver and no options.
+var defaultOptionsHash = api.OptionsHash("", nil)
 
 // checkFiles checks the files of volumes and of whole folders, and the flags of tmpfs mounts.
 func (v *validator) checkFiles() {

@@ -24,7 +24,7 @@ func FoldersOf(stack *api.StackSpec) *Folders {
 			continue
 		}
 		for _, m := range svc.Task.GetMounts() {
-			if !m.ReadOnly && mayHoldData(m) {
+			if !m.ReadOnly && isDataFolder(m) {
 				path := SourceOf(stack, svc.Name, m)
 				f.writers[path] = append(f.writers[path], svc.Name)
 			}
@@ -34,8 +34,8 @@ func FoldersOf(stack *api.StackSpec) *Folders {
 	return f
 }
 
-// writtenNear returns the folders that other services write to, and that overlap with a path that a service mounts.
-func (f *Folders) writtenNear(service, mounted string) (all []Data) {
+// writtenByOthers returns the folders that other services write to, and that overlap with a path that a service mounts.
+func (f *Folders) writtenByOthers(service, mounted string) (all []Data) {
 	if f.global[service] {
 		return nil
 	}

@@ -67,7 +67,7 @@ func removeImageVolume(stack *api.StackSpec, svc *api.ServiceSpec, m *api.Mount)
 
 // addImageVolume mounts a volume at a path of a service, and declares it in the stack.
 func addImageVolume(stack *api.StackSpec, svc *api.ServiceSpec, target string) {
-	name := keptName(svc, target)
+	name := imageVolumeName(svc, target)
 	svc.Task.Mounts = append(svc.Task.Mounts, &api.Mount{
 		Type: api.MountVolume, Source: name, Target: target, FromImage: true, Origin: svc.Origin,
 	})
@@ -96,9 +96,9 @@ func isDeclaredAt(t *api.TaskSpec, target string) bool {
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)
 
-// keptName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change, or
+// imageVolumeName returns the name of the volume for a path, such as "db-data-1a2b3c-{slot}". It must never change, or
 // services would start on empty volumes. A global service needs no slot in it, as it has a copy on each node anyway.
-func keptName(svc *api.ServiceSpec, target string) string {
+func imageVolumeName(svc *api.ServiceSpec, target string) string {
 	readable := notInName.ReplaceAllString(svc.Name+"-"+path.Base(target), "-")
 	sum := sha256.Sum256([]byte(svc.Name + ":" + target))
 	name := fmt.Sprintf("%s-%x", strings.TrimRight(readable[:min(len(readable), 48)], "-"), sum[:3])

@@ -38,8 +38,8 @@ var foreignFileSystems = []string{
 	"ceph", "cifs", "davfs", "glusterfs", "lustre", "nfs", "nfs3", "nfs4", "ramfs", "smb3", "smbfs", "sshfs", "tmpfs",
 }
 
-// mayHoldData reports whether a mount is a path of the host in which tasks may keep data from one to the next.
-func mayHoldData(m *api.Mount) bool {
+// isDataFolder reports whether a mount is a path of the host in which tasks may keep data from one to the next.
+func isDataFolder(m *api.Mount) bool {
 	if m.Type != api.MountBind || m.Unpinned || strings.Contains(m.Source, api.TaskPlaceholder("id")) {
 		return false
 	}

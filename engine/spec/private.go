@@ -22,7 +22,7 @@ import (
 //
 // The config of a file in a folder is named FOLDER/PATH.
 
-// Withheld replaces the content of a private config. Its digest stays that of the real content.
+// Withheld replaces the content of a private config. The config keeps the digest of its real content.
 const Withheld = "(private)"
 
 // Private is the set of a stack's private configs. No plan shows their content, and only those who may deploy the stack

@@ -98,7 +98,7 @@ func (v *validator) checkReferences() {
 	}
 }
 
-// checkNetworks checks the networks of the stack, and how it refers to those of others.
+// checkNetworks checks the networks of the stack, and how it refers to other stacks' networks.
 func (v *validator) checkNetworks() {
 	for _, s := range v.spec.Services {
 		if s.ComposeProject != "" && !IsComposeProject(s.ComposeProject) {

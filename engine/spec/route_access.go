@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -12,7 +11,7 @@ import (
 	"orch/engine/api"
 )
 
-// The checks of forward_auth, cors and rate_limit. Each returns the parameter that is wrong and why, or "".
+// The checks of forward_auth and rate_limit. Each returns the parameter that is wrong and why, or "".
 
 // ForwardAuthProblem checks a route's forward_auth, apart from whether its service exists.
 func ForwardAuthProblem(a *api.ForwardAuth) (param, problem string) {
@@ -20,7 +19,7 @@ func ForwardAuthProblem(a *api.ForwardAuth) (param, problem string) {
 		switch {
 		case !isToken(name) || strings.Contains(name, "*"):
 			return "copy_headers", fmt.Sprintf(`copy_headers: %q is not a header name such as "Remote-User"`, name)
-		case slices.Contains(uncopied, strings.Map(foldHeader, name)):
+		case slices.Contains(reservedHeaders, strings.Map(foldHeader, name)):
 			return "copy_headers", fmt.Sprintf("copy_headers: nodes set %s themselves; remove it", name)
 		}
 	}
@@ -99,69 +98,10 @@ func foldHeader(c rune) rune {
 	return '-'
 }
 
-// uncopied are the header fields that frame a request, or in which nodes describe the client.
-var uncopied = []string{
+// reservedHeaders are the header fields that frame a request, or in which nodes describe the client.
+var reservedHeaders = []string{
 	"connection", "content-length", "host", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade",
 	"forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "client-cert",
-}
-
-// CorsProblem checks a route's cors.
-func CorsProblem(c *api.Cors) (param, problem string) {
-	hasOtherArguments := len(c.Methods)+len(c.Headers)+len(c.Expose) > 0 || c.Credentials || c.MaxAge != nil
-	if len(c.Origins) == 0 && hasOtherArguments {
-		return "origins", "without origins, the tasks set the CORS headers: add origins, or remove the other arguments"
-	}
-	for _, origin := range c.Origins {
-		switch usual := canonicalOrigin(origin); {
-		case origin == "*" && c.Credentials:
-			return "origins", `origins: "*" with credentials would let every site act as your users; list the origins`
-		case origin == "*":
-			continue
-		case usual == "":
-			return "origins", fmt.Sprintf(`origins: %q is not an origin such as "https://app.example.com"`, origin)
-		case usual != origin:
-			return "origins", fmt.Sprintf("origins: browsers never send %q; write it as %q", origin, usual)
-		}
-	}
-	for _, list := range []struct {
-		param string
-		names []string
-	}{{"methods", c.Methods}, {"headers", c.Headers}, {"expose", c.Expose}} {
-		for _, name := range list.names {
-			if !isToken(name) {
-				return list.param, fmt.Sprintf("%s: %q is not a name; list each one separately", list.param, name)
-			}
-		}
-	}
-	for _, method := range c.Methods {
-		if upper := strings.ToUpper(method); upper != method {
-			return "methods", fmt.Sprintf("methods: write %q as %q", method, upper)
-		}
-	}
-	if c.Credentials && slices.Contains(c.Expose, "*") {
-		return "expose", `expose: browsers ignore "*" with credentials; list the headers`
-	}
-	return "", ""
-}
-
-// canonicalOrigin returns an origin as browsers write it (RFC 6454, section 6.2), or "" if it is none.
-func canonicalOrigin(origin string) string {
-	u, err := url.Parse(origin)
-	if err != nil || u.Scheme == "" || u.Hostname() == "" {
-		return ""
-	}
-	host, problem := RouteHost(u.Hostname())
-	if problem != "" {
-		if strings.Contains(u.Hostname(), "*") {
-			return "" // an invalid wildcard
-		}
-		// An origin may have a host that no route can have, such as an IP address.
-		host = strings.ToLower(strings.TrimSuffix(u.Host, ":"+u.Port()))
-	}
-	if port, _ := strconv.Atoi(u.Port()); port > 0 && port != defaultPorts[u.Scheme] {
-		host += ":" + strconv.Itoa(port)
-	}
-	return u.Scheme + "://" + host
 }
 
 // isToken reports whether a text can be a method or the name of a header field (RFC 9110, section 5.6.2).

@@ -100,9 +100,12 @@ func (v *validator) checkRouteTransfer(s *api.ServiceSpec, r *api.RouteSpec, ori
 	if name := r.TaskTls.GetServerName(); name != "" {
 		report(ServerNameProblem(name))
 	}
-	if r.Sticky == nil {
-		return
+	if r.Sticky != nil {
+		v.checkSticky(s, r, origin, report)
 	}
+}
+
+func (v *validator) checkSticky(s *api.ServiceSpec, r *api.RouteSpec, origin string, report func(problem string)) {
 	v.oneOf(origin, "route", r.Host, "same_site", r.Sticky.SameSite,
 		api.SameSiteLax, api.SameSiteStrict, api.SameSiteNone)
 	if r.Sticky.Cookie == "" {

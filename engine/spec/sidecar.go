@@ -42,7 +42,7 @@ func sidecarTasks(t *api.TaskSpec) (all []*api.TaskSpec) {
 	return all
 }
 
-// Programs returns a stack in which each sidecar is a service of its own, "web/proxy", beside that of its task. It
+// Programs returns a stack in which each sidecar is a service of its own, "web/proxy", after its task's service. It
 // shares the tasks with s, so their images can be set through it.
 func Programs(s *api.StackSpec) *api.StackSpec {
 	all := &api.StackSpec{Name: s.GetName()}

@@ -8,9 +8,9 @@ import (
 // MeshRange contains the addresses of the nodes in the cluster's own mesh.
 var MeshRange = netip.MustParsePrefix("10.192.0.0/16")
 
-// special ranges of IPv4 (RFC 6890) can't be used for a network, as kernels and routers treat them
+// reservedRanges of IPv4 (RFC 6890) can't be used for a network, as kernels and routers treat them
 // differently.
-var special = []struct {
+var reservedRanges = []struct {
 	prefix netip.Prefix
 	what   string
 }{
@@ -29,7 +29,7 @@ func subnetProblem(text string) string {
 	if text == "" || err != nil || !p.Addr().Is4() {
 		return "" // its form is checked elsewhere
 	}
-	for _, s := range special {
+	for _, s := range reservedRanges {
 		if s.prefix.Overlaps(p) {
 			return fmt.Sprintf("subnet %s overlaps %s (%s): choose one of 10.0.0.0/8, 172.16.0.0/12 or "+
 				"192.168.0.0/16, or none", text, s.prefix, s.what)
