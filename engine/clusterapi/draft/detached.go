@@ -210,9 +210,8 @@ func (c *mountCheck) lossOnReturn(svc *api.ServiceSpec) detachment {
 	loss := detachment{service: svc, instead: newMounts[0]}
 	for _, row := range c.view.VolumesOf(c.next.Name) {
 		wasItsData := outlivesService(row) && c.hasSlotOf(row, svc)
-		// A mount may get the same data back by naming its Docker volume as an external one (isAliasOf). Only the first
-		// new mount is checked for that.
-		if wasItsData && !c.isAliasOf(loss.instead, row) && c.mayHaveData(row) {
+		getsItBack := func(m *api.Mount) bool { return c.isAliasOf(m, row) }
+		if wasItsData && !slices.ContainsFunc(newMounts, getsItBack) && c.mayHaveData(row) {
 			loss.rows = append(loss.rows, row)
 		}
 	}

@@ -101,6 +101,8 @@ func TestDetached(t *testing.T) {
 		"renamed beside its copy":   {runs: "x c:shared @a, y c:shared @b", next: "x c:shared @a, z c:shared @b"},
 		"renamed to another copy": {runs: "x c:shared @a, y c:shared @b", next: "x c:shared @a, z c:shared @a",
 			want: `= z gets volume "c" at /0; its data is kept in volume "c" (2 KiB on b)`},
+		"stack that returns to its name in Docker": {runs: "db data", action: api.StackRemove,
+			next: "db logs ext:orch_app_data"},
 		"stack that returns": {runs: "db data", action: api.StackRemove, next: "db data logs"},
 	} {
 		t.Run(name, func(t *testing.T) {
