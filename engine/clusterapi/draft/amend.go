@@ -24,17 +24,17 @@ import (
 // draftOfRunning returns a draft of what a stack runs now, to be changed. Its spec is the Effective one, because a
 // failed release may have left services that differ from the current release.
 func draftOfRunning(v state.View, st *api.Stack) *Draft {
-	d := &Draft{Release: contentOf(current(v, st)), Base: st.Release}
+	d := &Draft{Release: contentOf(currentRelease(v, st)), Base: st.Release}
 	d.Release.Spec = proto.CloneOf(Effective(v, st))
-	d.keepConfined(v, st)
+	d.inheritConfinement(v, st)
 	d.setDivergedSources(v, st)
 	return d
 }
 
-// keepConfined makes a draft confined if the stack's newest release is, which means that it came from an operator who
-// is limited to some stacks. This holds even if the draft copies an older release. The newest release's services may
-// still run, and the current values of secrets, such as the URL of a webhook, may come from its operator.
-func (d *Draft) keepConfined(v state.View, st *api.Stack) {
+// inheritConfinement makes a draft confined if the stack's newest release is, which means that it came from an operator
+// who is limited to some stacks. This holds even if the draft copies an older release. The newest release's services
+// may still run, and the current values of secrets, such as the URL of a webhook, may come from its operator.
+func (d *Draft) inheritConfinement(v state.View, st *api.Stack) {
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, v.Release(st.Name, st.Release).GetConfinedTo())
 }
 
@@ -58,7 +58,7 @@ func (b *Builder) amend(
 	}
 	d := draftOfRunning(v, v.Stack(svc.Stack))
 	// The draft lacks the service if a release in progress is about to remove it. Then there is nothing to change.
-	if s := declared(d.Release, svc.Name); s != nil {
+	if s := serviceIn(d.Release, svc.Name); s != nil {
 		var err error
 		if d.Release.CausePhrase, err = change(d, s); err != nil {
 			return nil, refusal(Invalid, err)
@@ -122,22 +122,22 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 	return b.amend(ctx, id, func(d *Draft, svc *api.ServiceSpec) (*api.Phrase, error) {
 		svc.Task.Generation++ // this changes the version, and so replaces the tasks
 		// Only an image without a digest is resolved. With pull = "always", the digest is dropped for that purpose.
-		d.resolvesTags = func(name string) bool { return name == svc.Name }
+		d.serviceToResolve = svc.Name
 		if svc.Task.Pull == api.PullAlways {
-			unpin(svc.Task)
+			dropDigests(svc.Task)
 		}
 		return phrase.Restart(svc.Name), nil
 	})
 }
 
-// unpin removes the digests from the images that a task and its sidecars pull from registries.
-func unpin(t *api.TaskSpec) {
+// dropDigests removes the digests from the images that a task and its sidecars pull from registries.
+func dropDigests(t *api.TaskSpec) {
 	// A build's name also has an @, but that is followed by its id, which no registry could resolve.
 	if t.Build == nil {
 		t.Image = spec.Tag(t.Image)
 	}
 	for _, side := range t.Sidecars {
-		unpin(side.Task)
+		dropDigests(side.Task)
 	}
 }
 
@@ -155,7 +155,7 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 		}
 		var paths []string
 		for _, field := range fields {
-			recordChoice(svc, field.Path)
+			markAsExplicit(svc, field.Path)
 			paths = append(paths, field.Path)
 		}
 		return phrase.Update(svc.Name, strings.Join(paths, ", ")), nil
@@ -166,7 +166,7 @@ func (b *Builder) Update(ctx context.Context, id string, fields []*api.FieldChan
 func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.FieldChange) error {
 	before := proto.CloneOf(svc)
 	// The operator's values are checked against limits and grants, as a playbook's are.
-	d.newContent = true
+	d.hasNewContent = true
 	if err := spec.Edit(svc, fields); err != nil {
 		return err
 	}
@@ -182,16 +182,16 @@ func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.Field
 		return err
 	}
 	if svc.Task.GetImage() != before.Task.GetImage() {
-		d.resolvesTags = func(service string) bool { return service == before.Name }
+		d.serviceToResolve = before.Name
 		d.setSource(before.Name, nil) // the commit of the new image is unknown
 	}
 	return nil
 }
 
-// recordChoice marks a field as set by an operator, if orch would otherwise take its value for a default. A drain of
+// markAsExplicit marks a field as set by an operator, if orch would otherwise take its value for a default. A drain of
 // 10s looks like the default, which doesn't limit tasks that are scaled away. And followProjects would overwrite the
 // order of a policy that has OverlapIfUnwritten.
-func recordChoice(svc *api.ServiceSpec, field string) {
+func markAsExplicit(svc *api.ServiceSpec, field string) {
 	switch {
 	case field == "task.drain":
 		svc.FixedDrain = svc.Task.GetDrain().AsDuration() == spec.DefaultDrain
@@ -239,10 +239,10 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	d := draftOfRunning(v, st)
 	d.KeepStopped = st.Stopped
 	d.Release.CausePhrase = phrase.RotateSecret(value.Name)
-	d.newContent = true // limits and grants apply, as in editService
-	// complete gives the tasks the value in d.secrets, or else the current one.
+	d.hasNewContent = true // limits and grants apply, as in editService
+	// complete gives the tasks the value in d.newSecrets, or else the current one.
 	if v.CurrentSecret(value.Stack, value.Name).GetDigest() != value.Digest {
-		d.secrets = []*api.SecretValue{proto.CloneOf(value)}
+		d.newSecrets = []*api.SecretValue{proto.CloneOf(value)}
 	}
 	return b.complete(ctx, d)
 }

@@ -14,7 +14,7 @@ import (
 func (h *history) autoscaled(least int32, image string) (*Draft, error) {
 	d, err := h.playbook(phrase.Run, 1, image, "v1")
 	require.NoError(h.t, err)
-	declared(d.Release, "db").Autoscale = simtest.Autoscale(least, 5)
+	serviceIn(d.Release, "db").Autoscale = simtest.Autoscale(least, 5)
 	return h.b.complete(h.t.Context(), &Draft{Release: d.Release})
 }
 
@@ -30,7 +30,7 @@ func TestNoReleaseSetsTheCountOfAutoscale(t *testing.T) {
 
 	d, err := h.autoscaled(1, "v2")
 	require.NoError(t, err)
-	d.counted, err = h.b.declaredCounts(t.Context(), "app")
+	d.previousCounts, err = h.b.declaredCounts(t.Context(), "app")
 	require.NoError(t, err)
 	require.Empty(t, d.Reverts(h.b.View(), h.Now), "another first count is not an operator's scale")
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Engines don't build images. The CLI asks what is missing (build_find.go), builds and pushes it, and then sends the
-// playbook with a table of image ids for each build (Draft.built). This file checks that table against the stack's
-// stored images, and puts the ids into the tasks. A row here is an api.Image.
+// playbook with a table of image ids for each build (Draft.givenBuilds). This file checks that table against the
+// stack's stored images, and puts the ids into the tasks. A row here is an api.Image.
 //
 // A plan may come before the build. So it may name images that don't exist yet, or that are still in another stack.
 
@@ -41,7 +41,7 @@ func (d *Draft) fillBuilds(v state.View) error {
 		if err != nil {
 			return err
 		}
-		d.builds = append(d.builds, planned)
+		d.plannedBuilds = append(d.plannedBuilds, planned)
 		for _, svc := range build.Services {
 			// build.Services share their tasks with the draft's spec, so this changes the release.
 			svc.Task.Images = images
@@ -57,20 +57,20 @@ func (d *Draft) fillBuilds(v state.View) error {
 func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
 	name := spec.BuildName(build.Spec)
 	first := build.Services[0]
-	i := slices.IndexFunc(d.built, func(b *api.BuiltImages) bool { return b.Key == build.Key })
+	i := slices.IndexFunc(d.givenBuilds, func(b *api.BuiltImages) bool { return b.Key == build.Key })
 	switch {
-	case i < 0 && d.onlyPlan:
+	case i < 0 && d.isPlan:
 		return d.assumeImages(v, build)
 	case i < 0:
 		return nil, refusal(Invalid, spec.Problem{Origin: first.Origin, Text: fmt.Sprintf(
 			"service %q runs %s, but the request has no image for it. Engines don't build: deploy the playbook with "+
 				"a current `orch run`, and pass the parameters that the build depends on with --set",
 			first.Name, name)})
-	case len(d.built[i].Unbuilt) > 0 && !d.onlyPlan:
+	case len(d.givenBuilds[i].Unbuilt) > 0 && !d.isPlan:
 		return nil, invalid("%s isn't built yet for %s: `orch run` builds and deploys it",
-			name, strings.Join(d.built[i].Unbuilt, ", "))
+			name, strings.Join(d.givenBuilds[i].Unbuilt, ", "))
 	}
-	return slices.Concat(d.built[i].Images, unbuiltImages(d.built[i].Unbuilt)), nil
+	return slices.Concat(d.givenBuilds[i].Images, unbuiltImages(d.givenBuilds[i].Unbuilt)), nil
 }
 
 // assumeImages returns the images of a build for a plan whose caller doesn't have the source, such as the web UI: those
@@ -106,7 +106,7 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 		case len(declared) > 0 && !slices.Contains(declared, image.Platform):
 			return nil, invalid("the request has an image of %s for %q, which isn't among its platforms (%s)",
 				out.Name, image.Platform, strings.Join(declared, ", "))
-		case image.Id == unbuilt && d.onlyPlan:
+		case image.Id == unbuilt && d.isPlan:
 			out.Unbuilt = append(out.Unbuilt, image.Platform)
 		case row == nil:
 			return nil, refusal(Blocked, fmt.Errorf("stack %q has no image %s for %s: deploy the playbook, or save a "+
@@ -131,10 +131,10 @@ func (d *Draft) checkImages(v state.View, build *spec.Build, images []*api.Platf
 // imageRow returns the stack's row of an image, or nil. A plan may also name an image that another stack offers (see
 // promote.go). Then the result is the row that the stack would get by taking that image.
 func (d *Draft) imageRow(v state.View, id string) *api.Image {
-	if row := v.Image(d.Release.Stack, id); row != nil || !d.onlyPlan {
+	if row := v.Image(d.Release.Stack, id); row != nil || !d.isPlan {
 		return row
 	}
-	for _, built := range d.built {
+	for _, built := range d.givenBuilds {
 		for _, ref := range built.Offered {
 			if row := proto.CloneOf(v.Image(ref.Stack, ref.Id)); row != nil && row.Id == id {
 				row.TakenFrom = row.Stack
@@ -239,10 +239,10 @@ func (d *Draft) NeededImages(v state.View) (rows []*api.Image) {
 	return rows
 }
 
-// startsTasksOf reports whether the draft gives a service new tasks. If it revives a stopped or removed stack, all
+// startsTasksOf reports whether the draft gives a service new tasks. If it starts a stopped or removed stack, all
 // services start, even without a change.
 func (d *Draft) startsTasksOf(service string) bool {
-	return d.revive || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
+	return d.startsStack || slices.ContainsFunc(d.Changes, func(c *api.Change) bool {
 		return c.Name == service && (c.Effect == api.EffectStart || c.Effect == api.EffectRollout)
 	})
 }

@@ -13,25 +13,19 @@ import (
 	"orch/engine/state"
 )
 
-// admit refuses a draft if the caller may not change its stack. Such a caller may still make a plan, but admit marks it
-// as blind: it must reveal no secrets and no files of nodes.
-func (d *Draft) admit(ctx context.Context, v state.View) error {
-	caller := ca.From(ctx)
-	stack := d.Release.Stack
-	// A release's routes are checked when its command is proposed (see mayRelease in package access). A plan is never
-	// proposed, so its routes are checked below.
-	if !d.onlyPlan {
-		if err := access.MayChange(v, caller, stack); err != nil {
-			return err
-		}
-		return access.MayRunImages(v, caller, d.Release.Spec)
+// checkPermissions refuses a draft whose stack, routes or registries the caller may not use.
+func (d *Draft) checkPermissions(v state.View, caller ca.Identity) error {
+	var err error
+	switch {
+	case d.isBlind:
+		return nil // anyone may plan, and mayAskAbout limits the registries that such a plan contacts
+	case d.isPlan:
+		// A release's routes are checked when it is proposed (see mayRelease in package access), but a plan never is.
+		err = access.MayRoute(v, caller, d.Release.Spec)
+	default:
+		err = access.MayChange(v, caller, d.Release.Stack)
 	}
-	d.blind = !registry.MayDeploy(v, caller, stack)
-	// A blind plan isn't refused for missing permissions. mayAskAbout limits the registries that it may contact.
-	if d.blind {
-		return nil
-	}
-	if err := access.MayRoute(v, caller, d.Release.Spec); err != nil {
+	if err != nil {
 		return err
 	}
 	return access.MayRunImages(v, caller, d.Release.Spec)
@@ -59,7 +53,7 @@ func (b *Builder) assumeSecret(d *Draft, sec *api.SecretSpec, old *api.SecretVal
 	}
 	value, err := b.Generate(d.Release.Stack, &api.SecretSpec{Name: sec.Name, Generate: 32})
 	if err == nil {
-		d.secrets = append(d.secrets, value)
+		d.newSecrets = append(d.newSecrets, value)
 	}
 	return value, err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"orch/engine/api"
+	"orch/engine/security/ca"
+	"orch/engine/security/registry"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
@@ -58,7 +60,9 @@ func (d *Draft) validate(v state.View) error {
 // A blind draft is a plan for a caller who may not deploy the stack, so nothing in it may depend on a secret's value.
 // A confined one has content from a caller who is limited to some stacks, whose grants then limit probes and webhooks.
 func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
-	if err := d.admit(ctx, v); err != nil {
+	caller := ca.From(ctx)
+	d.isBlind = d.isPlan && !registry.MayDeploy(v, caller, d.Release.Stack)
+	if err := d.checkPermissions(v, caller); err != nil {
 		return err
 	}
 
@@ -76,16 +80,14 @@ func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	if b.Admit == nil {
 		return nil
 	}
-	// d.admit has checked that the caller may change the stack. b.Admit checks the grants for what the spec uses, and
-	// names a holder only if the caller is limited to some stacks.
-	holder, err := b.Admit(ctx, v, d.Release.Spec)
+	confinedTo, err := b.Admit(ctx, v, d.Release.Spec)
 	if err != nil {
 		return err
 	}
 	// New content is a playbook, a changed field or a secret's value, each of which can name a URL. Scaling and
 	// rollbacks bring none.
-	if d.newContent && holder != "" {
-		d.Release.ConfinedTo = holder
+	if d.hasNewContent && confinedTo != "" {
+		d.Release.ConfinedTo = confinedTo
 		d.hasConfinedContent = true
 	}
 	return nil
@@ -122,12 +124,12 @@ func (d *Draft) checkAgainstCluster(ctx context.Context, v state.View) error {
 // keeps the counter of `orch service restart` (Task.Generation), as a lower one would replace the tasks again.
 func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
-	if d.isFromPlaybook() && !d.blind {
+	if d.isFromPlaybook() && !d.isBlind {
 		decrypted, err := b.decrypt(stack, d.bundle)
 		if err != nil {
 			return err
 		}
-		d.given = append(decrypted, d.given...) // the first value of a name wins
+		d.givenSecrets = append(decrypted, d.givenSecrets...) // the first value of a name wins
 	}
 	if err := b.fillSecrets(v, d); err != nil {
 		return err
@@ -140,7 +142,7 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 		d.Base = st.GetRelease()
 	}
 	// A release that starts a removed or stopped stack is needed even if it has no changes.
-	d.revive = st.GetRemoved() || (st.GetStopped() && !d.KeepStopped)
+	d.startsStack = st.GetRemoved() || (st.GetStopped() && !d.KeepStopped)
 	if st != nil && !st.Removed {
 		keepGenerations(v, stack)
 	}
@@ -156,12 +158,12 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 // leaves the spec as it is, and adds the warnings about what the services declare.
 func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
-	if d.hasConfinedContent && !d.blind {
+	if d.hasConfinedContent && !d.isBlind {
 		if err := b.checkNotify(v, old, d); err != nil {
 			return err
 		}
 	}
-	if d.newContent {
+	if d.hasNewContent {
 		if err := b.checkLimits(v, old, d); err != nil {
 			return err
 		}
@@ -178,7 +180,7 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 // anyway. It leaves the images, their VOLUMEs, the modes of secret files and the library's scripts. That decides which
 // services get new tasks. It is the first phase that asks nodes.
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
-	if d.resolvesTags != nil { // nil for an operator's change that keeps all images, such as scaling
+	if d.isFromPlaybook() || d.serviceToResolve != "" {
 		if err := b.resolveTags(ctx, old, d); err != nil {
 			return err
 		}
@@ -212,8 +214,8 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 	d.settleSource(v)
 	for _, planned := range d.Volumes {
-		planned.Name = d.names.Declared(planned.Name)
+		planned.Name = d.volumeNames.Declared(planned.Name)
 	}
-	d.Changes = d.names.Changes(old, d.Release.Spec)
+	d.Changes = d.volumeNames.Changes(old, d.Release.Spec)
 	b.conceal(v, old, d)
 }

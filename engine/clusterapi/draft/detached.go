@@ -62,7 +62,7 @@ type detachment struct {
 func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 	c := &mountCheck{
 		view: v, ledger: place.NewLedger(v), held: held, old: Running(v, d.Release.Stack), next: d.Release.Spec,
-		names: d.names, isRollback: d.isRollback, isBlind: d.blind,
+		names: d.volumeNames, isRollback: d.isRollback, isBlind: d.isBlind,
 	}
 	add := func(loss detachment) {
 		if len(loss.rows) > 0 {
@@ -101,7 +101,7 @@ func (d *Draft) Detached(v state.View, held Held) (all []*api.DetachedData) {
 		}
 	}
 	// An image's VOLUME that no task has written to has no data to lose (see findUnwritten).
-	losesNothing := func(data *api.DetachedData) bool { return d.unwritten[mountPlace{data.Service, data.Path}] }
+	losesNothing := func(data *api.DetachedData) bool { return d.unwrittenPaths[mountPlace{data.Service, data.Path}] }
 	return slices.DeleteFunc(all, losesNothing)
 }
 

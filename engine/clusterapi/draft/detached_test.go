@@ -115,7 +115,8 @@ func TestDetached(t *testing.T) {
 				succeed(t, w.SetStack("app", c.action))
 				succeed(t, w.Settle())
 			}
-			d := &Draft{Release: &api.Release{Stack: "app", Spec: app(c.next)}, isRollback: c.rollback, blind: c.blind}
+			release := &api.Release{Stack: "app", Spec: app(c.next)}
+			d := &Draft{Release: release, isRollback: c.rollback, isBlind: c.blind}
 			if c.edit != nil {
 				c.edit(d.Release.Spec)
 			}
@@ -151,9 +152,9 @@ func TestAMountOverAnImagesVolumeStartsEmpty(t *testing.T) {
 		return EmptyStarts(d.Detached(w.State.View(), func(*api.Volume) *api.HostVolume { return nil }))
 	}
 	require.Empty(t, detached("db data x2"))
-	plan := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}, onlyPlan: true}
+	plan := &Draft{Release: &api.Release{Stack: "app", Spec: app("db data")}, isPlan: true}
 	plan.Release.Spec.Origin = "compose.yml:1:1"
-	plan.noteUnkept(w.State.View())
+	plan.noteDataInContainers(w.State.View())
 	require.Regexp(t, "^note: db: .* /1 is deleted with each task, .* next change", strings.Join(plan.Warnings, ""))
 	got := detached("db data pg")
 	require.Len(t, got, 1)

@@ -18,63 +18,17 @@
 package draft
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
-	"orch/engine/security/seal"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/rename"
 )
-
-// Builder makes drafts. Rotate, Scale, RemoveService and the rollbacks need only View and Key.
-type Builder struct {
-	View      func() state.View
-	Key       seal.Key
-	Watch     func() Watcher
-	Evaluator Evaluator
-	Strategy  rollout.Strategy
-	Nodes     Nodes
-	// Admit refuses a valid spec that the caller in ctx may not deploy, before any node or secret is involved. It
-	// returns the holder that the caller is confined to, if any. nil: all are admitted.
-	Admit func(ctx context.Context, v state.View, next *api.StackSpec) (holder string, err error)
-	// MayFindNetwork reports whether the caller in ctx may join another stack's network by its name under Compose. nil:
-	// all may.
-	MayFindNetwork func(ctx context.Context, v state.View, n *api.Network) bool
-}
-
-// Nodes sends queries to nodes.
-type Nodes interface {
-	Ask(ctx context.Context, node string, query *api.Ask) (*api.Answer, error)
-	// AwaitConnected waits until a node is connected, and reports whether it is before ctx ends.
-	AwaitConnected(ctx context.Context, node string) bool
-}
-
-// Watcher reports changes of the state.
-type Watcher interface {
-	Wake() <-chan struct{}
-	Take() (changes []state.Change, all bool)
-	Stop()
-}
-
-// Mistake is an error in a playbook, as opposed to a failure of the engine.
-type Mistake interface {
-	error
-	Mistake()
-}
-
-// Evaluator turns a bundle into a spec and its warnings, in another process. An error that is not a Mistake is this
-// engine's: another engine may succeed.
-type Evaluator interface {
-	Evaluate(ctx context.Context, b *api.Bundle, paramsJSON string) (*api.StackSpec, []string, error)
-}
 
 // Draft is a release that is not committed yet. Its exported fields are for reading.
 type Draft struct {
@@ -90,41 +44,39 @@ type Draft struct {
 	// Snapshots are those that a rollback takes the data back to, or could.
 	Snapshots []*api.Volume
 
-	// dataSwitch gives volumes other data, in a rollback with --data or a rename with --replace. nil: the data stays.
-	dataSwitch *api.ChangeVolumes
-	names      *rename.Names // maps between the declared and the stored names of volumes
+	// Whoever starts the draft says what kind it is.
+	isPlan           bool               // it is never committed, so its builds may lack images
+	isRollback       bool               // it returns to specs that the stack had before
+	hasNewContent    bool               // it brings a playbook, fields or a secret's value, so limits apply
+	serviceToResolve string             // an operator's change looks up the images of at most this service
+	dataSwitch       *api.ChangeVolumes // for a rollback with --data or a rename with --replace
 
-	bundle  *api.Bundle         // the playbook; nil if the draft is an operator's change
-	secrets []*api.SecretValue  // the new values, which are stored with the release
-	given   []*api.GivenSecret  // the values that came with the playbook
-	built   []*api.BuiltImages  // the images that came with the playbook
-	builds  []*api.PlannedBuild // what a plan shows about those images
-	counted *api.Release        // the replica counts of the previous playbook; see declaredCounts
-	private *spec.Private       // the configs whose content plans don't show
-	// unwritten has the VOLUMEs at which a change of the mount loses nothing.
-	unwritten map[mountPlace]bool
-	// onlyPlan: it is never committed, so its builds may lack images.
-	onlyPlan bool
-	// blind: its caller may not deploy the stack, so nothing in it may depend on the value of a secret, whether that is
-	// stored, given or in an encrypted file. Otherwise the caller could test guesses.
-	blind bool
-	// unreachable has a message for each service that no node could connect to. They are among the warnings, too.
-	unreachable []string
-	// resolvesTags reports whether to resolve the tag of a service's image to a digest; nil: none.
-	resolvesTags func(service string) bool
-	refresh      []string             // the services that get the newest image and scripts
-	prune        []string             // the files that --prune deletes from volumes, as SERVICE:PATH
-	keptTags     []*tag               // not resolved, as their services keep their images
-	planned      []*api.ResolvedImage // the tags that were resolved in the plan that is carried out
-	plannedHash  string               // of the spec, in that plan; empty: there is none
-	// newContent: it brings a playbook, fields or a secret's value, so limits apply. Scaling and rollbacks don't.
-	newContent bool
-	// hasConfinedContent: that new content comes from an operator who is limited to some stacks.
-	hasConfinedContent bool
-	// revive: the stack is removed or stopped and starts again, even without changes.
-	revive bool
-	// isRollback: it returns to specs that the stack had before.
-	isRollback bool
+	// Only the draft of a playbook has these (playbook.go).
+	bundle          *api.Bundle
+	givenSecrets    []*api.GivenSecret   // fillContent adds the values from encrypted files
+	givenBuilds     []*api.BuiltImages   // what the CLI has built and pushed
+	refresh         []string             // the services that get the newest image and scripts
+	prune           []string             // the files that --prune deletes from volumes, as SERVICE:PATH
+	savedPlanHash   string               // if it carries out a plan, the Hash of that plan's draft
+	savedPlanImages []*api.ResolvedImage // and the tags that the plan has resolved
+	previousCounts  *api.Release         // see declaredCounts
+	unreachable     []string             // a message for each service that no node could connect to
+
+	// The phases of complete set the rest, starting with authorize.
+	isBlind            bool
+	hasConfinedContent bool          // its new content comes from an operator who is limited to some stacks
+	volumeNames        *rename.Names // maps between declared and stored names; RenameVolume brings its own
+	// checkAgainstCluster:
+	plannedBuilds []*api.PlannedBuild
+	// fillContent:
+	newSecrets  []*api.SecretValue // stored with the release; Rotate brings the first
+	startsStack bool               // the stack is removed or stopped and starts again, even without changes
+	// settleTasks:
+	keptImages []*tag // not looked up, as their programs keep what they run
+	// settleRollouts:
+	unwrittenPaths map[mountPlace]bool // the VOLUMEs at which a change of the mount loses nothing
+	// summarize:
+	privateConfigs *spec.Private
 }
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.
@@ -132,17 +84,22 @@ func (d *Draft) IsNeeded(v state.View) bool {
 	if len(d.Changes) > 0 || d.dataSwitch != nil {
 		return true // it changes the spec or the data
 	}
-	if d.Base == 0 || d.revive {
+	if d.Base == 0 || d.startsStack {
 		return true // it creates or starts the stack
 	}
 	// An unchanged spec still matters if an unconfined operator deploys it over a confined release, if it is a
 	// rollback that changes the pace of the one in progress, or if it retries a release that has failed.
 	endsConfinement := d.Release.ConfinedTo == "" && v.Release(d.Release.Stack, d.Base).GetConfinedTo() != ""
-	return endsConfinement || d.overtakes(v) || isStuck(v, d.Release.Stack)
+	return endsConfinement || d.changesPaceUnderway(v) || hasStuckRelease(v, d.Release.Stack)
 }
 
 // isFromPlaybook reports whether the draft deploys a playbook, as opposed to changing what the stack runs.
 func (d *Draft) isFromPlaybook() bool { return d.bundle != nil }
+
+// resolvesImagesOf reports whether the draft looks up the digests and VOLUMEs of a service's images.
+func (d *Draft) resolvesImagesOf(service string) bool {
+	return d.isFromPlaybook() || service == d.serviceToResolve
+}
 
 func (d *Draft) warn(warnings ...string) { d.Warnings = append(d.Warnings, warnings...) }
 
@@ -169,8 +126,8 @@ func (d *Draft) put() *api.PutRelease {
 		versions[svc.Name] = spec.Version(svc.Task)
 	}
 	return &api.PutRelease{
-		Release: d.Release, Bundle: d.bundle, Versions: versions, Secrets: d.secrets, BaseRelease: d.Base,
-		KeepStopped: d.KeepStopped, Volumes: d.dataSwitch, VolumeNames: d.names.Row(),
+		Release: d.Release, Bundle: d.bundle, Versions: versions, Secrets: d.newSecrets, BaseRelease: d.Base,
+		KeepStopped: d.KeepStopped, Volumes: d.dataSwitch, VolumeNames: d.volumeNames.Row(),
 	}
 }
 
@@ -178,12 +135,12 @@ func (d *Draft) put() *api.PutRelease {
 // all new values of secrets, because a generated one differs from one draft to the next.
 func (d *Draft) Hash() string {
 	s := d.Release.Spec
-	if len(d.secrets) == 0 {
+	if len(d.newSecrets) == 0 {
 		return spec.Hash(s)
 	}
 	s = proto.CloneOf(s)
 	isNew := map[string]bool{}
-	for _, secret := range d.secrets {
+	for _, secret := range d.newSecrets {
 		isNew[secret.Name] = true
 	}
 	for _, secret := range s.Secrets {
@@ -202,16 +159,4 @@ func (d *Draft) Hash() string {
 		}
 	}
 	return spec.Hash(s)
-}
-
-// isStuck reports whether the newest release of a stack failed or is halted, so that the same release
-// is a retry.
-func isStuck(v state.View, stack string) bool {
-	r := v.Release(stack, v.Stack(stack).GetRelease())
-	if o := r.GetOutcome(); o != "" {
-		return o != api.OutcomeSucceeded
-	}
-	return slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
-		return state.Halted(v.Rollout(svc.RolloutId))
-	})
 }

@@ -15,20 +15,20 @@ import (
 const fixesDrains = 13
 
 // postponeFixedDrains leaves out fixed_drain where an earlier version of orch did, so that an unchanged playbook plans
-// no change, and a saved plan still applies. d.plannedHash is the hash of that plan's spec, or "". If the spec still
+// no change, and a saved plan still applies. d.savedPlanHash is the hash of that plan's spec, or "". If the spec still
 // differs afterward, Builder.Check refuses it as stale.
 func (d *Draft) postponeFixedDrains(v state.View) {
 	if !slices.ContainsFunc(d.Release.Spec.Services, (*api.ServiceSpec).GetFixedDrain) {
 		return
 	}
 	hasOldEngines := v.Cluster().GetVersion() < fixesDrains
-	differsFromPlan := d.plannedHash != "" && d.plannedHash != d.Hash() // an earlier version may have saved that plan
+	differsFromPlan := d.savedPlanHash != "" && d.savedPlanHash != d.Hash() // an earlier version may have saved it
 	samePlaybook := d.releaseOfSamePlaybook(v)
 	for _, svc := range d.Release.Spec.Services {
 		if !svc.FixedDrain {
 			continue
 		}
-		old := declared(samePlaybook, svc.Name)
+		old := serviceIn(samePlaybook, svc.Name)
 		wasDeployedWithout := old != nil && !old.FixedDrain
 		if hasOldEngines || differsFromPlan || wasDeployedWithout {
 			svc.FixedDrain = false
@@ -45,7 +45,7 @@ func (d *Draft) releaseOfSamePlaybook(v state.View) *api.Release {
 	if st == nil || st.Removed || !d.isFromPlaybook() {
 		return nil
 	}
-	for _, r := range []*api.Release{current(v, st), lastDeployment(v, st.Name)} {
+	for _, r := range []*api.Release{currentRelease(v, st), lastDeployment(v, st.Name)} {
 		if codeOf(v, r, nil) == codeOf(v, d.Release, d.bundle) {
 			return r
 		}

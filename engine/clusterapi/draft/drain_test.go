@@ -18,7 +18,11 @@ func TestAWrittenDrainAfterAnUpgrade(t *testing.T) {
 		stack := s.stack("v1")
 		stack.Services[0].FixedDrain = true
 		s.Evaluator = evaluatesTo{stack}
-		d, err := s.fromPlaybook(t.Context(), &api.ApplyRequest{Bundle: bundleWith(bundle), SpecHash: planned}, true)
+		req := &api.ApplyRequest{Bundle: bundleWith(bundle), SpecHash: planned}
+		d, err := s.evaluate(t.Context(), req)
+		require.NoError(t, err)
+		d.isPlan = true
+		d, err = s.completePlaybook(t.Context(), d, req)
 		require.NoError(t, err)
 		return d
 	}
@@ -31,7 +35,7 @@ func TestAWrittenDrainAfterAnUpgrade(t *testing.T) {
 
 	set, err := s.Update(t.Context(), "app/web", []*api.FieldChange{{Path: "task.drain", New: "10s"}})
 	require.NoError(t, err)
-	require.True(t, declared(set.Release, "web").FixedDrain)
+	require.True(t, serviceIn(set.Release, "web").FixedDrain)
 
 	edited := deploy("edited", "")
 	require.Len(t, edited.Changes, 1)

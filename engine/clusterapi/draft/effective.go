@@ -15,9 +15,9 @@ import (
 // and wasn't rolled back. Then the current release is 4, but web runs the spec of 5, perhaps with a secret that only 5
 // declares. Effective combines the two, so that scaling db neither reverts web nor tries the failed update again.
 
-// current returns the release that a stack runs or is being updated to: the newest, unless that one
+// currentRelease returns the release that a stack runs or is being updated to: the newest, unless that one
 // was rolled back or failed.
-func current(v state.View, st *api.Stack) *api.Release {
+func currentRelease(v state.View, st *api.Stack) *api.Release {
 	newest := v.Release(st.Name, st.Release)
 	if hasEndedWithoutSuccess(newest) {
 		if stable := v.Release(st.Name, st.StableRelease); stable != nil {
@@ -30,7 +30,7 @@ func current(v state.View, st *api.Stack) *api.Release {
 // Effective returns the spec that a stack runs or is being updated to: its current release, with the present specs of
 // services that have diverged from it. The result shares its parts with the state, so clone it before you change it.
 func Effective(v state.View, st *api.Stack) *api.StackSpec {
-	release := current(v, st)
+	release := currentRelease(v, st)
 	if release == nil {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft)
 
 // reuseDigests gives programs the images that they keep from the running ones in old, or that a saved plan has
 // resolved. It returns the remaining tags, which nodes have to look up. It reads d.refresh, the services that --refresh
-// names, and fills d.keptTags, from which a plan reports the tags that have moved.
+// names, and fills d.keptImages, from which a plan reports the tags that have moved.
 func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*tag) {
 	programs := spec.Programs(d.Release.Spec).Services
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
@@ -70,10 +70,9 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 			refreshed[svc.Task.Image] = true
 		}
 	}
-	isRetry := isStuck(v, d.Release.Stack)
+	isRetry := hasStuckRelease(v, d.Release.Stack)
 	for _, svc := range programs {
-		// A playbook resolves the tags of all services, and an operator's command only those of the one it changes.
-		if !d.resolvesTags(serviceOf(svc)) || !spec.HasMutableTag(svc.Task) {
+		if !d.resolvesImagesOf(serviceOf(svc)) || !spec.HasMutableTag(svc.Task) {
 			continue
 		}
 		// A program normally keeps its running image, so that a moved tag changes nothing. running is "" if it has none
@@ -83,7 +82,7 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 		lacksDigest := running == svc.Task.Image
 		needsLookup := refreshed[svc.Task.Image] || (isRetry && lacksDigest)
 		if running != "" && !needsLookup {
-			d.keptTags = addService(d.keptTags, d.Release.Stack, svc) // while its image is still the plain tag
+			d.keptImages = addService(d.keptImages, d.Release.Stack, svc) // while its image is still the plain tag
 			svc.Task.Image = running
 		} else if planned := d.plannedImage(svc.Task.Image); planned != nil {
 			svc.Task.Image = planned.Resolved
@@ -100,7 +99,7 @@ func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*ta
 // plannedImage returns what the saved plan has resolved a tag to, or nil. The client sends those entries, so one only
 // counts if it adds nothing but a digest to the tag.
 func (d *Draft) plannedImage(image string) *api.ResolvedImage {
-	for _, planned := range d.planned {
+	for _, planned := range d.savedPlanImages {
 		if planned.Image == image && spec.Tag(planned.Resolved) == image {
 			return planned
 		}

@@ -39,12 +39,12 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 	return all
 }
 
-// noteUnkept adds a note to the plan of a Compose file for each service that still keeps the data of its image's
-// VOLUMEs in its containers, because an earlier version of orch deployed it. The CLI's Compose importer notes other
-// such leftovers itself, but only the statuses of running tasks show this one.
-func (d *Draft) noteUnkept(v state.View) {
+// noteDataInContainers adds a note to the plan of a Compose file for each service that still keeps the data of its
+// image's VOLUMEs in its containers, because an earlier version of orch deployed it. The CLI's Compose importer notes
+// other such leftovers itself, but only the statuses of running tasks show this one.
+func (d *Draft) noteDataInContainers(v state.View) {
 	stack := d.Release.Spec
-	if !d.onlyPlan || !spec.IsFromComposeFile(stack) {
+	if !d.isPlan || !spec.IsFromComposeFile(stack) {
 		return
 	}
 	for _, svc := range stack.Services {

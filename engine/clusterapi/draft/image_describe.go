@@ -51,7 +51,7 @@ func (b *Builder) askAboutPulledImages(
 	if len(tags) > 0 {
 		nodes = b.withDocker(ctx)
 	}
-	isRetry := isStuck(v, d.Release.Stack)
+	isRetry := hasStuckRelease(v, d.Release.Stack)
 	// An image is new to a program if the mounts of the running task don't show its VOLUMEs. On a retry, all images
 	// count as new: the release may be stuck because an agent has refused a task whose VOLUME was missed.
 	isNew := func(program *api.ServiceSpec) bool {

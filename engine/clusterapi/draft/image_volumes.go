@@ -42,9 +42,8 @@ func (d *Draft) carryImageVolumes(v state.View) {
 // ask for that. old is what the stack runs, or nil.
 func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	stack := d.Release.Spec
-	// resolvesTags holds for all services of a playbook, but at most for the one that an operator's command changes.
 	services := filter(stack.Services, func(svc *api.ServiceSpec) bool {
-		return svc.Task.KeepImageVolumes && d.resolvesTags(svc.Name)
+		return svc.Task.KeepImageVolumes && d.resolvesImagesOf(svc.Name)
 	})
 	// This asks the nodes once. volumesOf then looks up the VOLUMEs of a program's image in their answers.
 	volumesOf := b.describeImages(ctx, v, old, d, services)

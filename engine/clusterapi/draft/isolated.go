@@ -83,7 +83,7 @@ func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 // refuseUnreachable returns an error if a draft would start or change a stack that has unreachable services.
 // warnOfNodes has listed those in d.unreachable.
 func refuseUnreachable(d *Draft) error {
-	changesNothing := len(d.Changes) == 0 && !d.revive // revive: a stopped or removed stack starts again
+	changesNothing := len(d.Changes) == 0 && !d.startsStack
 	if len(d.unreachable) == 0 || changesNothing {
 		return nil
 	}

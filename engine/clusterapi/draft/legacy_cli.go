@@ -24,7 +24,7 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 			continue
 		}
 		// After a release that has failed halfway, any CLI goes by the current release, not by what services run.
-		seenByCLI := current(v, v.Stack(old.Name)).Spec
+		seenByCLI := currentRelease(v, v.Stack(old.Name)).Spec
 		isProjectFolder := func(m *api.Mount) bool { return spec.ProjectVolume(seenByCLI, running, m) != nil }
 		if i := slices.IndexFunc(running.Task.Mounts, isProjectFolder); i >= 0 {
 			return invalidService(svc, "this version of orch is too old to send the files of %s to the volume of %s: "+

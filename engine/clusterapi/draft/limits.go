@@ -40,7 +40,7 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 	}
 	oldExcess := map[string]int64{}
 	if old != nil { // the stack exists, and old is what it runs
-		before, err := b.excesses(v, old, current(v, v.Stack(old.Name)).GetParamsJson(), d)
+		before, err := b.excesses(v, old, currentRelease(v, v.Stack(old.Name)).GetParamsJson(), d)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 // are measured with d's view of secrets, so that their sizes are comparable. A blind plan, whose caller may not deploy
 // the stack, measures placeholders instead of the values.
 func (b *Builder) excesses(v state.View, stack *api.StackSpec, params string, d *Draft) ([]excess, error) {
-	m, err := b.newMeter(v, stack, d.secrets, d.blind)
+	m, err := b.newMeter(v, stack, d.newSecrets, d.isBlind)
 	if err != nil {
 		return nil, err
 	}

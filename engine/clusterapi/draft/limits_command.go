@@ -11,7 +11,7 @@ import (
 // CheckCommand returns an error if Linux would refuse an operator's command in a task of svc. env has further
 // variables, as NAME=VALUE. A task that is beyond a limit already is not checked: its host may have other limits.
 func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpec, args, env []string) error {
-	stack := &api.StackSpec{Name: svc.Stack, Secrets: current(v, v.Stack(svc.Stack)).GetSpec().GetSecrets()}
+	stack := &api.StackSpec{Name: svc.Stack, Secrets: currentRelease(v, v.Stack(svc.Stack)).GetSpec().GetSecrets()}
 	// The meter only needs the stack's secrets, to measure their stored values in the task's environment.
 	m, err := b.newMeter(v, stack, nil, false)
 	if err != nil {

@@ -45,8 +45,8 @@ func (c limitsCluster) draft(checked bool, token string, change func(*api.StackS
 	}
 	change(s, task)
 	return c.complete(c.t.Context(), &Draft{
-		Release: &api.Release{Stack: "app", Spec: s}, newContent: checked,
-		given: []*api.GivenSecret{{Name: "token", Value: []byte(token)}},
+		Release: &api.Release{Stack: "app", Spec: s}, hasNewContent: checked,
+		givenSecrets: []*api.GivenSecret{{Name: "token", Value: []byte(token)}},
 	})
 }
 

@@ -49,8 +49,8 @@ func hasEndedWithoutSuccess(r *api.Release) bool {
 	return r.GetOutcome() != "" && r.Outcome != api.OutcomeSucceeded
 }
 
-// declared returns a release's spec of a service, or nil.
-func declared(r *api.Release, name string) *api.ServiceSpec {
+// serviceIn returns a release's spec of a service, or nil.
+func serviceIn(r *api.Release, name string) *api.ServiceSpec {
 	return spec.Find(r.GetSpec().GetServices(), name)
 }
 

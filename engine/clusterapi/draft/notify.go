@@ -51,7 +51,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 // valueOf returns the value that a secret has once the draft is committed.
 func (d *Draft) valueOf(v state.View, secret *api.SecretSpec) *api.SecretValue {
 	stack := spec.SecretOwner(d.Release.Stack, secret)
-	for _, value := range d.secrets {
+	for _, value := range d.newSecrets {
 		if value.Stack == stack && value.Name == secret.Name {
 			return value
 		}

@@ -15,7 +15,7 @@ func otherFile(v state.View, next *api.Release, b *api.Bundle) string {
 	if st == nil || st.Removed {
 		return ""
 	}
-	before, now := path.Base(v.Bundle(current(v, st).GetBundleHash()).GetRoot()), path.Base(b.GetRoot())
+	before, now := path.Base(v.Bundle(currentRelease(v, st).GetBundleHash()).GetRoot()), path.Base(b.GetRoot())
 	if before == "." || now == "." || before == now { // "." of bundles without a name
 		return ""
 	}

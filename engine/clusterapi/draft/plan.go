@@ -1,30 +1,26 @@
 package draft
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/simulate"
 	"orch/engine/spec"
 )
 
 // Plan returns what a draft would change, with notes about the tags that have moved although it keeps their images.
 func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
-	moved := b.movedTags(ctx, d.keptTags)
+	moved := b.movedTags(ctx, d.keptImages)
 	p, err := b.simulate(ctx, d)
 	if err != nil {
 		return nil, err
 	}
 	// The plan has its hashes already, so nothing below affects them.
-	p.Spec = d.private.Conceal(p.Spec)
+	p.Spec = d.privateConfigs.Conceal(p.Spec)
 	p.BaseSource = runningSource(b.View(), p.Stack)
 	p.Images = slices.Concat(p.Images, moved)
 	p.Warnings = slices.Concat(p.Warnings, d.reruns(b.View()))
@@ -41,7 +37,7 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 	p := &api.Plan{
 		Stack: d.Release.Stack, BaseRelease: d.Base, SpecHash: d.Hash(), Changes: d.Changes,
 		Spec: d.Release.Spec, Warnings: d.Warnings, BundleHash: d.Release.BundleHash, ParamsJson: d.Release.ParamsJson,
-		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.builds, Refresh: d.refresh,
+		Images: d.Images, Broken: d.Broken, Volumes: d.Volumes, Builds: d.plannedBuilds, Refresh: d.refresh,
 	}
 	if len(d.Changes) > 0 {
 		// The simulation assumes that the operator agrees to adopt the existing Docker volumes that the release needs.
@@ -60,55 +56,6 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 // simulationTimeout limits how long the check for a hopeless rollout may delay a release.
 const simulationTimeout = time.Second
 
-// refuseHopeless returns an error if a rollout of a draft would fail for lack of room. If the simulation
-// takes too long, the release is committed anyway, and its rollouts report the problem themselves.
-func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
-	if !slices.ContainsFunc(d.Changes, func(c *api.Change) bool { return c.Effect == api.EffectRollout }) {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, simulationTimeout)
-	defer cancel()
-	plan, err := b.simulate(limited, d)
-	if limited.Err() != nil && ctx.Err() == nil {
-		return nil // the simulation has timed out, but the request hasn't
-	}
-	if err != nil {
-		return err
-	}
-	why, advice := hopeless(plan)
-	if why == "" {
-		return nil
-	}
-	if advice != "" {
-		advice = "\nTo let it start: " + advice
-	}
-	return refusal(Blocked, fmt.Errorf(
-		"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway%s", why, advice))
-}
-
-// hopeless returns which rollout of a plan can't succeed for lack of room, and why, or "" if all
-// can. The advice may be empty.
-func hopeless(p *api.Plan) (problem, advice string) {
-	for _, r := range p.Rollouts {
-		if r.Outcome == "" || r.Outcome == api.OutcomeSucceeded {
-			continue
-		}
-		for _, t := range p.Tasks {
-			// Reason says why a task has found no node, and HoldWhy why it has to wait for the room of the task that it
-			// replaces.
-			if why := cmp.Or(t.HoldWhy, t.Reason); why != "" && strings.HasPrefix(t.Slot, r.Service+".") {
-				lacks := "has no room"
-				if t.AwaitsData {
-					lacks = "can't get to its data"
-				}
-				return fmt.Sprintf("the rollout of %s would fail, as %s %s: %s",
-					r.Service, rollout.Short(t.Slot), lacks, why), t.Advice
-			}
-		}
-	}
-	return "", ""
-}
-
 // planHash returns a hash of what an operator agrees to: the spec, the release that it follows and
 // the ops. The placement of tasks may change at any moment and is not part of it.
 func planHash(p *api.Plan) string {
@@ -122,15 +69,4 @@ func planHash(p *api.Plan) string {
 		})
 	}
 	return spec.Hash(agreed)
-}
-
-// whyStale returns which part of a plan no longer holds.
-func whyStale(req *api.ApplyRequest, now *api.Plan) string {
-	switch {
-	case req.BaseRelease != now.BaseRelease:
-		return "there is a newer release"
-	case req.SpecHash != "" && req.SpecHash != now.SpecHash:
-		return "the playbook or its parameters have changed"
-	}
-	return "the ops of its rollouts have changed"
 }

@@ -35,15 +35,15 @@ func (b *Builder) SecretValues(v state.View, s *api.StackSpec) (values [][]byte)
 func (b *Builder) conceal(v state.View, old *api.StackSpec, d *Draft) {
 	var values [][]byte
 	// A blind plan isn't searched for stored values, because a concealed config would confirm a guess.
-	if !d.blind && len(d.Release.Spec.Configs) > 0 {
+	if !d.isBlind && len(d.Release.Spec.Configs) > 0 {
 		values = b.SecretValues(v, d.Release.Spec)
 	}
-	for _, g := range d.given {
+	for _, g := range d.givenSecrets {
 		values = append(values, g.Value)
 	}
-	d.private = b.Private(v, d.Release.Stack).Add(d.Release.Spec, values...)
-	d.private.ConcealChanges(d.Changes, old, d.Release.Spec)
+	d.privateConfigs = b.Private(v, d.Release.Stack).Add(d.Release.Spec, values...)
+	d.privateConfigs.ConcealChanges(d.Changes, old, d.Release.Spec)
 }
 
 // ReadableConfigs returns the names of the draft's configs that every operator could read.
-func (d *Draft) ReadableConfigs() []string { return d.private.Readable(d.Release.Spec) }
+func (d *Draft) ReadableConfigs() []string { return d.privateConfigs.Readable(d.Release.Spec) }

@@ -197,7 +197,7 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 		stack.Configs = withObject(stack.Configs, []*api.ConfigSpec{config}, ref.Name)
 		vol.Files = append(vol.Files, ref)
 		// The file isn't part of this commit, so a later deployment must not take its absence for a deletion in Git.
-		// Source isn't nil, because fromPlaybook always sets it.
+		// Source isn't nil, because completePlaybook always sets it.
 		d.Release.Source.Untracked = append(d.Release.Source.Untracked, path.Join(vol.Name, ref.Path))
 	}
 

@@ -138,7 +138,7 @@ func (b *Builder) askAboutFolder(
 ) (*api.FolderPreview, error) {
 	node := v.Node(q.row.NodeId)
 	switch {
-	case d.blind: // the answer has the names of tasks' files, and would confirm guesses about their content
+	case d.isBlind: // the answer has the names of tasks' files, and would confirm guesses about their content
 		return nil, errors.New("only operators who may deploy the stack can look into its volumes")
 	case b.Nodes == nil || node.GetStatus() != api.NodeUp:
 		return nil, errors.New("the node is not connected")

@@ -2,6 +2,7 @@ package draft
 
 import (
 	"fmt"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -27,4 +28,16 @@ func (d *Draft) reruns(v state.View) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// hasStuckRelease reports whether the newest release of a stack failed or is halted, so that the same release
+// is a retry.
+func hasStuckRelease(v state.View, stack string) bool {
+	r := v.Release(stack, v.Stack(stack).GetRelease())
+	if o := r.GetOutcome(); o != "" {
+		return o != api.OutcomeSucceeded
+	}
+	return slices.ContainsFunc(v.ServicesOf(stack), func(svc *api.Service) bool {
+		return state.Halted(v.Rollout(svc.RolloutId))
+	})
 }

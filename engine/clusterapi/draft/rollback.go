@@ -39,7 +39,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 			"stack %q has no release %d; `orch stack releases %s` lists those that are kept", stack, number, stack))
 	}
 	d := &Draft{Release: contentOf(r), Base: v.Stack(stack).Release, isRollback: true}
-	d.keepConfined(v, v.Stack(stack)) // the limits of the newest release's operator still apply
+	d.inheritConfinement(v, v.Stack(stack))
 	d.Release.CausePhrase = phrase.Rollback(number)
 	d.Release.Repeats = number
 	if rotation != "" {
@@ -91,7 +91,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 		if svc.Name != name {
 			continue
 		}
-		restored := proto.CloneOf(declared(from, name))
+		restored := proto.CloneOf(serviceIn(from, name))
 		restored.Replicas = countAfterRollback(v.Service(id), svc, restored)
 		d.keepRunning(v, from.Number, restored)
 		if what, _ := ownFunctions(restored); what != "" && codeOf(v, from, nil) != codeOf(v, d.Release, nil) {

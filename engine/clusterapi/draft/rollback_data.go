@@ -30,7 +30,7 @@ func (b *Builder) RollbackWithData(
 	v := b.View()
 	if st := v.Stack(stack); st != nil && number == 0 {
 		// The running release is the newest one, or the stable one if the newest has failed or was rolled back.
-		if running := current(v, st); isDefaultDataTarget(v, st, running) {
+		if running := currentRelease(v, st); isDefaultDataTarget(v, st, running) {
 			number = running.Number
 		}
 	}

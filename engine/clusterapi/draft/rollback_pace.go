@@ -92,9 +92,9 @@ func (d *Draft) warnOfSkipped(v state.View, id string, s *api.ServiceSpec) {
 	}
 }
 
-// overtakes reports whether the draft is a rollback, and the release in progress has another pace or scope. Then it is
-// worth a release even with the same spec, as when an operator repeats a slow rollback with --now.
-func (d *Draft) overtakes(v state.View) bool {
+// changesPaceUnderway reports whether the draft is a rollback, and the release in progress has another pace or scope.
+// Then it is worth a release even with the same spec, as when an operator repeats a slow rollback with --now.
+func (d *Draft) changesPaceUnderway(v state.View) bool {
 	r := v.Underway(d.Release.Stack)
 	if d.Release.Pace == "" || r == nil {
 		return false

@@ -29,14 +29,14 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 			target = stable
 		}
 	}
-	if declared(target, svc.Name) != nil { // false if target is nil
+	if serviceIn(target, svc.Name) != nil { // false if target is nil
 		return target, nil
 	}
 
 	// running is the newest release, or the stable one if the newest has ended without success. runningHash is empty if
 	// that release lacks the service.
-	running := current(v, st)
-	runningHash := serviceHash(declared(running, svc.Name))
+	running := currentRelease(v, st)
+	runningHash := serviceHash(serviceIn(running, svc.Name))
 	newest := v.Release(svc.Stack, st.Release)
 	// If a failed update has left the service with its new spec, it returns to the stable release, which the search
 	// below would skip. A release with a pace is a rollback, and a failed rollback of this service is handled above.
@@ -51,7 +51,7 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 		if r.Number >= until || r.Outcome != api.OutcomeSucceeded {
 			continue
 		}
-		if old := declared(r, svc.Name); old != nil && serviceHash(old) != runningHash {
+		if old := serviceIn(r, svc.Name); old != nil && serviceHash(old) != runningHash {
 			return r, nil
 		}
 	}
@@ -97,7 +97,7 @@ func serviceOrigin(v state.View, r *api.Release, name string) uint64 {
 		from := restoredRelease(r, name)
 		if from == 0 { // it is no rollback, but it may have carried the spec over from the release before it
 			from = r.Number - 1
-			if serviceHash(declared(v.Release(r.Stack, from), name)) != serviceHash(declared(r, name)) {
+			if serviceHash(serviceIn(v.Release(r.Stack, from), name)) != serviceHash(serviceIn(r, name)) {
 				return r.Number
 			}
 		}

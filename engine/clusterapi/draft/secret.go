@@ -15,7 +15,7 @@ import (
 )
 
 // fillSecrets chooses a value for each secret of a draft, and puts its digest wherever the spec refers to the secret.
-// Values that the cluster doesn't have yet are added to d.secrets.
+// Values that the cluster doesn't have yet are added to d.newSecrets.
 func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 	values, err := b.chooseSecretValues(v, d)
 	if err != nil {
@@ -26,7 +26,7 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 	for _, svc := range stack.Services {
 		fillDigests(stack, svc, values)
 		// These checks read the values, so their errors would tell a caller who may not deploy the stack about them.
-		if !d.blind {
+		if !d.isBlind {
 			problems = append(problems, b.checkSecretTexts(svc, values), b.checkUsers(v, stack.Name, svc, values))
 		}
 	}
@@ -38,13 +38,13 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 // one, or a generated one.
 func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.SecretValue, error) {
 	stack := d.Release.Spec
-	// So far, d.secrets only has the value from Builder.Rotate, if any. The loop below adds the other new ones.
+	// So far, d.newSecrets only has the value from Builder.Rotate, if any. The loop below adds the other new ones.
 	rotated := map[string]*api.SecretValue{}
-	for _, value := range d.secrets {
+	for _, value := range d.newSecrets {
 		rotated[state.SecretID(value.Stack, value.Name)] = value
 	}
 	given := map[string]*api.GivenSecret{}
-	for _, g := range slices.Backward(d.given) { // the first of a name wins, and decrypted values come first
+	for _, g := range slices.Backward(d.givenSecrets) { // the first of a name wins, and decrypted values come first
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
@@ -95,7 +95,7 @@ func (b *Builder) generateFirstValue(v state.View, d *Draft, sec *api.SecretSpec
 	if err != nil {
 		return nil, err
 	}
-	d.secrets = append(d.secrets, value)
+	d.newSecrets = append(d.newSecrets, value)
 	return value, nil
 }
 
@@ -117,14 +117,14 @@ func fillDigests(stack *api.StackSpec, svc *api.ServiceSpec, values map[string]*
 
 // valueFromSource returns the value g that the request brings for a secret with a source. It returns old if the request
 // brings none, or the same. Both may be nil. A source is where the playbook reads the value from, such as a variable or
-// a file. A new value is added to d.secrets.
+// a file. A new value is added to d.newSecrets.
 func (b *Builder) valueFromSource(
 	d *Draft, sec *api.SecretSpec, g *api.GivenSecret, old *api.SecretValue,
 ) (*api.SecretValue, error) {
 	if sec.Source == nil {
 		return old, nil
 	}
-	if d.blind {
+	if d.isBlind {
 		return b.assumeSecret(d, sec, old) // it ignores g, or the caller could use plans to test guesses
 	}
 	if g == nil {
@@ -142,7 +142,7 @@ func (b *Builder) valueFromSource(
 	}
 	// If the release is rolled back, the replaced value becomes current again.
 	value.Replaces = old.GetDigest()
-	d.secrets = append(d.secrets, value)
+	d.newSecrets = append(d.newSecrets, value)
 	return value, nil
 }
 

@@ -75,7 +75,7 @@ func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.St
 func (b *Builder) tasksAsDeployed(
 	ctx context.Context, v state.View, d *Draft, declared map[string]*api.TaskSpec,
 ) map[string]*api.TaskSpec {
-	r := current(v, v.Stack(d.Release.Stack))
+	r := currentRelease(v, v.Stack(d.Release.Stack))
 	if r.BundleHash == d.Release.BundleHash && r.ParamsJson == d.Release.ParamsJson {
 		return declared
 	}
@@ -102,7 +102,7 @@ func wasDeclaredWithoutMode(f *api.FileRef, deployed, next *api.TaskSpec) bool {
 // applyPlannedModes gives all secrets the former default if the draft carries out a plan that was made with it, and
 // reports whether it did.
 func applyPlannedModes(d *Draft) bool {
-	if d.plannedHash == "" {
+	if d.savedPlanHash == "" {
 		return false
 	}
 	former := proto.CloneOf(d.Release.Spec)
@@ -110,8 +110,8 @@ func applyPlannedModes(d *Draft) bool {
 		svc.Task = withDefaultMode(svc.Task, formerSecretMode)
 	}
 	// A plan only has the hash of its spec, so this tries whether the former default gives that hash.
-	planned := &Draft{Release: &api.Release{Spec: former}, secrets: d.secrets}
-	if planned.Hash() != d.plannedHash {
+	planned := &Draft{Release: &api.Release{Spec: former}, newSecrets: d.newSecrets}
+	if planned.Hash() != d.savedPlanHash {
 		return false
 	}
 	for i, svc := range d.Release.Spec.Services {

@@ -85,7 +85,7 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 // stack's own value. Nobody could read the lost value back, and a rollback to the external secret would get the
 // replacement. value is what the draft would store. A blind plan must not compare values, so it passes.
 func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
-	if !d.isFromPlaybook() || d.blind || sec.Source == nil {
+	if !d.isFromPlaybook() || d.isBlind || sec.Source == nil {
 		return nil
 	}
 	stored := v.CurrentSecret(d.Release.Stack, sec.Name)

@@ -61,7 +61,7 @@ func cleanSource(s *api.Source) (*api.Source, error) {
 // engine can't store it, since that must not keep anybody from deploying.
 func (d *Draft) settleSource(v state.View) {
 	r := d.Release
-	maps.DeleteFunc(r.Source.GetServices(), func(name string, _ *api.Source) bool { return declared(r, name) == nil })
+	maps.DeleteFunc(r.Source.GetServices(), func(name string, _ *api.Source) bool { return serviceIn(r, name) == nil })
 	d.settleUntracked(v)
 	if proto.Size(r.Source) == 0 || v.Cluster().GetVersion() < recordsSources {
 		r.Source = nil
@@ -124,10 +124,10 @@ func (d *Draft) setSource(service string, code *api.Source) {
 // setDivergedSources records the code of the services that don't run what the current release declares, as after a
 // release that failed halfway.
 func (d *Draft) setDivergedSources(v state.View, st *api.Stack) {
-	release := current(v, st)
+	release := currentRelease(v, st)
 	for _, s := range d.Release.Spec.Services {
 		version := spec.Version(s.Task)
-		if inRelease := declared(release, s.Name); inRelease == nil || spec.Version(inRelease.Task) != version {
+		if inRelease := serviceIn(release, s.Name); inRelease == nil || spec.Version(inRelease.Task) != version {
 			// The bound is exclusive, so this searches all releases up to the newest.
 			d.setSource(s.Name, v.VersionSource(st.Name, s.Name, version, st.Release+1))
 		}

@@ -16,7 +16,7 @@ func RollbackTargets(v state.View, stack string) []*api.ServiceSpec {
 	}
 	for _, svc := range v.ServicesOf(stack) {
 		if r, err := serviceRollbackTarget(v, svc.Id); err == nil {
-			all = append(all, declared(r, svc.Name))
+			all = append(all, serviceIn(r, svc.Name))
 		}
 	}
 	return all

@@ -20,10 +20,10 @@ import (
 // resolveVolumes gives the volumes of a draft their stored names, so that all later checks see the data that tasks get.
 // A stored name is a volume's first name. A rename only adds an alias for it (see package rename).
 func (d *Draft) resolveVolumes(v state.View) error {
-	if d.names == nil { // RenameVolume, or an earlier call, may have set it
-		d.names = rename.Of(v, d.Release.Stack)
+	if d.volumeNames == nil { // RenameVolume, or an earlier call, may have set it
+		d.volumeNames = rename.Of(v, d.Release.Stack)
 	}
-	if err := d.names.Resolve(d.Release.Spec); err != nil {
+	if err := d.volumeNames.Resolve(d.Release.Spec); err != nil {
 		return refusal(Invalid, err)
 	}
 	// Whether this check applies to a rollback depends on its pace, so SetPace makes it.
@@ -31,7 +31,7 @@ func (d *Draft) resolveVolumes(v state.View) error {
 		return refusal(Invalid, err)
 	}
 	if d.isFromPlaybook() {
-		d.warn(d.names.Warnings...)
+		d.warn(d.volumeNames.Warnings...)
 	}
 	return nil
 }
@@ -55,12 +55,12 @@ func (b *Builder) RenameVolume(
 		return refuse(fmt.Errorf("its stack was removed: deploy it with volume(%q, renamed_from = %q)", r.Name, from))
 	}
 	d := draftOfRunning(v, st)
-	d.names = rename.Of(v, stack)
+	d.volumeNames = rename.Of(v, stack)
 	d.KeepStopped = st.Stopped
 	d.Release.CausePhrase = phrase.RenameVolume(from, r.Name)
 	// This has to come before Rename, after which the new name means the renamed volume.
-	displaced, isMounted := d.names.Displaced(from, r.Name)
-	if err := d.names.Rename(from, r.Name, ""); err != nil { // a command has no origin in a playbook
+	displaced, isMounted := d.volumeNames.Displaced(from, r.Name)
+	if err := d.volumeNames.Rename(from, r.Name, ""); err != nil { // a command has no origin in a playbook
 		return refuse(err)
 	}
 	if err := checkAtRest(v, stack); err != nil {
@@ -103,7 +103,7 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 	}
 	if !r.Replace {
 		_, from, _ := strings.Cut(r.Volume, "/")
-		if advice := d.names.TrashAdvice(from, r.Name, "take the name anyway with --replace"); advice != "" {
+		if advice := d.volumeNames.TrashAdvice(from, r.Name, "take the name anyway with --replace"); advice != "" {
 			return errors.New(advice)
 		}
 		return fmt.Errorf("the stack already has a volume %q: --replace puts that in the trash, and restarts its "+

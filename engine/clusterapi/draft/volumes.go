@@ -46,7 +46,7 @@ func (d *Draft) checkData(v state.View) error {
 	c.warnOfMemoryVolumes()
 	c.checkVolumeOptions(d.isRollback)
 	c.checkSecondWriters()
-	c.checkBackups(d.newContent) // a draft that only rolls back, scales or restarts gets warnings instead
+	c.checkBackups(d.hasNewContent) // a draft that only rolls back, scales or restarts gets warnings instead
 	if len(c.problems) > 0 {
 		var all []error
 		for _, p := range c.problems {

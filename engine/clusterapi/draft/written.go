@@ -66,7 +66,7 @@ type mountPlace struct{ service, target string }
 // Detached doesn't report those, so the operator isn't asked to confirm the loss of nothing. Scratch paths, such as
 // /tmp, always count as unwritten.
 func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draft) {
-	d.unwritten = map[mountPlace]bool{}
+	d.unwrittenPaths = map[mountPlace]bool{}
 	for _, svc := range old.GetServices() {
 		before, after := spec.KeptPaths(svc.Task), spec.KeptPaths(taskOf(d.Release.Spec, svc.Name))
 		for _, p := range slices.Concat(before, after) {
@@ -74,7 +74,7 @@ func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draf
 				continue // it keeps its volume
 			}
 			if api.IsScratchPath(p) || b.checkUnwritten(ctx, spec.ServiceID(old.Name, svc.Name), p, nil) == nil {
-				d.unwritten[mountPlace{svc.Name, p}] = true
+				d.unwrittenPaths[mountPlace{svc.Name, p}] = true
 			}
 		}
 	}

@@ -1,0 +1,114 @@
+package draft
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/control/rollout"
+)
+
+// Check returns an error if the draft of a playbook must not be committed: it differs from the plan that req carries
+// out, or it would do harm that req doesn't accept with Replace or Force.
+func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
+	// A request that carries out a plan has its hashes. SpecHash covers the spec. PlanHash also covers the ops of the
+	// rollouts, so comparing it needs a simulation.
+	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
+		why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded",
+			d.Release.Stack)
+		// The order of a Compose service's update is part of the spec, and may change without any release (see
+		// project_order.go).
+		if req.BaseRelease == d.Base && slices.ContainsFunc(d.Release.Spec.Services, hasObservedOrder) {
+			why += ", or tasks have changed a writable folder, which decides whether they stop first"
+		}
+		return refusal(Stale, fmt.Errorf("the plan is stale: %s; plan again", why))
+	}
+	if want := req.PlanHash; want != "" {
+		plan, err := b.simulate(ctx, d)
+		if err != nil {
+			return err
+		}
+		if plan.Hash != want {
+			return refusal(Stale, fmt.Errorf(
+				"the plan for stack %q is out of date: %s; plan again",
+				d.Release.Stack, whyStale(req, plan)))
+		}
+	}
+	if why := otherFile(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
+		return refusal(Blocked, errors.New(why))
+	}
+	if req.Force {
+		return nil
+	}
+	if err := refuseBroken(d.Broken); err != nil {
+		return err
+	}
+	if err := refuseUnreachable(d); err != nil {
+		return err
+	}
+	return b.refuseHopeless(ctx, d)
+}
+
+// refuseHopeless returns an error if a rollout of a draft would fail for lack of room. If the simulation
+// takes too long, the release is committed anyway, and its rollouts report the problem themselves.
+func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
+	if !slices.ContainsFunc(d.Changes, func(c *api.Change) bool { return c.Effect == api.EffectRollout }) {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, simulationTimeout)
+	defer cancel()
+	plan, err := b.simulate(limited, d)
+	if limited.Err() != nil && ctx.Err() == nil {
+		return nil // the simulation has timed out, but the request hasn't
+	}
+	if err != nil {
+		return err
+	}
+	why, advice := hopeless(plan)
+	if why == "" {
+		return nil
+	}
+	if advice != "" {
+		advice = "\nTo let it start: " + advice
+	}
+	return refusal(Blocked, fmt.Errorf(
+		"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway%s", why, advice))
+}
+
+// hopeless returns which rollout of a plan can't succeed for lack of room, and why, or "" if all
+// can. The advice may be empty.
+func hopeless(p *api.Plan) (problem, advice string) {
+	for _, r := range p.Rollouts {
+		if r.Outcome == "" || r.Outcome == api.OutcomeSucceeded {
+			continue
+		}
+		for _, t := range p.Tasks {
+			// Reason says why a task has found no node, and HoldWhy why it has to wait for the room of the task that it
+			// replaces.
+			if why := cmp.Or(t.HoldWhy, t.Reason); why != "" && strings.HasPrefix(t.Slot, r.Service+".") {
+				lacks := "has no room"
+				if t.AwaitsData {
+					lacks = "can't get to its data"
+				}
+				return fmt.Sprintf("the rollout of %s would fail, as %s %s: %s",
+					r.Service, rollout.Short(t.Slot), lacks, why), t.Advice
+			}
+		}
+	}
+	return "", ""
+}
+
+// whyStale returns which part of a plan no longer holds.
+func whyStale(req *api.ApplyRequest, now *api.Plan) string {
+	switch {
+	case req.BaseRelease != now.BaseRelease:
+		return "there is a newer release"
+	case req.SpecHash != "" && req.SpecHash != now.SpecHash:
+		return "the playbook or its parameters have changed"
+	}
+	return "the ops of its rollouts have changed"
+}
