@@ -11,22 +11,11 @@ import (
 	"orch/engine/volume/place"
 )
 
-// This file tells the search for detached data (detached.go) which copies a slot has at a mount, and whether they hold
-// data. A row is an api.Volume: one copy of a volume or a host's folder on one node. A key is the end of a slot's name,
-// such as "2" in db.2. It matters for a source such as data-{slot}.
-//
-// Doubt leads to a warning. So a copy that a service loses is tested with mayHaveData, and its replacement with
-// hasData.
-//
-// c.held returns a node's report on a copy, or nil. The search runs twice (see Draft.Detached): in the first pass, held
-// always returns nil and notes the row, so that the handler can ask its node for the second. A row for which the first
-// pass skips held may therefore have no report in the second.
-
 // firstSlot is the key of a service's first replica. It stands for all slots where they have the same data.
 const firstSlot = "1"
 
-// keysOf returns the keys of the slots that a service may have.
-func (c *mountCheck) keysOf(svc *api.ServiceSpec) (keys []string) {
+// slotKeys returns the keys of the slots that a service may have.
+func (c *mountCheck) slotKeys(svc *api.ServiceSpec) (keys []string) {
 	if svc.Mode == api.ModeGlobal {
 		return spec.Names(c.view.Nodes())
 	}
@@ -36,12 +25,17 @@ func (c *mountCheck) keysOf(svc *api.ServiceSpec) (keys []string) {
 	return keys
 }
 
-// keysToCompare is like keysOf, but one slot stands for all if neither mount depends on the slot. b may be nil.
-func (c *mountCheck) keysToCompare(svc *api.ServiceSpec, a, b *api.Mount) []string {
-	if strings.Contains(a.Source+b.GetSource(), api.TaskPlaceholder("slot")) {
-		return c.keysOf(svc)
+// keysToCompare is like slotKeys, but the first slot stands for all unless one of the mounts differs between slots.
+func (c *mountCheck) keysToCompare(svc *api.ServiceSpec, mounts ...*api.Mount) []string {
+	if slices.ContainsFunc(mounts, isPerSlot) {
+		return c.slotKeys(svc)
 	}
 	return []string{firstSlot}
+}
+
+// isPerSlot reports whether a mount, which may be nil, has a source such as data-{slot}.
+func isPerSlot(m *api.Mount) bool {
+	return strings.Contains(m.GetSource(), api.TaskPlaceholder("slot"))
 }
 
 // rowsAt returns the rows of what a slot has at a mount, which may be nil.
@@ -63,39 +57,39 @@ func (c *mountCheck) rowsAt(stack *api.StackSpec, svc *api.ServiceSpec, m *api.M
 	return c.ledger.Rows(stack.Name, d)
 }
 
-// unmounted returns the rows that no service of a stack mounts. The stack may be nil. It reuses the memory of rows.
-func (c *mountCheck) unmounted(stack *api.StackSpec, rows []*api.Volume) []*api.Volume {
+// notMountedBy returns the rows that no service of a stack mounts. The stack may be nil.
+func (c *mountCheck) notMountedBy(stack *api.StackSpec, rows []*api.Volume) []*api.Volume {
 	if len(rows) == 0 {
 		return nil
 	}
 	mounted := map[string]bool{}
 	for _, svc := range stack.GetServices() {
 		for _, m := range svc.Task.GetMounts() {
-			for _, key := range c.keysToCompare(svc, m, nil) {
+			for _, key := range c.keysToCompare(svc, m) {
 				for _, row := range c.rowsAt(stack, svc, m, key) {
 					mounted[row.Key()] = true
 				}
 			}
 		}
 	}
-	return slices.DeleteFunc(rows, func(row *api.Volume) bool { return mounted[row.Key()] })
+	return filter(rows, func(row *api.Volume) bool { return !mounted[row.Key()] })
 }
 
 // isSameSource reports whether a mount before the release and one after it lead every slot to the same data.
-func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.ServiceSpec, n *api.Mount) bool {
-	from, to := spec.SourceOf(c.old, svc.Name, m), spec.SourceOf(c.next, next.Name, n)
+func (c *mountCheck) isSameSource(
+	old *api.ServiceSpec, oldMount *api.Mount, next *api.ServiceSpec, newMount *api.Mount,
+) bool {
+	from, to := spec.SourceOf(c.old, old.Name, oldMount), spec.SourceOf(c.next, next.Name, newMount)
 	// Different sources may still give each slot the same name, as data-1 and data-{slot} do with one replica.
-	// There is always a key to compare: a service without replicas counts as having one, and a global service has a key
-	// for each node of the cluster, including the engines and the nodes that it doesn't fit.
 	differs := func(key string) bool {
 		return spec.Data{Name: from}.NameInSlot(key) != spec.Data{Name: to}.NameInSlot(key)
 	}
-	if from == to || !slices.ContainsFunc(c.keysToCompare(svc, m, n), differs) {
-		return m.Type == n.Type
+	if from == to || !slices.ContainsFunc(c.keysToCompare(old, oldMount, newMount), differs) {
+		return oldMount.Type == newMount.Type
 	}
 	// A volume with a device is only a name for storage that exists by itself.
-	oldOptions := spec.DeclaredVolume(c.old, m.Source).GetOptions()
-	nextOptions := spec.DeclaredVolume(c.next, n.Source).GetOptions()
+	oldOptions := spec.DeclaredVolume(c.old, oldMount.Source).GetOptions()
+	nextOptions := spec.DeclaredVolume(c.next, newMount.Source).GetOptions()
 	if oldOptions["device"] != "" && maps.Equal(oldOptions, nextOptions) {
 		return true
 	}
@@ -104,9 +98,9 @@ func (c *mountCheck) isSameSource(svc *api.ServiceSpec, m *api.Mount, next *api.
 	return path.Clean(oldOptions["device"]) == to || path.Clean(nextOptions["device"]) == from
 }
 
-// isAliasOf reports whether a mount of the release, which may be nil, names a row's Docker volume as an external one.
-// Docker knows an adopted copy by row.Former, if that is set, and any other by api.VolumeName.
-func (c *mountCheck) isAliasOf(m *api.Mount, row *api.Volume) bool {
+// mountsAsExternal reports whether a mount of the release, which may be nil, names a row's Docker volume as an external
+// one. Docker knows an adopted copy by row.Former, if that is set, and any other by api.VolumeName.
+func (c *mountCheck) mountsAsExternal(m *api.Mount, row *api.Volume) bool {
 	return spec.DeclaredVolume(c.next, m.GetSource()).GetExternal() &&
 		(m.Source == row.Former || m.Source == api.VolumeName(row.Id, row.Generation))
 }
@@ -114,21 +108,20 @@ func (c *mountCheck) isAliasOf(m *api.Mount, row *api.Volume) bool {
 // mayHaveData reports whether tasks may have written to a copy. Only its node can rule that out: a row that says
 // "empty" may be older than the first write. A copy that has gone missing counts whatever its node has there now.
 func (c *mountCheck) mayHaveData(row *api.Volume) bool {
-	return row.Exists && (!c.held(row).GetEmpty() || row.Missing)
+	return row.Exists && (!c.reportOn(row).GetEmpty() || row.Missing)
 }
 
-// hasData reports whether a copy is known to have data, or makes its tasks wait instead of starting empty. Tasks wait
-// for a copy that is missing, outdated or not adopted yet, and for one that is being moved or restored (see
+// preventsEmptyStart reports whether a copy is known to have data, or makes its tasks wait instead of starting empty.
+// Tasks wait for a copy that is missing, outdated or not adopted yet, and for one that is being moved or restored (see
 // place.HoldsData).
-func (c *mountCheck) hasData(row *api.Volume) bool {
-	report := c.held(row)
+func (c *mountCheck) preventsEmptyStart(row *api.Volume) bool {
+	report := c.reportOn(row)
 	return place.HoldsData(row) || (report != nil && !report.Empty)
 }
 
-// isFilled reports whether a mount without rows, which may be nil, has data on every node that may run a slot. It must
-// call held for all of those nodes, without stopping early, because the handler learns from these calls which nodes to
-// ask.
-func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bool {
+// hasFilesOnAllNodes reports whether a mount without rows, which may be nil, has data on every node that may run a
+// slot. It never stops early, so that the handler asks all of those nodes (see Draft.Detached).
+func (c *mountCheck) hasFilesOnAllNodes(svc *api.ServiceSpec, m *api.Mount, key string) bool {
 	// Without a row, only a host's folder or an external volume can exist already.
 	mayExist := m.GetType() == api.MountBind || spec.DeclaredVolume(c.next, m.GetSource()).GetExternal()
 	if c.isBlind || !mayExist {
@@ -138,11 +131,11 @@ func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bo
 	if m.Type == api.MountVolume {
 		d.Kind = api.VolumeExternal
 	}
-	nodes := c.nodesOf(svc, m, key)
+	nodes := c.possibleNodes(svc, m, key)
 	filled := 0
 	for _, n := range nodes {
 		names := api.TaskNames{Slot: key, Node: n.Name, Label: func(name string) string { return n.Labels[name] }}
-		report := c.held(&api.Volume{
+		report := c.reportOn(&api.Volume{
 			Id: api.VolumeID(c.next.Name, d.NameFor(names)), Kind: d.Kind, Runtime: svc.Task.Runtime, NodeId: n.Id,
 		})
 		if report != nil && !report.Empty {
@@ -152,12 +145,13 @@ func (c *mountCheck) isFilled(svc *api.ServiceSpec, m *api.Mount, key string) bo
 	return filled > 0 && filled == len(nodes)
 }
 
-// nodesOf returns the nodes on which a slot of the release may get a mount, given its constraints and its other data.
-func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*api.Node {
+// possibleNodes returns the nodes on which a slot of the release may get a mount, given its constraints and its other
+// data.
+func (c *mountCheck) possibleNodes(svc *api.ServiceSpec, m *api.Mount, key string) []*api.Node {
 	var tied map[string]bool // the ids of the nodes that the slot is tied to, if any
 	if svc.Mode != api.ModeGlobal {
 		tied = c.nodesWithDataOf(svc)
-	} else if strings.Contains(m.Source, api.TaskPlaceholder("slot")) {
+	} else if isPerSlot(m) {
 		// The key is a node's name. With any other source, it stands for the slots on all nodes (see keysToCompare).
 		tied = map[string]bool{c.view.NodeNamed(key).GetId(): true}
 	}
@@ -170,7 +164,7 @@ func (c *mountCheck) nodesOf(svc *api.ServiceSpec, m *api.Mount, key string) []*
 // slot's data, such as data-{slot}. Such a slot counts as free to run on any node, which errs toward a warning.
 func (c *mountCheck) nodesWithDataOf(svc *api.ServiceSpec) map[string]bool {
 	nodes := map[string]bool{}
-	for _, d := range ownData(c.next, svc.Name, svc.Task) {
+	for _, d := range pinningData(c.next, svc.Name, svc.Task) {
 		for _, row := range c.ledger.Rows(c.next.Name, d) {
 			if place.HoldsData(row) {
 				nodes[row.NodeId] = true
@@ -180,9 +174,16 @@ func (c *mountCheck) nodesWithDataOf(svc *api.ServiceSpec) map[string]bool {
 	return nodes
 }
 
-// ownData returns the volumes that tie a task to a node, and the host's folders that it writes to. It leaves out the
-// folders that only tie the task because another service writes to them.
-func ownData(stack *api.StackSpec, service string, task *api.TaskSpec) []spec.Data {
+// pinningData returns the volumes that tie a task to a node, and the host's folders that it writes to. It leaves out
+// the folders that only tie the task because another service writes to them.
+func pinningData(stack *api.StackSpec, service string, task *api.TaskSpec) []spec.Data {
 	noOtherWriters := spec.FoldersOf(nil)
 	return spec.DataOf(stack, noOtherWriters, service, task)
+}
+
+// belongsTo reports whether a copy has the data of one of a service's slots.
+func (c *mountCheck) belongsTo(row *api.Volume, svc *api.ServiceSpec) bool {
+	return slices.ContainsFunc(row.Slots, func(slot string) bool {
+		return strings.HasPrefix(slot, spec.ServiceID(c.next.Name, svc.Name)+".")
+	})
 }

@@ -20,6 +20,14 @@ func filter[T any](list []T, matches func(T) bool) []T {
 	return found
 }
 
+// appendNew appends an element to a list, unless the list has it already.
+func appendNew[T comparable](list []T, element T) []T {
+	if slices.Contains(list, element) {
+		return list
+	}
+	return append(list, element)
+}
+
 // preferred returns the elements of a list that match, or the whole list if none does.
 func preferred[T any](list []T, matches func(T) bool) []T {
 	if found := filter(list, matches); len(found) > 0 {
