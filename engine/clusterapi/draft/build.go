@@ -32,7 +32,7 @@ func (d *Draft) settleBuilds(v state.View) error {
 // fillBuilds gives each task of a playbook's draft the images that the request's table has for its build.
 func (d *Draft) fillBuilds(v state.View) error {
 	for _, build := range spec.Builds(d.Release.Spec) {
-		images, err := d.imagesOf(v, build)
+		images, err := d.givenImages(v, build)
 		if err != nil {
 			return err
 		}
@@ -53,8 +53,8 @@ func (d *Draft) fillBuilds(v state.View) error {
 	return nil
 }
 
-// imagesOf returns the images that the request names for a build, in a new slice.
-func (d *Draft) imagesOf(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
+// givenImages returns the images that the request names for a build, in a new slice.
+func (d *Draft) givenImages(v state.View, build *spec.Build) ([]*api.PlatformImage, error) {
 	name := spec.BuildName(build.Spec)
 	first := build.Services[0]
 	i := slices.IndexFunc(d.givenBuilds, func(b *api.BuiltImages) bool { return b.Key == build.Key })
@@ -179,44 +179,6 @@ func runningImages(v state.View, stack string) map[string][]*api.PlatformImage {
 		}
 	}
 	return all
-}
-
-// editBuilds completes an operator's edit of a service: a task or sidecar whose image was set no longer has a build.
-// Any other change to a build needs its source, and so is refused.
-func editBuilds(before, after *api.ServiceSpec) error {
-	oldTasks := map[string]*api.TaskSpec{}
-	for _, program := range programsOf(before) {
-		oldTasks[program.Name] = program.Task
-	}
-	for _, program := range programsOf(after) {
-		old, task := oldTasks[program.Name], program.Task
-		if task == nil {
-			continue // validation reports it
-		}
-		replacesBuild := old.GetBuild() != nil && task.Image != old.Image
-		switch {
-		case replacesBuild && isNameOfBuild(task.Image, old.Build):
-			return fmt.Errorf("%s names a build, not an image in a registry: `orch run` builds it, and "+
-				"`orch service rollback` returns to an earlier image", task.Image)
-		case replacesBuild:
-			task.Build, task.Images = nil, nil
-		case !proto.Equal(buildFields(task), buildFields(old)):
-			return fmt.Errorf("cannot change the build of %q here: change the playbook, and deploy it with `orch run`",
-				program.Name)
-		}
-	}
-	return nil
-}
-
-// isNameOfBuild reports whether an image is a build's name, with or without the id that builtName adds.
-func isNameOfBuild(image string, build *api.BuildSpec) bool {
-	name := spec.BuildName(build)
-	return image == name || strings.HasPrefix(image, name+"@")
-}
-
-// buildFields returns only the build and the built images of a task, which may be nil.
-func buildFields(task *api.TaskSpec) *api.TaskSpec {
-	return &api.TaskSpec{Build: task.GetBuild(), Images: task.GetImages()}
 }
 
 // NeededImages returns the rows of the stored images that nodes need for the tasks which the draft starts.

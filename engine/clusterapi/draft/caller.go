@@ -37,10 +37,9 @@ var errUnknownRegistry = errors.New(
 
 // mayAskAbout reports whether the caller may have nodes contact a tag's registry. An image's name can be any address,
 // and a plan shows the response. Admit has checked the grants of callers who may deploy the stack.
-func mayAskAbout(ctx context.Context, v state.View, t *tag) bool {
-	// All services of a tag name the same image.
-	host := confine.RegistryOf(t.services[0].Task) // "" if there is no registry, or it needs no grant
-	return host == "" || registry.MayDeploy(v, ca.From(ctx), t.stack) || grants.IsKnownRegistry(v, t.stack, host)
+func mayAskAbout(ctx context.Context, v state.View, use *imageUse) bool {
+	host := confine.RegistryOf(use.programs[0].Task) // "" if there is no registry, or it needs no grant
+	return host == "" || registry.MayDeploy(v, ca.From(ctx), use.stack) || grants.IsKnownRegistry(v, use.stack, host)
 }
 
 // assumeSecret returns the value that a blind plan gives a secret with a source: old, its current one, or else a random

@@ -72,7 +72,7 @@ type Draft struct {
 	newSecrets  []*api.SecretValue // stored with the release; Rotate brings the first
 	startsStack bool               // the stack is removed or stopped and starts again, even without changes
 	// settleTasks:
-	keptImages []*tag // not looked up, as their programs keep what they run
+	keptImages []*imageUse // not looked up, as their programs keep what they run
 	// settleRollouts:
 	unwrittenPaths map[mountPlace]bool // the VOLUMEs at which a change of the mount loses nothing
 	// summarize:

@@ -3,6 +3,8 @@ package draft
 import (
 	"errors"
 	"fmt"
+
+	"orch/engine/api"
 )
 
 // Kind is the reason why there is no draft.
@@ -45,3 +47,11 @@ func refusal(kind Kind, err error) error {
 }
 
 func invalid(format string, args ...any) error { return refusal(Invalid, fmt.Errorf(format, args...)) }
+
+// invalidService is like invalid, with the place of a service.
+func invalidService(svc *api.ServiceSpec, format string, args ...any) error {
+	if svc.Origin == "" {
+		return invalid(format, args...)
+	}
+	return invalid("%s: %s", svc.Origin, fmt.Sprintf(format, args...))
+}

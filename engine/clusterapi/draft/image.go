@@ -4,101 +4,100 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// tag is an image that nodes are asked about, with the programs that name it and have the same pull policy. Its name
-// has no digest, except in describeImages and LookUpImages, which also ask about images that have one.
-type tag struct {
+// imageUse is an image that nodes are asked about, with the programs that name it and have the same pull policy.
+type imageUse struct {
 	stack, image, pull string
-	services           []*api.ServiceSpec
-	isRefreshed        bool // the operator has asked for its newest image with --refresh
+	programs           []*api.ServiceSpec // at least one
+	isRefreshed        bool               // the operator has asked for its newest image with --refresh
 }
 
-func (t *tag) hasDigest() bool { return t.image != spec.Tag(t.image) }
-
-// addService adds a service to the entry for its tag.
-func addService(tags []*tag, stack string, svc *api.ServiceSpec) []*tag {
-	i := slices.IndexFunc(tags, func(t *tag) bool { return t.image == svc.Task.Image && t.pull == svc.Task.Pull })
-	if i < 0 {
-		i = len(tags)
-		tags = append(tags, &tag{stack: stack, image: svc.Task.Image, pull: svc.Task.Pull})
+// addUse adds a program to the entry for the image that it names now.
+func addUse(uses []*imageUse, stack string, program *api.ServiceSpec) []*imageUse {
+	task := program.Task
+	for _, use := range uses {
+		if use.image == task.Image && use.pull == task.Pull {
+			use.programs = append(use.programs, program)
+			return uses
+		}
 	}
-	tags[i].services = append(tags[i].services, svc)
-	return tags
+	return append(uses, &imageUse{
+		stack: stack, image: task.Image, pull: task.Pull, programs: []*api.ServiceSpec{program},
+	})
 }
 
 // resolveTags replaces the tags of a draft's images by their current digests, so that all tasks of the release run the
 // same image, whenever and wherever they start. old is what the stack runs. It fails if a tag with the pull policy
 // "always" can't be resolved.
 func (b *Builder) resolveTags(ctx context.Context, old *api.StackSpec, d *Draft) error {
-	// From here on, each sidecar counts as a service. Programs share their tasks with the spec.
-	old = spec.Programs(old)
-	tags := d.reuseDigests(b.View(), old)
-	if len(tags) == 0 {
+	oldPrograms := spec.Programs(old)
+	kept, unresolved := d.reuseDigests(b.View(), oldPrograms)
+	d.keptImages = kept
+	if len(unresolved) == 0 {
 		return nil
 	}
-	nodes := b.withDocker(ctx)
-	d.Images = make([]*api.ResolvedImage, len(tags))
-	errs := make([]error, len(tags))
-	var work sync.WaitGroup
-	for i, t := range tags {
-		work.Go(func() { d.Images[i], errs[i] = b.lookUp(ctx, t, nodes, spec.PreviousImage(old, t.services[0])) })
-	}
-	work.Wait()
-	for i, t := range tags {
-		for _, svc := range t.services {
-			// lookUp returns an image even with an error.
-			svc.Task.Image = d.Images[i].Resolved
+	nodes := b.awaitDockerNodes(ctx)
+	answers := mapInParallel(unresolved, func(use *imageUse) []imageAnswer {
+		return b.askForDigest(ctx, use, nodes, mayCostPull)
+	})
+	var problems []error
+	for i, use := range unresolved {
+		image, err := chooseDigest(use, spec.PreviousImage(oldPrograms, use.programs[0]), answers[i])
+		if err != nil {
+			problems = append(problems, err)
+			continue
+		}
+		image.Declares = notesOnDefaults(use, image.Resolved, answers[i])
+		d.Images = append(d.Images, image)
+		for _, program := range use.programs {
+			program.Task.Image = image.Resolved // programs share their tasks with the draft's spec
 		}
 	}
-	return refusal(Blocked, errors.Join(errs...))
+	return refusal(Blocked, errors.Join(problems...))
 }
 
-// reuseDigests gives programs the images that they keep from the running ones in old, or that a saved plan has
-// resolved. It returns the remaining tags, which nodes have to look up. It reads d.refresh, the services that --refresh
-// names, and fills d.keptImages, from which a plan reports the tags that have moved.
-func (d *Draft) reuseDigests(v state.View, old *api.StackSpec) (unresolved []*tag) {
+// reuseDigests gives programs the images that they run already, so that a moved tag changes nothing, or that a saved
+// plan has resolved. It returns the tags of the first kind, and the remaining ones, which nodes have to look up.
+func (d *Draft) reuseDigests(v state.View, oldPrograms *api.StackSpec) (kept, unresolved []*imageUse) {
 	programs := spec.Programs(d.Release.Spec).Services
 	refreshed := map[string]bool{} // all services with such a tag get the new image, as they do with a build
-	for _, svc := range programs {
-		if slices.Contains(d.refresh, serviceOf(svc)) {
-			refreshed[svc.Task.Image] = true
+	for _, program := range programs {
+		if slices.Contains(d.refresh, serviceOf(program)) {
+			refreshed[program.Task.Image] = true
 		}
 	}
 	isRetry := hasStuckRelease(v, d.Release.Stack)
-	for _, svc := range programs {
-		if !d.resolvesImagesOf(serviceOf(svc)) || !spec.HasMutableTag(svc.Task) {
+	for _, program := range programs {
+		if !d.resolvesImagesOf(serviceOf(program)) || !spec.HasMutableTag(program.Task) {
 			continue
 		}
-		// A program normally keeps its running image, so that a moved tag changes nothing. running is "" if it has none
-		// to keep. If the tag couldn't be resolved for a release that then got stuck, deploying again retries the
-		// lookup.
-		running := spec.KeptImage(old, svc)
-		lacksDigest := running == svc.Task.Image
-		needsLookup := refreshed[svc.Task.Image] || (isRetry && lacksDigest)
-		if running != "" && !needsLookup {
-			d.keptImages = addService(d.keptImages, d.Release.Stack, svc) // while its image is still the plain tag
-			svc.Task.Image = running
-		} else if planned := d.plannedImage(svc.Task.Image); planned != nil {
-			svc.Task.Image = planned.Resolved
+		tag := program.Task.Image
+		running := spec.KeptImage(oldPrograms, program)
+		// If the tag couldn't be resolved for a release that then got stuck, deploying again retries the lookup.
+		retriesLookup := isRetry && !spec.HasDigest(running)
+		if running != "" && !refreshed[tag] && !retriesLookup {
+			kept = addUse(kept, d.Release.Stack, program)
+			program.Task.Image = running
+		} else if planned := d.imageOfSavedPlan(tag); planned != nil {
+			program.Task.Image = planned.Resolved
 		} else {
-			unresolved = addService(unresolved, d.Release.Stack, svc)
+			unresolved = addUse(unresolved, d.Release.Stack, program)
 		}
 	}
-	for _, t := range unresolved {
-		t.isRefreshed = refreshed[t.image]
+	for _, use := range unresolved {
+		use.isRefreshed = refreshed[use.image]
 	}
-	return unresolved
+	return kept, unresolved
 }
 
-// plannedImage returns what the saved plan has resolved a tag to, or nil. The client sends those entries, so one only
-// counts if it adds nothing but a digest to the tag.
-func (d *Draft) plannedImage(image string) *api.ResolvedImage {
+// imageOfSavedPlan returns what the saved plan has resolved a tag to, or nil. The client sends those entries, so one
+// only counts if it adds nothing but a digest to the tag.
+func (d *Draft) imageOfSavedPlan(image string) *api.ResolvedImage {
 	for _, planned := range d.savedPlanImages {
 		if planned.Image == image && spec.Tag(planned.Resolved) == image {
 			return planned

@@ -8,7 +8,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
-	"orch/engine/state"
 )
 
 // imageDefaults returns notes on what services leave to their image: the health check, and the paths whose data is
@@ -39,23 +38,13 @@ func imageDefaults(services []*api.ServiceSpec, image *api.ImageDigest) []string
 	return all
 }
 
-// noteDataInContainers adds a note to the plan of a Compose file for each service that still keeps the data of its
-// image's VOLUMEs in its containers, because an earlier version of orch deployed it. The CLI's Compose importer notes
-// other such leftovers itself, but only the statuses of running tasks show this one.
-func (d *Draft) noteDataInContainers(v state.View) {
-	stack := d.Release.Spec
-	if !d.isPlan || !spec.IsFromComposeFile(stack) {
-		return
-	}
-	for _, svc := range stack.Services {
-		if svc.Task.KeepImageVolumes || svc.Mode == api.ModeJob {
-			continue
-		}
-		for t := range v.EachTaskOf(spec.ServiceID(stack.Name, svc.Name)) {
-			if hint := spec.UnmountedDataHint(stack, svc, t.Status.GetImageVolumes()); hint != "" && state.Live(t) {
-				d.warn("note: " + svc.Name + ": " + hint)
-				break
-			}
+// notesOnDefaults returns the imageDefaults of a resolved image, from the first node with that very image that has any.
+func notesOnDefaults(use *imageUse, resolved string, answers []imageAnswer) []string {
+	for _, a := range answers {
+		hasImage := a.isLocal() || resolved == use.image+"@"+a.image.GetDigest()
+		if notes := imageDefaults(use.programs, a.image); hasImage && notes != nil {
+			return notes
 		}
 	}
+	return nil
 }

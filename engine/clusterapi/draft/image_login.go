@@ -11,8 +11,8 @@ import (
 	"orch/engine/state"
 )
 
-// tagLogin is the login with which nodes resolve a tag.
-type tagLogin struct {
+// imageLogin is the login with which nodes resolve a tag.
+type imageLogin struct {
 	view  state.View
 	key   seal.Key
 	stack string
@@ -21,24 +21,24 @@ type tagLogin struct {
 	restricted bool
 }
 
-func (b *Builder) loginFor(ctx context.Context, t *tag) tagLogin {
+func (b *Builder) loginFor(ctx context.Context, use *imageUse) imageLogin {
 	v := b.View()
-	row := registry.Select(v.RegistryLogins(), registry.HostOf(t.image), t.stack)
-	restricted := row != nil && !registry.MayDeploy(v, ca.From(ctx), t.stack)
-	return tagLogin{view: v, key: b.Key, stack: t.stack, row: row, restricted: restricted}
+	row := registry.Select(v.RegistryLogins(), registry.HostOf(use.image), use.stack)
+	restricted := row != nil && !registry.MayDeploy(v, ca.From(ctx), use.stack)
+	return imageLogin{view: v, key: b.Key, stack: use.stack, row: row, restricted: restricted}
 }
 
-func (l tagLogin) isWithheldFrom(n *api.Node) bool {
+func (l imageLogin) isWithheldFrom(n *api.Node) bool {
 	return l.restricted && !registry.Runs(l.view, n.Id, l.stack)
 }
 
 // prefer returns nodes with those first that may have the login.
-func (l tagLogin) prefer(nodes []*api.Node) []*api.Node {
+func (l imageLogin) prefer(nodes []*api.Node) []*api.Node {
 	return matchingFirst(nodes, func(n *api.Node) bool { return !l.isWithheldFrom(n) })
 }
 
 // credentialFor returns the credential for a query to a node, or why the node doesn't get it.
-func (l tagLogin) credentialFor(n *api.Node) (*api.RegistryCredential, error) {
+func (l imageLogin) credentialFor(n *api.Node) (*api.RegistryCredential, error) {
 	if l.isWithheldFrom(n) {
 		return nil, fmt.Errorf("the cluster's login for %s was not used, because you may not deploy stack %s and "+
 			"the node doesn't run it", l.row.Host, l.stack)

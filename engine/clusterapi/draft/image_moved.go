@@ -4,52 +4,47 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 )
 
 // movedTags returns notes for a plan about the tags whose services keep their image although the tag has moved, and
 // about those that could not be checked.
-func (b *Builder) movedTags(ctx context.Context, tags []*tag) []*api.ResolvedImage {
-	// t.image is the plain tag, and reuseDigests has given the services their running image, usually with a digest.
-	keepsDigest := func(t *tag) bool { return t.services[0].Task.Image != t.image }
-	tags = filter(tags, keepsDigest)
-	if len(tags) == 0 { // none has a digest to compare
+func (b *Builder) movedTags(ctx context.Context, uses []*imageUse) []*api.ResolvedImage {
+	uses = filter(uses, func(use *imageUse) bool { return spec.HasDigest(use.programs[0].Task.Image) })
+	if len(uses) == 0 {
 		return nil
 	}
-	nodes := b.withDocker(ctx)
-	notes := make([]*api.ResolvedImage, len(tags))
-	var work sync.WaitGroup
-	for i, t := range tags {
-		work.Go(func() { notes[i] = movedTag(t, b.askAbout(ctx, t, nodes, freeOnly)) })
-	}
-	work.Wait()
+	nodes := b.awaitDockerNodes(ctx)
+	notes := mapInParallel(uses, func(use *imageUse) *api.ResolvedImage {
+		return movedTag(use, b.askForDigest(ctx, use, nodes, freeOnly))
+	})
 	return slices.DeleteFunc(notes, func(r *api.ResolvedImage) bool { return r == nil })
 }
 
 // movedTag returns the note about a tag whose services keep their image, or nil if it still points to that image.
 // Resolved is always the image that is kept. Previous has the same value, and is only set to show that the tag has
 // moved.
-func movedTag(t *tag, answers []answer) *api.ResolvedImage {
-	out := &api.ResolvedImage{Image: t.image, Resolved: t.services[0].Task.Image}
-	if i := slices.IndexFunc(answers, answer.isLocal); i >= 0 {
+func movedTag(use *imageUse, answers []imageAnswer) *api.ResolvedImage {
+	out := &api.ResolvedImage{Image: use.image, Resolved: use.programs[0].Task.Image}
+	if i := slices.IndexFunc(answers, imageAnswer.isLocal); i >= 0 {
 		out.Previous = out.Resolved
 		out.Note = fmt.Sprintf(`image %s: node %s has a local image with this tag, but the stack keeps the one from `+
-			`the registry; set pull = "never" to deploy the local one`, t.image, answers[i].node)
+			`the registry; set pull = "never" to deploy the local one`, use.image, answers[i].node)
 		return out
 	}
-	i := slices.IndexFunc(answers, answer.isFromRegistry)
+	i := slices.IndexFunc(answers, imageAnswer.isFromRegistry)
 	if i < 0 {
 		out.Note = fmt.Sprintf("image %s: cannot check whether the tag has moved (%s)",
-			t.image, describeProblems(answers))
+			use.image, describeProblems(answers))
 		return out
 	}
-	for _, svc := range t.services {
-		if digest := answers[i].image.Digest; svc.Task.Image != t.image+"@"+digest {
+	for _, svc := range use.programs {
+		if digest := answers[i].image.Digest; svc.Task.Image != use.image+"@"+digest {
 			out.Resolved, out.Previous = svc.Task.Image, svc.Task.Image
 			out.Note = fmt.Sprintf(`image %s: the tag has moved to %s, but the stack keeps its image; to deploy the `+
-				`new one, add --refresh %s, or set pull = "always"`, t.image, digest, serviceOf(svc))
+				`new one, add --refresh %s, or set pull = "always"`, use.image, digest, serviceOf(svc))
 			return out
 		}
 	}

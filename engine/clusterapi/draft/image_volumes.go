@@ -2,7 +2,6 @@ package draft
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 
@@ -45,17 +44,16 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 	services := filter(stack.Services, func(svc *api.ServiceSpec) bool {
 		return svc.Task.KeepImageVolumes && d.resolvesImagesOf(svc.Name)
 	})
-	// This asks the nodes once. volumesOf then looks up the VOLUMEs of a program's image in their answers.
-	volumesOf := b.describeImages(ctx, v, old, d, services)
+	byProgram := b.findImagePaths(ctx, v, old, d, services)
 	changed := false
 	for _, svc := range services {
 		oldTask := taskOf(old, svc.Name)
 		// KeepPaths adds and removes the mounts and their volumes. The steps below look at its result.
-		if spec.KeepPaths(stack, svc, d.pathsToKeep(v, svc, oldTask, volumesOf)) {
+		if spec.KeepPaths(stack, svc, d.pathsToKeep(v, svc, oldTask, byProgram)) {
 			changed = true
 		}
 		d.noteImageVolumes(svc, oldTask)
-		if err := checkNotShared(svc, volumesOf); err != nil {
+		if err := checkNotShared(svc, byProgram); err != nil {
 			return err
 		}
 		if len(spec.KeptPaths(svc.Task)) > 0 {
@@ -74,15 +72,15 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 
 // pathsToKeep returns the paths at which a service gets volumes for VOLUMEs. oldTask is its running task, or nil.
 func (d *Draft) pathsToKeep(
-	v state.View, svc *api.ServiceSpec, oldTask *api.TaskSpec, volumesOf declaredPaths,
+	v state.View, svc *api.ServiceSpec, oldTask *api.TaskSpec, byProgram map[string]imagePaths,
 ) []string {
 	carried := spec.KeptPaths(svc.Task)
 	var paths []string
 	knowsAll := true
 	for _, program := range programsOf(svc) {
-		own, isKnown := volumesOf(program.Task)
-		knowsAll = knowsAll && isKnown
-		for _, p := range own {
+		image := byProgram[program.Name]
+		knowsAll = knowsAll && image.isComplete
+		for _, p := range image.paths {
 			// A scratch path gets no new volume, unless an older agent would refuse the task without one.
 			isNewScratchPath := api.IsScratchPath(p) && !slices.Contains(carried, path.Clean(p))
 			if !isNewScratchPath || hasOldNodes(v) {
@@ -101,12 +99,12 @@ func (d *Draft) pathsToKeep(
 
 // checkNotShared refuses a VOLUME that two programs of a task have. Docker would give each its own, but the programs of
 // a task have the same mounts.
-func checkNotShared(svc *api.ServiceSpec, volumesOf declaredPaths) error {
+func checkNotShared(svc *api.ServiceSpec, byProgram map[string]imagePaths) error {
 	for _, kept := range spec.KeptPaths(svc.Task) {
 		var names []string
 		for _, program := range programsOf(svc) {
-			own, _ := volumesOf(program.Task)
-			if slices.ContainsFunc(own, func(p string) bool { return path.Clean(p) == kept }) {
+			isKeptPath := func(p string) bool { return path.Clean(p) == kept }
+			if slices.ContainsFunc(byProgram[program.Name].paths, isKeptPath) {
 				names = append(names, program.Name)
 			}
 		}
@@ -137,14 +135,6 @@ func checkMayStop(svc *api.ServiceSpec) error {
 	return nil
 }
 
-// invalidService is like invalid, with the place of a service.
-func invalidService(svc *api.ServiceSpec, format string, args ...any) error {
-	if svc.Origin == "" {
-		return invalid(format, args...)
-	}
-	return invalid("%s: %s", svc.Origin, fmt.Sprintf(format, args...))
-}
-
 // recheckVolumes repeats the checks of a draft whose volumes have changed since.
 func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) error {
 	spec.Normalize(d.Release.Spec)
@@ -162,17 +152,6 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 	return err
 }
 
-func withoutRepeats(texts []string) (unique []string) {
-	seen := map[string]bool{}
-	for _, text := range texts {
-		if !seen[text] {
-			seen[text] = true
-			unique = append(unique, text)
-		}
-	}
-	return unique
-}
-
 // noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. If an
 // earlier version of orch has given a scratch path such a volume, every draft has the note.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
@@ -180,7 +159,7 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	if len(kept) == 0 {
 		return
 	}
-	isReplaced := oldTask == nil || spec.Version(oldTask) != spec.Version(svc.Task)
+	isReplaced := isNewVersion(oldTask, svc.Task)
 	if isReplaced || slices.ContainsFunc(kept, api.IsScratchPath) {
 		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on "+
 			"their nodes, and stop before they are replaced. If that data may be lost, %s.",

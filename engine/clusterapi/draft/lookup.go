@@ -9,46 +9,6 @@ import (
 	"orch/engine/spec"
 )
 
-// filter returns the elements of a list that match, in a new slice.
-func filter[T any](list []T, matches func(T) bool) []T {
-	var found []T
-	for _, element := range list {
-		if matches(element) {
-			found = append(found, element)
-		}
-	}
-	return found
-}
-
-// appendNew appends an element to a list, unless the list has it already.
-func appendNew[T comparable](list []T, element T) []T {
-	if slices.Contains(list, element) {
-		return list
-	}
-	return append(list, element)
-}
-
-// preferred returns the elements of a list that match, or the whole list if none does.
-func preferred[T any](list []T, matches func(T) bool) []T {
-	if found := filter(list, matches); len(found) > 0 {
-		return found
-	}
-	return list
-}
-
-// matchingFirst returns a copy of a list with the elements that match before the others.
-func matchingFirst[T any](list []T, matches func(T) bool) []T {
-	var first, rest []T
-	for _, element := range list {
-		if matches(element) {
-			first = append(first, element)
-		} else {
-			rest = append(rest, element)
-		}
-	}
-	return append(first, rest...)
-}
-
 // isRollbackRelease reports whether an operator has made a release to roll back its stack, or one of its services.
 func isRollbackRelease(r *api.Release) bool { return r.Repeats > 0 || len(r.Origins) > 0 }
 
@@ -101,4 +61,9 @@ func hasFileAt(t *api.TaskSpec, target string) bool {
 	return slices.ContainsFunc(slices.Concat(t.Configs, t.Secrets), func(f *api.FileRef) bool {
 		return path.Clean(f.Path) == target || f.Folder == target
 	})
+}
+
+// isNewVersion reports whether next needs other tasks than running, which is nil for a new service.
+func isNewVersion(running, next *api.TaskSpec) bool {
+	return running == nil || spec.Version(running) != spec.Version(next)
 }

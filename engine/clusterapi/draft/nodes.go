@@ -24,8 +24,8 @@ func (b *Builder) awaitFirstReport(ctx context.Context) {
 	b.awaitNodes(ctx, firstReportTimeout, func(n *api.Node) bool { return len(n.GetFacts().GetRuntimes()) > 0 })
 }
 
-// withDocker returns the nodes that can resolve images, sorted by name.
-func (b *Builder) withDocker(ctx context.Context) []*api.Node {
+// awaitDockerNodes returns the nodes that can resolve images, sorted by name.
+func (b *Builder) awaitDockerNodes(ctx context.Context) []*api.Node {
 	b.awaitFirstReport(ctx)
 	nodes := b.awaitNodes(ctx, connectTimeout, func(n *api.Node) bool {
 		return n.Status == api.NodeUp && spec.HasRuntime(n, api.RuntimeDocker)

@@ -1,0 +1,74 @@
+package draft
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// chooseDigest combines the nodes' answers about a tag. previous is its image in the previous release, or "". The first
+// case that applies counts:
+//  1. A node has a local image, which is in no registry. It has no digest, so the tag stays as it is.
+//  2. The registry has named a digest.
+//  3. The registry has failed, and chooseWithoutRegistry falls back to a digest that is known already.
+func chooseDigest(use *imageUse, previous string, answers []imageAnswer) (*api.ResolvedImage, error) {
+	out := &api.ResolvedImage{Image: use.image, Resolved: use.image}
+	hadDigest := spec.HasDigest(previous)
+	if slices.ContainsFunc(answers, imageAnswer.isLocal) {
+		if use.isRefreshed {
+			out.Note = fmt.Sprintf("image %s: nodes have a local image with this tag, so --refresh can't update it; "+
+				"replace it there, and run `orch service restart %s/%s`",
+				use.image, use.stack, serviceOf(use.programs[0]))
+		}
+		return out, nil
+	}
+	if i := slices.IndexFunc(answers, imageAnswer.isFromRegistry); i >= 0 {
+		a := answers[i]
+		out.Resolved = use.image + "@" + a.image.Digest
+		if hadDigest && previous != out.Resolved {
+			out.Previous = previous
+		}
+		if a.image.Metered != "" {
+			out.Note = fmt.Sprintf("image %s: node %s resolved the tag through Docker, which registries count as a "+
+				"pull, because its own request failed: %s", use.image, a.node, a.image.Metered)
+		}
+		return out, nil
+	}
+	return chooseWithoutRegistry(use, previous, answers)
+}
+
+// chooseWithoutRegistry falls back to the digest of the previous release, or else to the digest of a node's own image.
+// With --refresh or the pull policy "always", it returns an error instead.
+func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer) (*api.ResolvedImage, error) {
+	out := &api.ResolvedImage{Image: use.image, Resolved: use.image}
+	hadDigest := spec.HasDigest(previous)
+	failure := fmt.Sprintf("cannot resolve image %s (%s)", use.image, describeProblems(answers))
+	cached := slices.IndexFunc(answers, func(a imageAnswer) bool { return a.image.GetDigest() != "" })
+	switch {
+	case wasNotAsked(answers):
+		// Only the plan of a caller who may not deploy gets here. It shows the plain tag, and is never committed.
+		out.Note = failure
+		return out, nil
+	case use.isRefreshed:
+		return nil, errors.New(failure + ". Nothing was changed, because --refresh needs the registry: try again later")
+	case hadDigest:
+		out.Resolved = previous
+		out.Note = failure + ": the image of the previous release is kept"
+	case cached >= 0:
+		out.Resolved = use.image + "@" + answers[cached].image.Digest
+		out.Note = fmt.Sprintf("%s: the image that node %s has is used", failure, answers[cached].node)
+	default:
+		out.Note = failure + ": each node uses the image that it has, or pulls it; " +
+			"`orch service restart` resolves it again"
+	}
+	// pull = "always" must not deploy an image that may be stale. The exception is a service without a digest while no
+	// node is up to ask. It keeps the plain tag, and its tasks pull that when they start.
+	if use.pull == api.PullAlways && (len(answers) > 0 || hadDigest) {
+		return nil, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
+			`or set pull = "missing" to use the image that the cluster has`, failure, use.programs[0].Name)
+	}
+	return out, nil
+}
