@@ -189,7 +189,7 @@ func (d *Draft) editService(id string, svc *api.ServiceSpec, fields []*api.Field
 }
 
 // markAsExplicit marks a field as set by an operator, if orch would otherwise take its value for a default. A drain of
-// 10s looks like the default, which doesn't limit tasks that are scaled away. And followProjects would overwrite the
+// 10s looks like the default, which doesn't limit tasks that are scaled away. And chooseOrders would overwrite the
 // order of a policy that has OverlapIfUnwritten.
 func markAsExplicit(svc *api.ServiceSpec, field string) {
 	switch {

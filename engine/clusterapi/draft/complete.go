@@ -146,11 +146,7 @@ func (b *Builder) fillContent(v state.View, old *api.StackSpec, d *Draft) error 
 	if st != nil && !st.Removed {
 		keepGenerations(v, stack)
 	}
-	for _, svc := range stack.Services {
-		// The hash makes an edit to a mounted project folder replace the tasks. A mount that runs without a hash only
-		// gets one here if its files were edited, so that an upgrade of orch alone replaces nothing.
-		d.hashProjectFiles(v, old, svc, ifEdited)
-	}
+	d.hashProjectFiles(v, old)
 	return nil
 }
 
@@ -177,8 +173,8 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 }
 
 // settleTasks needs tasks that have their content, because several of its steps only change a task that is replaced
-// anyway. It leaves the images, their VOLUMEs, the modes of secret files and the library's scripts. That decides which
-// services get new tasks. It is the first phase that asks nodes.
+// anyway. It leaves the images, their VOLUMEs, the modes of secret files, the library's scripts and the hashes of all
+// project folders. That decides which services get new tasks. It is the first phase that asks nodes.
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
 	if d.isFromPlaybook() || d.serviceToResolve != "" {
 		if err := b.resolveTags(ctx, old, d); err != nil {
@@ -192,16 +188,15 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 	if d.isFromPlaybook() {
 		d.keepScripts(old)
 	}
+	d.hashUneditedFolders(v, old)
 	return nil
 }
 
 // settleRollouts needs to know which services get new tasks. It decides how those replace the old ones, and warns of
 // what that means for their files, data and traffic. It leaves the final spec.
 func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
-	// followProjects may give mounts the hash of their files, by which noteChangedFiles and previewProjects tell
-	// whether nodes deliver an edit.
-	b.followProjects(ctx, v, old, d)
-	b.findUnwritten(ctx, old, d)
+	b.chooseOrders(ctx, old, d)
+	d.unwrittenPaths = b.findUnwritten(ctx, old, d.Release.Spec)
 	d.noteChangedFiles(v, old)
 	b.previewProjects(ctx, v, old, d)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's

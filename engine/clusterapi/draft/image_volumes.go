@@ -83,7 +83,7 @@ func (d *Draft) pathsToKeep(
 		for _, p := range image.paths {
 			// A scratch path gets no new volume, unless an older agent would refuse the task without one.
 			isNewScratchPath := api.IsScratchPath(p) && !slices.Contains(carried, path.Clean(p))
-			if !isNewScratchPath || hasOldNodes(v) {
+			if !isNewScratchPath || hasLegacyNodes(v) {
 				paths = append(paths, p)
 			}
 		}

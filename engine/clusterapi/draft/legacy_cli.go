@@ -19,14 +19,14 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 	for _, svc := range d.Release.Spec.Services {
 		running := spec.Find(old.GetServices(), svc.Name)
 		// The CLI of 0.1.0 sets neither of these.
-		isFromNewerCLI := svc.Labels[spec.CorrectedLabel] != "" || svc.ComposeProject != ""
+		isFromNewerCLI := spec.HasComposeSemantics(svc) || svc.ComposeProject != ""
 		if running == nil || !spec.IsFromComposeFile(svc) || isFromNewerCLI {
 			continue
 		}
 		// After a release that has failed halfway, any CLI goes by the current release, not by what services run.
 		seenByCLI := currentRelease(v, v.Stack(old.Name)).Spec
-		isProjectFolder := func(m *api.Mount) bool { return spec.ProjectVolume(seenByCLI, running, m) != nil }
-		if i := slices.IndexFunc(running.Task.Mounts, isProjectFolder); i >= 0 {
+		needsFiles := func(m *api.Mount) bool { return spec.ProjectVolume(seenByCLI, running, m) != nil }
+		if i := slices.IndexFunc(running.Task.Mounts, needsFiles); i >= 0 {
 			return invalidService(svc, "this version of orch is too old to send the files of %s to the volume of %s: "+
 				"upgrade orch on this machine, and deploy again", running.Task.Mounts[i].Target, svc.Name)
 		}

@@ -67,3 +67,17 @@ func hasFileAt(t *api.TaskSpec, target string) bool {
 func isNewVersion(running, next *api.TaskSpec) bool {
 	return running == nil || spec.Version(running) != spec.Version(next)
 }
+
+// isAtOrBelow reports whether a clean path is another one, or inside it.
+func isAtOrBelow(inner, outer string) bool {
+	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
+}
+
+func fileAt(files []*api.FileRef, name string) *api.FileRef {
+	for _, f := range files {
+		if f.Path == name {
+			return f
+		}
+	}
+	return nil
+}

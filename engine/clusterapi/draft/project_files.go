@@ -1,8 +1,6 @@
 package draft
 
 import (
-	"path"
-
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
@@ -36,44 +34,79 @@ func (d *Draft) takeProjectFiles(from *api.StackSpec, service string) {
 	}
 }
 
-// firstHash says when a running mount that has no Mount.files yet gets that hash. Earlier versions of orch didn't set
-// it. Adding it changes the tasks' version, and an upgrade of orch alone must not replace tasks.
-type firstHash int
-
-const (
-	ifEdited       firstHash = iota // only if the files differ from the deployed ones
-	evenIfUnedited                  // for tasks that are replaced anyway
-)
-
 // hashProjectFiles sets Mount.files, the hash by which an edit to a project's folder replaces the tasks that mount it.
 // old may be nil.
-func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec, svc *api.ServiceSpec, when firstHash) {
-	for _, m := range svc.Task.GetMounts() {
-		vol := spec.ProjectVolume(d.Release.Spec, svc, m)
-		// Only playbooks and rollbacks change the files, and a rollback adds no hash that its release didn't have.
-		mayChangeHash := d.isFromPlaybook() || (d.isRollback && m.Files != "")
-		if vol == nil || !mayChangeHash {
-			continue
-		}
-		hash := hashOfFiles(vol)
-		running := mountAt(taskOf(old, svc.Name), path.Clean(m.Target))
-		hasHashAlready := running.GetFiles() != ""
-		if hasHashAlready || getsFirstHash(v, spec.DeclaredVolume(old, m.Source), hash, when) {
-			m.Files = hash
+func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec) {
+	for _, folder := range d.mountsToHash() {
+		hash := hashOfFiles(folder.volume)
+		if !staysWithoutHash(v, old, folder, hash) {
+			folder.mount.Files = hash
 		}
 	}
 }
 
-// getsFirstHash reports whether a mount that runs without a hash, or is new, gets one. deployed is its volume as the
-// stack runs it, or nil.
-func getsFirstHash(v state.View, deployed *api.VolumeSpec, hash string, when firstHash) bool {
-	if hasOldNodes(v) {
-		return false // their agents don't deliver edits, so replacing the tasks would achieve nothing
-	}
-	return when == evenIfUnedited || hash != hashOfFiles(deployed)
+// mountsToHash returns the mounts of project folders whose files the draft may change.
+func (d *Draft) mountsToHash() []projectMount {
+	return filter(projectMounts(d.Release.Spec), func(folder projectMount) bool {
+		// A rollback adds no hash that its release didn't have.
+		mayChange := d.isFromPlaybook() || (d.isRollback && folder.mount.Files != "")
+		return mayChange && len(folder.volume.Files) > 0
+	})
 }
 
 // hashOfFiles returns a short hash of the files of a volume, which may be nil.
 func hashOfFiles(vol *api.VolumeSpec) string {
 	return spec.Hash(&api.VolumeSpec{Files: vol.GetFiles()})[:12]
+}
+
+// projectMount is a mount of a Compose service whose volume may follow a folder of the project.
+type projectMount struct {
+	service *api.ServiceSpec
+	mount   *api.Mount
+	volume  *api.VolumeSpec
+}
+
+// projectMounts returns such mounts of a stack, which may be nil. Those through which an operator can change the volume
+// come first. A volume has no files if it is an ordinary one, or if its folder is empty or too large for now. The order
+// matters because messages advise commands for the first mount of a volume.
+func projectMounts(stack *api.StackSpec) []projectMount {
+	var writable, others []projectMount
+	for _, svc := range stack.GetServices() {
+		if !spec.HasComposeSemantics(svc) {
+			continue
+		}
+		for _, m := range svc.Task.GetMounts() {
+			vol := spec.DeclaredVolume(stack, m.Source)
+			if m.Type != api.MountVolume || vol == nil {
+				continue
+			}
+			if m.ReadOnly || svc.Mode == api.ModeJob {
+				others = append(others, projectMount{svc, m, vol})
+			} else {
+				writable = append(writable, projectMount{svc, m, vol})
+			}
+		}
+	}
+	return append(writable, others...)
+}
+
+// oneForEachVolume returns the first mount of each volume.
+func oneForEachVolume(mounts []projectMount) (first []projectMount) {
+	seen := map[string]bool{}
+	for _, folder := range mounts {
+		if !seen[folder.volume.Name] {
+			seen[folder.volume.Name] = true
+			first = append(first, folder)
+		}
+	}
+	return first
+}
+
+func existingCopies(v state.View, stack, volume string) (rows []*api.Volume) {
+	for _, row := range v.Copies(api.VolumeID(stack, volume)) {
+		if row.Exists && !row.InTrash() {
+			rows = append(rows, row)
+		}
+	}
+	return rows
 }

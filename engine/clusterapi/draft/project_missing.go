@@ -1,11 +1,9 @@
 package draft
 
 import (
-	"bytes"
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -24,51 +22,6 @@ import (
 // rollbacks and new copies of the volume have those files too. The engine never asks Git. The CLI does, and adds the
 // files that Git shows as deleted to those that the operator names with --prune (cmd/orch/deploy/prune.go).
 
-// projectMount is a mount of a Compose service whose volume may follow a folder of the project.
-type projectMount struct {
-	service *api.ServiceSpec
-	mount   *api.Mount
-	volume  *api.VolumeSpec
-}
-
-// projectMounts returns such mounts of a stack, which may be nil. Those through which an operator can change the volume
-// come first. A volume has no files if it is an ordinary one, or if its folder is empty or too large for now. The order
-// matters because messages advise commands for the first mount of a volume.
-func projectMounts(stack *api.StackSpec) []projectMount {
-	var writable, others []projectMount
-	for _, svc := range stack.GetServices() {
-		// The Compose importer sets this label. A service without it comes from a playbook, or still has the
-		// translation of 0.1.0, in which no volume follows a folder.
-		if svc.Labels[spec.CorrectedLabel] == "" {
-			continue
-		}
-		for _, m := range svc.Task.GetMounts() {
-			vol := spec.DeclaredVolume(stack, m.Source)
-			if m.Type != api.MountVolume || vol == nil {
-				continue
-			}
-			if m.ReadOnly || svc.Mode == api.ModeJob {
-				others = append(others, projectMount{svc, m, vol})
-			} else {
-				writable = append(writable, projectMount{svc, m, vol})
-			}
-		}
-	}
-	return append(writable, others...)
-}
-
-// oneForEachVolume returns the first mount of each volume.
-func oneForEachVolume(mounts []projectMount) (first []projectMount) {
-	seen := map[string]bool{}
-	for _, at := range mounts {
-		if !seen[at.volume.Name] {
-			seen[at.volume.Name] = true
-			first = append(first, at)
-		}
-	}
-	return first
-}
-
 // keepMissingFiles adds the deployed files that a playbook's project lacks to its draft.
 func (d *Draft) keepMissingFiles(v state.View) error {
 	stack := d.Release.Spec
@@ -78,15 +31,10 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		return err
 	}
 	running := Running(v, stack.Name)
-	for _, at := range oneForEachVolume(mounts) {
-		vol := at.volume
-		d.noteUselessPrunes(at, pruned[vol.Name], v.Releases(stack.Name))
-		// from is the spec with the deployed files. It is an older one if the stack has dropped the volume, and now
-		// mounts it again.
-		from := running
-		if spec.DeclaredVolume(running, vol.Name) == nil {
-			from = lastToDeclare(v, stack.Name, vol.Name)
-		}
+	for _, folder := range oneForEachVolume(mounts) {
+		vol := folder.volume
+		d.noteUselessPrunes(folder, pruned[vol.Name], v.Releases(stack.Name))
+		from := specWithDeployedFiles(v, stack.Name, running, vol.Name)
 		// A new volume has no deployed files to keep, and a playbook's volume never got any from a checkout.
 		if !followsProject(from, vol.Name) {
 			continue
@@ -100,13 +48,17 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		}
 		missing := missingFiles(deployed, vol.Files, pruned[vol.Name])
 		d.carryFiles(vol, from, missing)
-		d.noteMissingFiles(at, missing) // this reads the files that carryFiles has added
+		d.noteMissingFiles(folder, missing) // this reads the files that carryFiles has added
 	}
 	return nil
 }
 
-// lastToDeclare returns the newest spec with a volume that its stack has stopped using, or nil if no copy is left.
-func lastToDeclare(v state.View, stack, volume string) *api.StackSpec {
+// specWithDeployedFiles returns the spec whose files a volume has, or nil. That is an older one than running if the
+// stack has dropped the volume, but still has a copy.
+func specWithDeployedFiles(v state.View, stack string, running *api.StackSpec, volume string) *api.StackSpec {
+	if spec.DeclaredVolume(running, volume) != nil {
+		return running
+	}
 	if len(existingCopies(v, stack, volume)) == 0 {
 		return nil
 	}
@@ -123,12 +75,7 @@ func followsProject(stack *api.StackSpec, volume string) bool {
 	if len(spec.DeclaredVolume(stack, volume).GetFiles()) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(projectMounts(stack), func(at projectMount) bool { return at.volume.Name == volume })
-}
-
-// isAtOrBelow reports whether a clean path is another one, or inside it.
-func isAtOrBelow(inner, outer string) bool {
-	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
+	return slices.ContainsFunc(projectMounts(stack), func(m projectMount) bool { return m.volume.Name == volume })
 }
 
 // missingFiles returns the deployed files that are only missing from a checkout. pruned is from prunedPaths.
@@ -151,30 +98,6 @@ func hasReplacement(checkout []*api.FileRef, name string) bool {
 		replacesFolder := !f.IsFolder && isAtOrBelow(name, f.Path)
 		return replacesFolder || isAtOrBelow(f.Path, name)
 	})
-}
-
-// journalSuffixes name the files that SQLite keeps beside a database, and DuckDB's .wal. They would corrupt any other
-// version of it: https://www.sqlite.org/howtocorrupt.html#_mispairing_database_files_and_hot_journals
-var journalSuffixes = []string{"-wal", "-shm", "-journal", ".wal"}
-
-// isOutdatedJournal reports whether a deployed file belongs to a database that the checkout has another version of.
-func isOutdatedJournal(deployed, checkout []*api.FileRef, name string) bool {
-	for _, suffix := range journalSuffixes {
-		if database, isJournal := strings.CutSuffix(name, suffix); isJournal {
-			next := fileAt(checkout, database)
-			return next != nil && next.Digest != fileAt(deployed, database).GetDigest()
-		}
-	}
-	return false
-}
-
-func fileAt(files []*api.FileRef, name string) *api.FileRef {
-	for _, f := range files {
-		if f.Path == name {
-			return f
-		}
-	}
-	return nil
 }
 
 // carryFiles adds files that a volume has in an earlier spec to that volume of the draft, with their configs.
@@ -210,31 +133,22 @@ func (d *Draft) carryFiles(vol *api.VolumeSpec, from *api.StackSpec, files []*ap
 }
 
 // noteMissingFiles names the files that stay although the checkout lacks them, and how to delete them.
-func (d *Draft) noteMissingFiles(at projectMount, missing []*api.FileRef) {
+func (d *Draft) noteMissingFiles(folder projectMount, missing []*api.FileRef) {
 	var names []string
 	for _, f := range missing {
 		// A database that came with the first deployment holds production data by now, so the note doesn't suggest
 		// pruning it.
-		if !isOfDatabase(d.Release.Spec, at.volume, f.Path) {
+		if !isOfDatabase(d.Release.Spec, folder.volume, f.Path) {
 			names = append(names, f.Path)
 		}
 	}
 	if len(names) == 0 {
 		return
 	}
-	example := shellwords.Quote(at.service.Name + ":" + path.Join(at.mount.Target, names[0]))
+	example := shellwords.Quote(folder.service.Name + ":" + path.Join(folder.mount.Target, names[0]))
 	d.warnf("note: this checkout lacks %s of %s, which orch keeps because "+
 		"Git shows no deletion: to delete a file, name it or its folder when you deploy, as in `--prune %s`",
-		quotedNames(names), describedName(at.volume.Name), example)
-}
-
-// isOfDatabase reports whether a file of a volume is an SQLite database, or one of the files beside that.
-func isOfDatabase(stack *api.StackSpec, vol *api.VolumeSpec, name string) bool {
-	for _, suffix := range journalSuffixes {
-		name = strings.TrimSuffix(name, suffix)
-	}
-	content := spec.Find(stack.Configs, fileAt(vol.Files, name).GetName()).GetContent()
-	return bytes.HasPrefix(content, []byte(sqliteHeader))
+		quotedNames(names), describedName(folder.volume.Name), example)
 }
 
 // quotedNames lists the first few of some paths.

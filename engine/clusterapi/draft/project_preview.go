@@ -30,8 +30,8 @@ const (
 
 var errOldAgent = errors.New("its orch is too old to keep new files away from data, so run `orch upgrade` first")
 
-// folderQuestion is a question to a node about its copy of a project's folder, with the answer.
-type folderQuestion struct {
+// folderPreview is one copy of a project's folder, with what its node says that the release would do to it.
+type folderPreview struct {
 	projectMount
 	stack *api.StackSpec // that declares the mount
 	row   *api.Volume
@@ -44,44 +44,39 @@ type folderQuestion struct {
 // nodes decide when a task starts, and tasks may write until then.
 func (b *Builder) previewProjects(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	stack := d.Release.Spec
-	edited := questionsAbout(v, stack, editedFolders(old, stack))
+	edited := previewsOf(v, stack, editedFolders(old, stack))
 	madeReadOnly := foldersMadeReadOnly(old, stack)
 	// Only old still has these mounts. If old is nil, there are none.
-	readOnly := questionsAbout(v, old, madeReadOnly)
-	for _, at := range madeReadOnly {
-		d.noteFilesLeftBehind(at)
+	readOnly := previewsOf(v, old, madeReadOnly)
+	for _, folder := range madeReadOnly {
+		d.noteFilesLeftBehind(folder)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
-	for _, q := range slices.Concat(edited, readOnly) {
-		asking.Go(func() { q.answer, q.err = b.askAboutFolder(ctx, v, d, q) })
+	for _, p := range slices.Concat(edited, readOnly) {
+		asking.Go(func() { p.answer, p.err = b.askAboutFolder(ctx, v, d, p) })
 	}
 	asking.Wait()
 
-	for _, q := range edited {
-		d.warn(q.describeDelivery()...)
+	for _, p := range edited {
+		d.warn(p.describeDelivery()...)
 	}
-	for _, q := range readOnly {
-		if warning := q.describeHiddenData(); warning != "" {
+	for _, p := range readOnly {
+		if warning := p.describeHiddenData(); warning != "" {
 			d.warn(warning)
 		}
 	}
 }
 
-// getsEdits reports whether nodes change a volume's files when a stack goes from one spec to the next.
-func getsEdits(old, next *api.StackSpec, volume string) bool {
-	return spec.DeliversEdits(next, volume) || spec.DeliversEdits(old, volume)
-}
-
 // editedFolders returns the mounts of next whose files differ from those in old, which may be nil.
 func editedFolders(old, next *api.StackSpec) (edited []projectMount) {
-	for _, at := range projectMounts(next) {
-		oldMount := mountAt(taskOf(old, at.service.Name), path.Clean(at.mount.Target))
+	for _, folder := range projectMounts(next) {
+		oldMount := mountAt(taskOf(old, folder.service.Name), path.Clean(folder.mount.Target))
 		// A volume's Files lists its files, and a mount's Files is their hash.
-		if len(at.volume.Files) > 0 && at.mount.Files != oldMount.GetFiles() {
-			edited = append(edited, at)
+		if len(folder.volume.Files) > 0 && folder.mount.Files != oldMount.GetFiles() {
+			edited = append(edited, folder)
 		}
 	}
 	return edited
@@ -89,11 +84,11 @@ func editedFolders(old, next *api.StackSpec) (edited []projectMount) {
 
 // foldersMadeReadOnly returns the mounts of old, which may be nil, in whose place next has just the project's files.
 func foldersMadeReadOnly(old, next *api.StackSpec) (replaced []projectMount) {
-	for _, at := range projectMounts(old) {
-		task := taskOf(next, at.service.Name)
-		target := path.Clean(at.mount.Target)
+	for _, folder := range projectMounts(old) {
+		task := taskOf(next, folder.service.Name)
+		target := path.Clean(folder.mount.Target)
 		if task != nil && mountAt(task, target) == nil && hasFileAt(task, target) {
-			replaced = append(replaced, at)
+			replaced = append(replaced, folder)
 		}
 	}
 	return replaced
@@ -114,29 +109,20 @@ func (d *Draft) noteFilesLeftBehind(old projectMount) {
 	}
 }
 
-// questionsAbout returns a question for each copy of the volumes at some mounts of a stack.
-func questionsAbout(v state.View, stack *api.StackSpec, mounts []projectMount) (all []*folderQuestion) {
-	for _, at := range oneForEachVolume(mounts) {
-		for _, row := range existingCopies(v, stack.Name, at.volume.Name) {
-			all = append(all, &folderQuestion{projectMount: at, stack: stack, row: row})
+// previewsOf returns an unanswered preview for each copy of the volumes at some mounts of a stack.
+func previewsOf(v state.View, stack *api.StackSpec, mounts []projectMount) (all []*folderPreview) {
+	for _, folder := range oneForEachVolume(mounts) {
+		for _, row := range existingCopies(v, stack.Name, folder.volume.Name) {
+			all = append(all, &folderPreview{projectMount: folder, stack: stack, row: row})
 		}
 	}
 	return all
 }
 
-func existingCopies(v state.View, stack, volume string) (rows []*api.Volume) {
-	for _, row := range v.Copies(api.VolumeID(stack, volume)) {
-		if row.Exists && !row.InTrash() {
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
-
 func (b *Builder) askAboutFolder(
-	ctx context.Context, v state.View, d *Draft, q *folderQuestion,
+	ctx context.Context, v state.View, d *Draft, p *folderPreview,
 ) (*api.FolderPreview, error) {
-	node := v.Node(q.row.NodeId)
+	node := v.Node(p.row.NodeId)
 	switch {
 	case d.isBlind: // the answer has the names of tasks' files, and would confirm guesses about their content
 		return nil, errors.New("only operators who may deploy the stack can look into its volumes")
@@ -145,52 +131,52 @@ func (b *Builder) askAboutFolder(
 	case state.AgentSet(node) < keepsDataSet:
 		return nil, errOldAgent
 	}
-	vol := spec.AssignedFolder(q.stack, q.volume, v.Releases(q.stack.Name))
+	vol := spec.AssignedFolder(p.stack, p.volume, v.Releases(p.stack.Name))
 	b.awaitSession(ctx, node)
-	query := &api.FolderQuery{Row: q.row, Volume: vol}
+	query := &api.FolderQuery{Row: p.row, Volume: vol}
 	answer, err := b.Nodes.Ask(ctx, node.Id, &api.Ask{What: &api.Ask_Folder{Folder: query}})
 	return answer.GetFolder(), err
 }
 
-func (q *folderQuestion) describeCopy() string {
-	return describedName(q.volume.Name) + " on " + q.row.NodeName
+func (p *folderPreview) describeCopy() string {
+	return describedName(p.volume.Name) + " on " + p.row.NodeName
 }
 
 // describeDelivery says which files a copy gets and loses, and which changes are held back.
-func (q *folderQuestion) describeDelivery() (notes []string) {
-	if q.err != nil {
+func (p *folderPreview) describeDelivery() (notes []string) {
+	if p.err != nil {
 		return []string{fmt.Sprintf("warning: cannot tell which of the project's changes reach %s: %v",
-			q.describeCopy(), q.err)}
+			p.describeCopy(), p.err)}
 	}
 	var changes []string
-	if delivered := q.answer.GetDelivered(); len(delivered) > 0 {
+	if delivered := p.answer.GetDelivered(); len(delivered) > 0 {
 		changes = append(changes, "gets the changes to "+quotedNames(delivered))
 	}
-	if deleted := q.answer.GetDeleted(); len(deleted) > 0 {
+	if deleted := p.answer.GetDeleted(); len(deleted) > 0 {
 		changes = append(changes, "loses "+quotedNames(deleted))
 	}
 	if len(changes) > 0 {
-		note := "note: " + q.describeCopy() + " " + strings.Join(changes, ", and ")
-		if q.answer.Trash != "" {
-			note += "; the node keeps the old files for 48 hours in " + q.answer.Trash
+		note := "note: " + p.describeCopy() + " " + strings.Join(changes, ", and ")
+		if p.answer.Trash != "" {
+			note += "; the node keeps the old files for 48 hours in " + p.answer.Trash
 		}
 		notes = append(notes, note)
 	}
-	for _, held := range q.answer.GetHeld() {
-		text, advice := status.DescribeHeld(q.service, q.slot(), q.mount, held)
+	for _, held := range p.answer.GetHeld() {
+		text, advice := status.DescribeHeld(p.service, p.slot(), p.mount, held)
 		// "They" are the tasks, and Causes has the paths at which their writes hold the new files back.
 		if held.Hold == api.HoldReason_HOLD_REASON_NEW_FILE {
-			text += " (they have added, changed or deleted " + quotedNames(q.answer.Causes) + ")"
+			text += " (they have added, changed or deleted " + quotedNames(p.answer.Causes) + ")"
 		}
-		notes = append(notes, fmt.Sprintf("warning: %s on %s: %s: %s", q.service.Name, q.row.NodeName, text, advice))
+		notes = append(notes, fmt.Sprintf("warning: %s on %s: %s: %s", p.service.Name, p.row.NodeName, text, advice))
 	}
 	return notes
 }
 
 // slot returns the id of a slot of the service that uses the copy, or the service's id if it has none yet.
-func (q *folderQuestion) slot() string {
-	service := spec.ServiceID(q.stack.Name, q.service.Name)
-	for _, slot := range q.row.Slots {
+func (p *folderPreview) slot() string {
+	service := spec.ServiceID(p.stack.Name, p.service.Name)
+	for _, slot := range p.row.Slots {
 		if strings.HasPrefix(slot, service+".") {
 			return slot
 		}
@@ -199,11 +185,11 @@ func (q *folderQuestion) slot() string {
 }
 
 // describeHiddenData names what a service stops seeing when the project's files replace a copy, or returns "".
-func (q *folderQuestion) describeHiddenData() string {
+func (p *folderPreview) describeHiddenData() string {
 	var data string
-	switch written := q.answer.GetWritten(); {
-	case q.err != nil:
-		data = fmt.Sprintf("anything that tasks have written there, which is unknown (%v)", q.err)
+	switch written := p.answer.GetWritten(); {
+	case p.err != nil:
+		data = fmt.Sprintf("anything that tasks have written there, which is unknown (%v)", p.err)
 	case len(written) > 0:
 		data = "what tasks have written there: " + quotedNames(written)
 	default:
@@ -211,5 +197,5 @@ func (q *folderQuestion) describeHiddenData() string {
 	}
 	return fmt.Sprintf("warning: with :ro, %s only has this checkout's files at %s, and no longer sees %s. That stays "+
 		"in %s: remove :ro to use it again, or save it with `orch volume export %s FILE --node %s`",
-		q.service.Name, q.mount.Target, data, q.describeCopy(), q.row.Id, q.row.NodeName)
+		p.service.Name, p.mount.Target, data, p.describeCopy(), p.row.Id, p.row.NodeName)
 }

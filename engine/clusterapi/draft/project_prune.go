@@ -19,15 +19,15 @@ func prunedPaths(stack string, mounts []projectMount, entries []string) (map[str
 		inTask = path.Clean(inTask)
 		var innermost projectMount
 		var choices []string
-		for _, at := range mounts {
-			if len(at.volume.Files) == 0 {
+		for _, folder := range mounts {
+			if len(folder.volume.Files) == 0 {
 				continue
 			}
-			target := path.Clean(at.mount.Target)
-			choices = append(choices, at.service.Name+":"+target)
-			isInside := at.service.Name == service && isAtOrBelow(inTask, target)
-			if isInside && len(at.mount.Target) > len(innermost.mount.GetTarget()) {
-				innermost = at
+			target := path.Clean(folder.mount.Target)
+			choices = append(choices, folder.service.Name+":"+target)
+			isInside := folder.service.Name == service && isAtOrBelow(inTask, target)
+			if isInside && len(folder.mount.Target) > len(innermost.mount.GetTarget()) {
+				innermost = folder
 			}
 		}
 		if len(choices) == 0 {
@@ -46,18 +46,18 @@ func prunedPaths(stack string, mounts []projectMount, entries []string) (map[str
 
 // noteUselessPrunes warns of the pruned paths in a checkout's volume that are probably mistakes. They are no errors,
 // because a CI job may keep its flag long after the files are gone.
-func (d *Draft) noteUselessPrunes(at projectMount, pruned []string, releases []*api.Release) {
+func (d *Draft) noteUselessPrunes(folder projectMount, pruned []string, releases []*api.Release) {
 	for _, inVolume := range pruned {
 		isAffected := func(f *api.FileRef) bool { return isAtOrBelow("/"+f.Path, inVolume) }
 		var why string
-		if slices.Contains(spec.FilePaths(at.volume), strings.TrimPrefix(inVolume, "/")) {
+		if slices.Contains(spec.FilePaths(folder.volume), strings.TrimPrefix(inVolume, "/")) {
 			why = "this checkout has that file: delete it there first"
-		} else if !slices.ContainsFunc(spec.FileVersions(at.volume, releases...), isAffected) {
+		} else if !slices.ContainsFunc(spec.FileVersions(folder.volume, releases...), isAffected) {
 			why = "no release has put a file there: check the path, or delete a task's own file with `orch exec`"
 		}
 		if why != "" {
 			d.warnf("warning: --prune deletes nothing at %q, because %s",
-				path.Join(at.mount.Target, inVolume), why)
+				path.Join(folder.mount.Target, inVolume), why)
 		}
 	}
 }

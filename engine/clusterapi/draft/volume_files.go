@@ -68,3 +68,8 @@ func changedFiles(vol *api.VolumeSpec, old *api.StackSpec) (changed, deleted []s
 	}
 	return slices.Compact(changed), slices.Compact(deleted)
 }
+
+// getsEdits reports whether nodes change a volume's files when a stack goes from one spec to the next.
+func getsEdits(old, next *api.StackSpec, volume string) bool {
+	return spec.DeliversEdits(next, volume) || spec.DeliversEdits(old, volume)
+}

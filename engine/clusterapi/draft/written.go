@@ -50,32 +50,24 @@ func (b *Builder) checkUnwritten(ctx context.Context, service, folder string, ve
 	return work.Wait()
 }
 
-// deliversEditsSet is the command set since which agents deliver a project's edits, and accept unmounted scratch paths.
-const deliversEditsSet = 13
-
-// hasOldNodes reports whether an engine or an agent is older than deliversEditsSet.
-func hasOldNodes(v state.View) bool {
-	isOld := func(n *api.Node) bool { return n.Facts != nil && state.AgentSet(n) < deliversEditsSet }
-	return v.Cluster().GetVersion() < deliversEditsSet || slices.ContainsFunc(v.Nodes(), isOld)
-}
-
 // mountPlace is a clean path in the tasks of a service.
 type mountPlace struct{ service, target string }
 
 // findUnwritten finds the VOLUMEs that get a volume or lose it while they have nothing but their image's files.
 // Detached doesn't report those, so the operator isn't asked to confirm the loss of nothing. Scratch paths, such as
 // /tmp, always count as unwritten.
-func (b *Builder) findUnwritten(ctx context.Context, old *api.StackSpec, d *Draft) {
-	d.unwrittenPaths = map[mountPlace]bool{}
+func (b *Builder) findUnwritten(ctx context.Context, old, next *api.StackSpec) map[mountPlace]bool {
+	unwritten := map[mountPlace]bool{}
 	for _, svc := range old.GetServices() {
-		before, after := spec.KeptPaths(svc.Task), spec.KeptPaths(taskOf(d.Release.Spec, svc.Name))
+		before, after := spec.KeptPaths(svc.Task), spec.KeptPaths(taskOf(next, svc.Name))
 		for _, p := range slices.Concat(before, after) {
 			if slices.Contains(before, p) && slices.Contains(after, p) {
 				continue // it keeps its volume
 			}
 			if api.IsScratchPath(p) || b.checkUnwritten(ctx, spec.ServiceID(old.Name, svc.Name), p, nil) == nil {
-				d.unwrittenPaths[mountPlace{svc.Name, p}] = true
+				unwritten[mountPlace{svc.Name, p}] = true
 			}
 		}
 	}
+	return unwritten
 }
