@@ -12,14 +12,12 @@ import (
 )
 
 // checkBackups refuses a new backup that could never be taken, and warns about one that ends. A backup that the stack
-// has already, or that a rollback brings back, never keeps a release from starting. hasNewContent is false for a draft
-// that only rolls back, scales or restarts.
-func (c *dataCheck) checkBackups(hasNewContent bool) {
-	// inForce is the spec whose backups are being made, and running is the spec that operators' changes start from.
-	// They differ after a release that has failed or paused. A backup in either of them counts as existing.
-	inForce := c.view.ReleaseInForce(c.stack.Name).GetSpec()
-	running := Running(c.view, c.stack.Name)
-	for _, vol := range c.stack.Volumes {
+// has already, or that a rollback brings back, never keeps a release from starting.
+func (c *dataCheck) checkBackups() {
+	// Backups are made for the spec in force, which differs from c.old after a release that has failed or paused. A
+	// backup in either of them counts as existing.
+	inForce := c.view.ReleaseInForce(c.next.Name).GetSpec()
+	for _, vol := range c.next.Volumes {
 		oldBackup := spec.DeclaredVolume(inForce, vol.Name).GetBackup()
 		if vol.Backup == nil {
 			if oldBackup != nil {
@@ -30,14 +28,15 @@ func (c *dataCheck) checkBackups(hasNewContent bool) {
 		}
 		c.warnOfPartialDump(vol)
 		hasTargetAlready := oldBackup.GetTarget() == vol.Backup.Target ||
-			spec.DeclaredVolume(running, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
-		tolerated := hasTargetAlready || !hasNewContent // report then warns instead of refusing
+			spec.DeclaredVolume(c.old, vol.Name).GetBackup().GetTarget() == vol.Backup.Target
+		tolerated := hasTargetAlready || !c.draft.hasNewContent
 		if c.view.BackupTarget(vol.Backup.Target) == nil {
-			c.report(tolerated, vol.Backup.Origin, "volume %q can't be backed up: %s", vol.Name,
+			c.refuseUnless(tolerated, vol.Backup.Origin, "volume %q can't be backed up: %s", vol.Name,
 				noTarget(c.view, vol.Backup.Target))
 		} else if names := c.withoutRestic(vol); names != nil {
-			c.report(tolerated, vol.Backup.Origin, "volume %q can't be backed up, as restic is missing on %s: run "+
-				"`orch bootstrap --install-restic`, or install it there, as with `apt-get install restic`",
+			c.refuseUnless(tolerated, vol.Backup.Origin,
+				"volume %q can't be backed up, as restic is missing on %s: run "+
+					"`orch bootstrap --install-restic`, or install it there, as with `apt-get install restic`",
 				vol.Name, prose.First(maxNamed, names))
 		}
 	}
@@ -48,7 +47,7 @@ func (c *dataCheck) warnOfPartialDump(vol *api.VolumeSpec) {
 	if vol.Backup.Consistency != api.ConsistencyDump {
 		return
 	}
-	for _, m := range spec.Find(c.stack.Services, vol.Backup.Service).Task.Mounts { // Validate has found the service
+	for _, m := range spec.Find(c.next.Services, vol.Backup.Service).Task.Mounts { // Validate has found the service
 		if m.Type == api.MountVolume && m.Source != vol.Name && !m.ReadOnly {
 			c.warn("warning: a restore of the dump of volume %q keeps nothing that service "+
 				"%q writes to volume %q meanwhile; if that has a part of the database, keep all of it in one volume",
@@ -68,8 +67,8 @@ func noTarget(v state.View, name string) string {
 // withoutRestic returns the names of the nodes without restic that have a volume, or that may get it.
 func (c *dataCheck) withoutRestic(vol *api.VolumeSpec) (names []string) {
 	// Validation has made sure that the service exists.
-	svc := spec.Find(c.stack.Services, vol.Backup.Service)
-	id := api.VolumeID(c.stack.Name, vol.Name)
+	svc := spec.Find(c.next.Services, vol.Backup.Service)
+	id := api.VolumeID(c.next.Name, vol.Name)
 	// A single replica stays with the copy that it has, so no other node gets one.
 	isPlaced := svc.Mode != api.ModeGlobal && spec.MaxReplicas(svc) <= 1 &&
 		slices.ContainsFunc(c.view.Copies(id), func(row *api.Volume) bool { return !row.InTrash() })

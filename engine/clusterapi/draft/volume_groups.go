@@ -18,65 +18,64 @@ import (
 //   - spread data: its data is on several nodes already.
 //
 // A release that causes such a problem is refused. If the stack runs like that already, it only gets a warning, so that
-// it stays deployable. That is the first argument of dataCheck.report.
+// it stays deployable.
 
 const perNodeAdvice = `for a copy on each node, set copies = "per_node" (Compose: x-orch-copies)`
 
 // checkGroup reports a group that can't run on one node, with a single reason.
-func (c *dataCheck) checkGroup(g *place.Group) {
-	tie := describeTie(g)
-	old := c.formerGroup(g)
-	origin, misfit := c.misfit(g)
+func (c *dataCheck) checkGroup(group *place.Group) {
+	old := c.formerGroup(group)
+	misfit := c.misfit(group)
 	// With copies = "one", spread data has its own message, which says how to merge the copies.
-	if misfit == "" && c.reportSeveralCopies(g, tie) {
+	if misfit == nil && c.reportSeveralCopies(group) {
 		return
 	}
-	// If both reasons apply, the data comes first: a group that is spread already may go on running, with a warning.
-	// But a playbook that has chosen its copies gets the misfit, because merging them wouldn't let the group run.
-	hasChosenCopies := slices.ContainsFunc(g.Shared, func(name string) bool { return c.groups.Copies(name) != "" })
-	if rows := c.rowsOfGroup(g); len(rows) > 1 && (misfit == "" || !hasChosenCopies) {
-		c.reportSpreadData(g, tie, rows, old != nil)
-		return
+	rows := c.rowsOfGroup(group)
+	isChosen := func(name string) bool { return c.nextGroups.Copies(name) != "" }
+	switch {
+	case misfit != nil && slices.ContainsFunc(group.Shared, isChosen):
+		c.reportMisfit(group, old, misfit) // merging the copies wouldn't let the group run
+	case len(rows) > 1:
+		c.reportSpreadData(group, old, rows) // a group that is spread already may go on running despite a misfit
+	case misfit != nil:
+		c.reportMisfit(group, old, misfit)
 	}
-	if misfit == "" {
-		return
-	}
-	// The misfit is tolerated if the running group has one too, unless this release newly demands copies = "one".
-	runsLikeThat := false
-	if old != nil && !c.choosesOne(g) {
-		_, oldMisfit := c.misfit(old)
-		runsLikeThat = oldMisfit != ""
-	}
-	c.report(runsLikeThat, origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
-		"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)", tie, misfit)
 }
 
-// describeTie says why a group has to run on one node. It starts all messages about the group.
-func describeTie(g *place.Group) string {
-	services, _ := g.Services()
+// reportMisfit refuses a misfit, unless the running group old has one too and the release doesn't add copies = "one".
+func (c *dataCheck) reportMisfit(group, old *place.Group, misfit *spec.Problem) {
+	existsAlready := old != nil && !c.addsCopiesOne(group) && c.misfit(old) != nil
+	c.refuseUnless(existsAlready, misfit.Origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
+		"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)",
+		describeSharing(group), misfit.Text)
+}
+
+// describeSharing says why a group has to run on one node. It starts all messages about the group.
+func describeSharing(group *place.Group) string {
+	services, _ := group.Services()
 	var shared []string
-	for _, name := range g.Shared {
+	for _, name := range group.Shared {
 		shared = append(shared, describedName(name))
 	}
-	tie := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), prose.List(shared))
+	sharing := fmt.Sprintf("%s share %s, so they have to run on one node", namesOf(services), prose.List(shared))
 	if len(services) == 1 {
-		return "the tasks of " + tie
+		return "the tasks of " + sharing
 	}
-	return tie
+	return sharing
 }
 
-// formerGroup returns the group that g continues in the running stack, or nil if g is new. A group counts as new if it
-// starts to share data that has copies already. Sharing another volume that doesn't exist yet changes nothing.
-func (c *dataCheck) formerGroup(g *place.Group) *place.Group {
-	for _, m := range g.Members {
-		old := c.before.Of(m.Service.Name, m.Key)
+// formerGroup returns the group that a group continues in the running stack, or nil if it is new. A group counts as new
+// if it starts to share data that has copies already. Sharing another volume that doesn't exist yet changes nothing.
+func (c *dataCheck) formerGroup(group *place.Group) *place.Group {
+	for _, slot := range group.Members {
+		old := c.oldGroups.Of(slot.Service.Name, slot.Key)
 		if old == nil {
 			continue
 		}
 		isNewlyShared := func(name string) bool {
-			return !slices.Contains(old.Shared, name) && len(c.ledger.Rows(c.stack.Name, dataNamed(name))) > 0
+			return !slices.Contains(old.Shared, name) && len(c.ledger.Rows(c.next.Name, dataNamed(name))) > 0
 		}
-		if !slices.ContainsFunc(g.Shared, isNewlyShared) {
+		if !slices.ContainsFunc(group.Shared, isNewlyShared) {
 			return old
 		}
 	}
@@ -93,13 +92,12 @@ func dataNamed(name string) spec.Data {
 
 // rowsOfGroup returns one row for each node that has data of a group. Copies that no slot uses count only if there is
 // no choice between them.
-func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
-	for _, m := range g.Members {
-		for _, d := range c.groups.Data(m) {
-			// own has the copies that the slot uses already, and others the existing ones that it could get.
-			own, others := c.ledger.PredictCopies(c.groups, c.stack.Name, m, d)
-			if len(own) == 0 && len(others) == 1 {
-				own = others
+func (c *dataCheck) rowsOfGroup(group *place.Group) (rows []*api.Volume) {
+	for _, slot := range group.Members {
+		for _, d := range c.nextGroups.Data(slot) {
+			own, candidates := c.ledger.PredictCopies(c.nextGroups, c.next.Name, slot, d)
+			if len(own) == 0 && len(candidates) == 1 {
+				own = candidates
 			}
 			for _, row := range own {
 				isNodeListed := slices.ContainsFunc(rows, func(r *api.Volume) bool { return r.NodeId == row.NodeId })
@@ -115,12 +113,15 @@ func (c *dataCheck) rowsOfGroup(g *place.Group) (rows []*api.Volume) {
 
 // reportSpreadData reports a group whose data is on several nodes, of which rows has one each. That is only a warning
 // if the group existed before, since an older release may have placed it like that.
-func (c *dataCheck) reportSpreadData(g *place.Group, tie string, rows []*api.Volume, existedBefore bool) {
-	origin := g.Members[0].Service.Origin
-	needsOneCopy := slices.ContainsFunc(g.Shared, func(name string) bool { return !c.groups.MayStaySpread(name) })
+func (c *dataCheck) reportSpreadData(group, old *place.Group, rows []*api.Volume) {
+	existedBefore := old != nil
+	sharing := describeSharing(group)
+	origin := group.Members[0].Service.Origin
+	mustNotSpread := func(name string) bool { return !c.nextGroups.MayStaySpread(name) }
+	needsOneCopy := slices.ContainsFunc(group.Shared, mustNotSpread)
 
 	// The first case is one volume with copies on several nodes.
-	for _, name := range g.Shared {
+	for _, name := range group.Shared {
 		nodes, services := c.copiesInUse(name)
 		if len(nodes) < 2 {
 			continue
@@ -132,26 +133,27 @@ func (c *dataCheck) reportSpreadData(g *place.Group, tie string, rows []*api.Vol
 		if isSharedAlready || canJoinCopy {
 			c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 				"node; %s, or set it to \"one\" to see how to merge them",
-				tie, prose.List(nodes), describedName(name), perNodeAdvice)
+				sharing, prose.List(nodes), describedName(name), perNodeAdvice)
 			return
 		}
 		c.refuse(origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
 			"has them, or put task.slot into the name; %s, or set it to \"one\" to see how to merge them",
-			tie, prose.List(nodes), describedName(name), perNodeAdvice)
+			sharing, prose.List(nodes), describedName(name), perNodeAdvice)
 		return
 	}
 
 	// Otherwise, different volumes are on different nodes, which a move can repair.
 	a, b := rows[0], rows[1]
-	c.report(existedBefore, origin, "%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
-		tie, described(a), c.ledger.NodeName(a), described(b), c.ledger.NodeName(b), b.Id, c.ledger.NodeName(a))
+	c.refuseUnless(existedBefore, origin,
+		"%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
+		sharing, describeRow(a), c.ledger.NodeName(a), describeRow(b), c.ledger.NodeName(b), b.Id, c.ledger.NodeName(a))
 }
 
 // copiesInUse returns the sorted names of the nodes on which slots have a copy of some data, and how many services
 // those slots belong to. Copies that only global services use don't count.
 func (c *dataCheck) copiesInUse(name string) (nodes []string, services int) {
 	users := map[string]bool{}
-	for _, row := range c.ledger.Rows(c.stack.Name, dataNamed(name)) {
+	for _, row := range c.ledger.Rows(c.next.Name, dataNamed(name)) {
 		if !row.Exists || len(row.Slots) == 0 || row.PerNode {
 			continue
 		}
@@ -165,16 +167,17 @@ func (c *dataCheck) copiesInUse(name string) (nodes []string, services int) {
 	return nodes, len(users)
 }
 
-// misfit returns why the services of a group can't share any node, with a way out, or "".
-func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
-	services, slots := g.Services() // slots[i] is how many slots of services[i] are in the group
+// misfit returns why the services of a group can't share any node, with a way out, or nil.
+func (c *dataCheck) misfit(group *place.Group) *spec.Problem {
+	services, slots := group.Services() // slots[i] is how many slots of services[i] are in the group
+	var origin string
 	var constraints []string
 	for i, svc := range services {
 		if why := replicasMisfit(svc, slots[i]); why != "" {
-			return svc.Origin, why
+			return &spec.Problem{Origin: svc.Origin, Text: why}
 		}
 		if len(c.nodesFor(svc)) == 0 {
-			return "", "" // it waits for a node anyway, which may suit the others, too
+			return nil // it waits for a node anyway, which may suit the others, too
 		}
 		if all := svc.Placement.GetConstraints(); len(all) > 0 {
 			origin = svc.Origin
@@ -182,10 +185,10 @@ func (c *dataCheck) misfit(g *place.Group) (origin, why string) {
 		}
 	}
 	if len(c.nodesFor(services...)) > 0 {
-		return "", ""
+		return nil
 	}
-	return origin, fmt.Sprintf("no node meets all of their constraints (%s): change these",
-		strings.Join(constraints, "; "))
+	why := fmt.Sprintf("no node meets all of their constraints (%s): change these", strings.Join(constraints, "; "))
+	return &spec.Problem{Origin: origin, Text: why}
 }
 
 // replicasMisfit returns why that many replicas of a service can't run on one node, with a way out, or "".
@@ -201,51 +204,6 @@ func replicasMisfit(svc *api.ServiceSpec, replicas int) string {
 			replicas, svc.Name, svc.Task.HostPorts[0].Port)
 	}
 	return ""
-}
-
-// checkSharedWithGlobal checks the volumes that a service shares with global ones, which have a copy on each node.
-func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
-	for _, d := range c.groups.Data(place.Member{Service: svc, Key: firstSlot}) {
-		for _, global := range c.groups.Global(d.Name) {
-			// A folder belongs to its host, so placement doesn't bring the two together for it (see place.Home.Beside).
-			if d.Kind == api.VolumeFolder {
-				continue
-			}
-			if global.Placement.GetNear() != "" {
-				continue // it only runs beside another service, as the warning below advises
-			}
-			ownNodes, globalNodes := c.nodesFor(svc), c.nodesFor(global)
-			switch {
-			case len(ownNodes) > 0 && len(globalNodes) > 0 && len(c.nodesFor(svc, global)) == 0:
-				old, oldGlobal := c.before.Service(svc.Name), c.before.Service(global.Name)
-				runsLikeThat := old != nil && oldGlobal != nil && len(c.nodesFor(old, oldGlobal)) == 0
-				c.report(runsLikeThat, svc.Origin,
-					"%q and the global service %q share volume %q, but no node meets the constraints of both: "+
-						"change these, or give each a volume of its own", svc.Name, global.Name, d.Name)
-			case len(globalNodes) > 1:
-				c.warn("the global service %q has a copy of volume %q on each node, and only sees the "+
-					"data of %q where that runs; near = %q keeps it to these nodes",
-					global.Name, d.Name, svc.Name, svc.Name)
-			}
-		}
-	}
-}
-
-// warnOfMemoryVolumes warns of volumes in memory that several services mount. They hold no data, so they tie no task to
-// a node.
-func (c *dataCheck) warnOfMemoryVolumes() {
-	for _, vol := range c.stack.Volumes {
-		if vol.Options["type"] != api.MountTmpfs || len(c.view.Nodes()) < 2 {
-			continue
-		}
-		placedFreely := filter(c.stack.Services, func(svc *api.ServiceSpec) bool {
-			return spec.Mounts(svc.Task, vol.Name) && svc.Placement.GetNear() == "" && svc.Mode != api.ModeGlobal
-		})
-		if len(placedFreely) > 1 {
-			c.warn("volume %q is in the memory of each node, so %s only share it on one node: "+
-				"run one near the other", vol.Name, namesOf(placedFreely))
-		}
-	}
 }
 
 func namesOf(services []*api.ServiceSpec) string {

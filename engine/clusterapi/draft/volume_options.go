@@ -14,8 +14,8 @@ import (
 // copiesByVolume returns the copies that the release's volumes already have, by their declared names.
 func (c *dataCheck) copiesByVolume() map[string][]*api.Volume {
 	all := map[string][]*api.Volume{}
-	for _, row := range c.view.VolumesOf(c.stack.Name) {
-		vol := state.VolumeSpecOf(c.stack, row.Name())
+	for _, row := range c.view.VolumesOf(c.next.Name) {
+		vol := state.VolumeSpecOf(c.next, row.Name())
 		isManaged := vol != nil && !vol.External && row.Kind == api.VolumeManaged
 		if !isManaged || !row.Exists || c.isLost(row) {
 			continue
@@ -32,18 +32,17 @@ func (c *dataCheck) copiesByVolume() map[string][]*api.Volume {
 }
 
 // checkVolumeOptions reports what a release says about its volumes, but can't change in those that exist.
-func (c *dataCheck) checkVolumeOptions(isRollback bool) {
-	before := Running(c.view, c.stack.Name)
+func (c *dataCheck) checkVolumeOptions() {
 	existing := c.copiesByVolume()
-	for _, vol := range c.stack.Volumes {
-		c.checkOptionsOf(spec.DeclaredVolume(before, vol.Name), vol, existing[vol.Name], isRollback)
+	for _, vol := range c.next.Volumes {
+		c.checkOptionsOf(spec.DeclaredVolume(c.old, vol.Name), vol, existing[vol.Name])
 	}
 }
 
 // checkOptionsOf refuses a driver or options that differ from what a volume's copies have, since Docker can't change
 // them. It only warns if the stack runs like that already, or returns to a release that did: either keeps the data that
 // the tasks have now. old is nil if the stack doesn't run with the volume.
-func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume, isRollback bool) {
+func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume) {
 	declared := api.OptionsHash(vol.Driver, vol.Options)
 	isRunning := old != nil && !old.External
 	// Where no node reports the options, they are assumed to be the ones that the stack runs with.
@@ -70,15 +69,15 @@ func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume,
 	if stale == nil && !mayHaveUnrecordedStale {
 		return
 	}
-	id := api.VolumeID(c.stack.Name, spec.Shown(vol.Name))
+	id := api.VolumeID(c.next.Name, spec.Shown(vol.Name))
 	where := ""
 	if stale != nil {
 		id = stale.Id
 		where = " on " + prose.First(maxNamed, nodes)
 	}
-	remove := fmt.Sprintf("run `orch stack rm %s`, `orch volume rm %s` and `orch volume purge %[2]s`", c.stack.Name, id)
-	runsLikeThat := isRunning && assumed == declared
-	c.report(isRollback || runsLikeThat, vol.Origin, "%s exists%s with another driver or other options, which "+
+	remove := fmt.Sprintf("run `orch stack rm %s`, `orch volume rm %s` and `orch volume purge %[2]s`", c.next.Name, id)
+	keepsPresentData := c.draft.isRollback || (isRunning && assumed == declared)
+	c.refuseUnless(keepsPresentData, vol.Origin, "%s exists%s with another driver or other options, which "+
 		"Docker can't change, so its data stays where it is: give the volume a new name and copy the data, or "+
 		"restore the previous ones. To keep the name instead, save the data, %s, and deploy again; that takes the "+
 		"stack down, and only works while no other stack uses its networks or services",

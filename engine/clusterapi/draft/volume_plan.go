@@ -19,9 +19,9 @@ import (
 // plannedVolumes returns the copies that exist of the release's data, by id and node.
 func (c *dataCheck) plannedVolumes() (all []*api.PlannedVolume) {
 	seen := map[string]bool{}
-	folders := spec.FoldersOf(c.stack)
-	for _, svc := range c.stack.Services {
-		for _, d := range spec.DataOf(c.stack, folders, svc.Name, svc.Task) {
+	folders := spec.FoldersOf(c.next)
+	for _, svc := range c.next.Services {
+		for _, d := range spec.DataOf(c.next, folders, svc.Name, svc.Task) {
 			declared := c.declaredName(svc, d)
 			for _, m := range c.slotsOf(svc) {
 				ofSlot := d
@@ -53,7 +53,7 @@ func (c *dataCheck) slotsOf(svc *api.ServiceSpec) (all []place.Member) {
 // declaredName returns the name of a volume as the stack has it, with all placeholders.
 func (c *dataCheck) declaredName(svc *api.ServiceSpec, d spec.Data) string {
 	for _, m := range svc.Task.Mounts {
-		if spec.SourceOf(c.stack, svc.Name, m) == d.Name && m.Type == api.MountVolume {
+		if spec.SourceOf(c.next, svc.Name, m) == d.Name && m.Type == api.MountVolume {
 			return m.Source
 		}
 	}
@@ -71,7 +71,7 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 		}
 	}
 	hasOwnData := false
-	for _, row := range c.ledger.Rows(c.stack.Name, d) {
+	for _, row := range c.ledger.Rows(c.next.Name, d) {
 		if !row.Exists && !row.Unowned {
 			continue // its node hasn't created it yet
 		}
@@ -84,7 +84,7 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 		return slices.DeleteFunc(all, func(p *api.PlannedVolume) bool { return p.Unowned && (hasOwnData || p.Lost) })
 	}
 
-	trash := c.ledger.Trash(api.VolumeID(c.stack.Name, d.Name))
+	trash := c.ledger.Trash(api.VolumeID(c.next.Name, d.Name))
 	if len(trash) == 0 {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"fmt"
 	"slices"
 
 	"orch/engine/api"
@@ -10,13 +9,60 @@ import (
 )
 
 // This file refuses constraints that would keep a slot away from its data, as when db.1 has its volume on node a, and a
-// release demands node b. Most of it works out advice that the operator can really follow. A row is one copy of a
-// volume, and a place.Member is a slot. checkStaysWithData (volumes.go) decides which slots are checked.
+// release demands node b.
+
+// checkStaysWithData refuses new constraints, and services to run near, that would separate a slot from its data. A
+// slot mounts all of its own copies on one node, so the first one stands for them. These checks only report trouble
+// early: if they miss a case, placement still keeps the task from starting without its data.
+func (c *dataCheck) checkStaysWithData(svc *api.ServiceSpec) {
+	old := c.oldGroups.Service(svc.Name)
+	hasNewConstraints := old == nil || !slices.Equal(old.Placement.GetConstraints(), svc.Placement.GetConstraints())
+	anchor := c.nextGroups.Service(svc.Placement.GetNear())
+	hasNewAnchor := anchor != nil && old.GetPlacement().GetNear() != anchor.Name
+	for _, slot := range place.MembersOf(svc) {
+		own, candidates := c.copiesForSlot(slot)
+		if len(own) == 0 {
+			// Even with the same constraints, the slot may get data that exists already, perhaps on another node.
+			if len(candidates) > 0 && (hasNewConstraints || !c.hasSameData(slot)) {
+				c.checkReachable(slot, candidates)
+			}
+			continue
+		}
+		if newer := c.copyUsedSince(slot, own[0]); newer != nil {
+			c.refuseOlderCopy(svc, own[0], newer)
+		} else if hasNewConstraints {
+			c.checkReachable(slot, own)
+		}
+		if hasNewAnchor {
+			c.checkNear(slot, own[0], anchor)
+		}
+	}
+}
+
+// copiesForSlot returns the copies that a slot has already, and the existing ones that it could get. If its data has
+// neither, the candidates are its group's copies.
+func (c *dataCheck) copiesForSlot(slot place.Member) (own, candidates []*api.Volume) {
+	for _, d := range c.nextGroups.Data(slot) {
+		has, couldGet := c.ledger.PredictCopies(c.nextGroups, c.next.Name, slot, d)
+		own = append(own, has...)
+		candidates = append(candidates, couldGet...)
+	}
+	if group := c.nextGroups.Of(slot.Service.Name, slot.Key); group != nil && len(own)+len(candidates) == 0 {
+		return nil, c.rowsOfGroup(group)
+	}
+	return own, candidates
+}
+
+// hasSameData reports whether a slot has the same data in the stack that runs.
+func (c *dataCheck) hasSameData(slot place.Member) bool {
+	hasSameName := func(a, b spec.Data) bool { return a.Name == b.Name }
+	return slices.EqualFunc(c.nextGroups.Data(slot), c.oldGroups.Data(slot), hasSameName)
+}
 
 // checkReachable refuses a slot's constraints if they rule out the nodes of all copies that it could use. rows has
 // those copies, and isn't empty.
-func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
-	svc := m.Service
+func (c *dataCheck) checkReachable(slot place.Member, rows []*api.Volume) {
+	svc := slot.Service
 	for _, row := range rows {
 		n := c.view.Node(row.NodeId)
 		if n == nil || place.Fault(c.view, row) != nil {
@@ -28,7 +74,7 @@ func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
 	}
 	row := rows[0]
 	n := c.view.Node(row.NodeId)
-	hasTooManyCopies := c.groups.Copies(row.Name()) == api.CopiesOne && len(c.allCopies(row)) > 1
+	hasTooManyCopies := c.nextGroups.Copies(row.Name()) == api.CopiesOne && len(c.allCopies(row)) > 1
 	// checkData checks the groups first. Whatever the earlier problem is, the release is refused already.
 	if hasTooManyCopies && len(c.problems) > 0 {
 		return // reportSeveralCopies has said which one to keep
@@ -38,96 +84,59 @@ func (c *dataCheck) checkReachable(m place.Member, rows []*api.Volume) {
 		alternative = "use bind(pin = False) if the folder is the same on every node (Compose: x-orch-pin: false)"
 	}
 	c.refuse(svc.Origin, "service %q: %s of %s is on node %q, which fails %q: %s, or %s",
-		svc.Name, described(row), c.slotOf(svc, m.Key), n.Name, spec.Fails(svc, n), c.wayToMove(svc, row), alternative)
+		svc.Name, describeRow(row), c.slotOf(svc, slot.Key), n.Name, spec.Fails(svc, n),
+		c.wayToMove(svc, row), alternative)
 }
 
-// wayToMove says how a row gets to a node that a service of the release can run on. The services that use the row
-// move with it, so their constraints have to allow that, both now and in the release.
-func (c *dataCheck) wayToMove(svc *api.ServiceSpec, row *api.Volume) string {
-	eligible := c.nodesFor(svc)
-	// c.groups has the services as the release declares them, and c.before as they run now.
-	if staying := usersOutside(c.groups, row, eligible); len(staying) > 0 {
-		return namesOf(staying[:1]) + " needs it there, so keep the constraints"
+// checkNear refuses to run a slot, whose data is in row, near an anchor that has its data on another node.
+func (c *dataCheck) checkNear(slot place.Member, row *api.Volume, anchor *api.ServiceSpec) {
+	// A slot is compared with the anchor's slot of the same number.
+	anchorRows, _ := c.copiesForSlot(place.Member{Service: anchor, Key: slot.Key})
+	if len(anchorRows) == 0 || anchorRows[0].NodeId == row.NodeId {
+		return
 	}
-	step := c.moveAdvice(row, eligible)
-	if tied := usersOutside(c.before, row, eligible); len(tied) > 0 {
-		return "deploy constraints that let " + namesOf(tied) + " run on both nodes, then " + step
-	}
-	return step + " first"
+	anchorNode := c.ledger.NodeName(anchorRows[0])
+	c.refuse(slot.Service.Origin, "service %q: %s of %s is on node %q, and that of %s on node %q, "+
+		"so it can't run near that: run `orch volume move %s %s` first, or leave out near",
+		slot.Service.Name, describeRow(row), c.slotOf(slot.Service, slot.Key), c.ledger.NodeName(row),
+		c.slotOf(anchor, slot.Key), anchorNode, row.Id, anchorNode)
 }
 
-// moveAdvice says how an operator brings the data of a row to one of some nodes.
-func (c *dataCheck) moveAdvice(row *api.Volume, nodes []*api.Node) string {
-	copies := c.allCopies(row)
-	indexOfCopyOn := func(n *api.Node) int {
-		return slices.IndexFunc(copies, func(other *api.Volume) bool { return other.NodeId == n.Id })
-	}
-	withoutCopy := filter(nodes, func(n *api.Node) bool { return indexOfCopyOn(n) < 0 })
-	if len(nodes) > 0 && len(withoutCopy) == 0 {
-		// Each of the nodes has a copy already, and a move never replaces one.
-		return "keep one copy (" + place.MergeAdvice(copies[indexOfCopyOn(nodes[0])]) + ")"
-	}
-	destination := "NODE"
-	if len(withoutCopy) == 1 {
-		destination = withoutCopy[0].Name
-	}
-	sourceFlag := ""
-	if len(copies) > 1 {
-		sourceFlag = " --node " + c.ledger.NodeName(row)
-	}
-	return fmt.Sprintf("run `orch volume move %s %s%s`", row.Id, destination, sourceFlag)
-}
-
-func (c *dataCheck) allCopies(row *api.Volume) []*api.Volume {
-	return c.ledger.Rows(c.stack.Name, dataNamed(row.Name()))
-}
-
-// usersOutside returns the services of a stack that use a row, and can run on none of some nodes. Without any node, it
-// returns none.
-func usersOutside(g *place.Groups, row *api.Volume, nodes []*api.Node) (all []*api.ServiceSpec) {
-	for _, svc := range g.UsersOf(row) {
-		if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n *api.Node) bool { return spec.Fits(svc, n) }) {
-			all = append(all, svc)
-		}
-	}
-	return all
-}
-
-// usedAsGlobal returns the copies with data that a slot's service has been using as a global one, on nodes where it may
-// still run. It leaves out volumes of which each replica has a copy.
-func (c *dataCheck) usedAsGlobal(m place.Member) (rows []*api.Volume) {
-	old := c.before.Service(m.Service.Name)
-	if old.GetMode() != api.ModeGlobal {
+// copyUsedSince returns a copy that has taken the place of a slot's own, or nil. For example, db ran as a replica on
+// node a, then as a global service that only fits node b, and becomes replicated again. Its copy on a lacks what it has
+// written on b.
+func (c *dataCheck) copyUsedSince(slot place.Member, own *api.Volume) *api.Volume {
+	old := c.oldGroups.Service(slot.Service.Name)
+	if old.GetMode() != api.ModeGlobal || c.mayRunAt(old, own) {
 		return nil
 	}
-	for _, d := range c.groups.Data(m) {
-		if !c.groups.HasOneCopy(d.Name) {
+	for _, d := range c.nextGroups.Data(slot) {
+		if !c.nextGroups.HasOneCopy(d.Name) {
 			continue
 		}
-		for _, row := range c.ledger.Rows(c.stack.Name, d) {
+		for _, row := range c.ledger.Rows(c.next.Name, d) {
 			// PerNode marks a copy that only global services use.
-			wasUsed := row.PerNode && place.HoldsData(row) && c.fits(old, row)
-			if wasUsed && c.fits(m.Service, row) {
-				rows = append(rows, row)
+			wasUsed := row.PerNode && place.HoldsData(row) && c.mayRunAt(old, row)
+			if wasUsed && c.mayRunAt(slot.Service, row) {
+				return row
 			}
 		}
 	}
-	return rows
+	return nil
 }
 
 // refuseOlderCopy refuses a release whose replica would wait for a choice between its own copy and one that its service
-// has used since, as a global one. For example, db ran as a replica on node a, then as a global service on node b, and
-// becomes replicated again. If its constraints rule out node a, the operator has made that choice.
+// has used since. If its constraints rule out its own, the operator has made that choice.
 func (c *dataCheck) refuseOlderCopy(svc *api.ServiceSpec, own, used *api.Volume) {
-	if c.fits(svc, own) {
+	if c.mayRunAt(svc, own) {
 		c.refuse(svc.Origin, "service %q uses %s on node %q, but its replica has an older copy on node %q: "+
 			"choose one with a constraint such as \"node.name == %[3]s\"",
-			svc.Name, described(used), c.ledger.NodeName(used), c.ledger.NodeName(own))
+			svc.Name, describeRow(used), c.ledger.NodeName(used), c.ledger.NodeName(own))
 	}
 }
 
-// fits reports whether a service may run on the node of a row.
-func (c *dataCheck) fits(svc *api.ServiceSpec, row *api.Volume) bool {
+// mayRunAt reports whether a service may run on the node of a row.
+func (c *dataCheck) mayRunAt(svc *api.ServiceSpec, row *api.Volume) bool {
 	n := c.view.Node(row.NodeId)
 	return n != nil && spec.Fits(svc, n)
 }

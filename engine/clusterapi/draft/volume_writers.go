@@ -21,14 +21,14 @@ type writer struct {
 // volume "data" of stack shop is orch_shop_data in Docker, and another stack mounts that as an external volume. orch
 // takes them for different volumes, so neither writer would wait for the other to stop.
 func (c *dataCheck) checkSecondWriters() {
-	mine := c.writersOf(c.stack)
+	mine := c.writersOf(c.next)
 	if len(mine) == 0 {
 		return
 	}
 	all := slices.Clone(mine)
-	before := c.writersOf(Running(c.view, c.stack.Name))
+	before := c.writersOf(c.old)
 	for _, st := range c.view.Stacks() {
-		if st.Name != c.stack.Name {
+		if st.Name != c.next.Name {
 			all = append(all, c.writersOf(Running(c.view, st.Name))...)
 		}
 	}
@@ -50,20 +50,20 @@ func (c *dataCheck) checkWriterPair(managed, external writer, before []writer) {
 		return
 	}
 	ours, other := external, managed
-	if ours.stack != c.stack.Name {
+	if ours.stack != c.next.Name {
 		ours, other = managed, external
 	}
-	if ours.stack != c.stack.Name {
+	if ours.stack != c.next.Name {
 		return // both belong to other stacks
 	}
 	writesAlready := func(w writer) bool {
-		return w.stack != c.stack.Name || slices.ContainsFunc(before, func(old writer) bool {
+		return w.stack != c.next.Name || slices.ContainsFunc(before, func(old writer) bool {
 			return old.svc.Name == w.svc.Name && old.data.Name == w.data.Name
 		})
 	}
-	runsLikeThat := writesAlready(managed) && writesAlready(external)
+	existsAlready := writesAlready(managed) && writesAlready(external)
 	// It is only a warning if the release adds neither writer, or if the other stack is stopped and so writes nothing.
-	c.report(runsLikeThat || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
+	c.refuseUnless(existsAlready || c.view.Stack(other.stack).GetStopped(), ours.svc.Origin,
 		"the external volume %q of %s is volume %q, which %s writes to, and a second writer can corrupt it: "+
 			"mount it with read_only = True, stop stack %q first, or declare both with shared = True",
 		external.data.Name, spec.ServiceID(external.stack, external.svc.Name),
