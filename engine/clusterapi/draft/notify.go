@@ -24,7 +24,7 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 		if n.Job || secret == nil {
 			continue
 		}
-		value := d.valueOf(v, secret)
+		value := valueOf(v, d.Release.Stack, secret, d.newSecrets)
 		text, err := b.Key.Open(state.SecretID(value.GetStack(), n.Name), value.GetSealed())
 		if err != nil {
 			return refusal(Internal, err)
@@ -46,15 +46,4 @@ func (b *Builder) checkNotify(v state.View, old *api.StackSpec, d *Draft) error 
 		}
 	}
 	return refusal(Blocked, errors.Join(problems...))
-}
-
-// valueOf returns the value that a secret has once the draft is committed.
-func (d *Draft) valueOf(v state.View, secret *api.SecretSpec) *api.SecretValue {
-	stack := spec.SecretOwner(d.Release.Stack, secret)
-	for _, value := range d.newSecrets {
-		if value.Stack == stack && value.Name == secret.Name {
-			return value
-		}
-	}
-	return v.CurrentSecret(stack, secret.Name)
 }

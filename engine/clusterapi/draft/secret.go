@@ -1,7 +1,6 @@
 package draft
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
-	"orch/internal/sizelimit"
 	"orch/internal/textfile"
 )
 
@@ -38,31 +36,20 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 // one, or a generated one.
 func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.SecretValue, error) {
 	stack := d.Release.Spec
-	// So far, d.newSecrets only has the value from Builder.Rotate, if any. The loop below adds the other new ones.
-	rotated := map[string]*api.SecretValue{}
-	for _, value := range d.newSecrets {
-		rotated[state.SecretID(value.Stack, value.Name)] = value
-	}
 	given := map[string]*api.GivenSecret{}
 	for _, g := range slices.Backward(d.givenSecrets) { // the first of a name wins, and decrypted values come first
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
+	rotated := d.newSecrets // so far, only what Builder.Rotate has brought
 
 	values := map[string]*api.SecretValue{}
 	for _, sec := range stack.Secrets {
-		// The owner is the stack, or "" if the secret gets the cluster's value.
-		owner := spec.SecretOwner(stack.Name, sec)
-		known := rotated[state.SecretID(owner, sec.Name)]
-		if known == nil {
-			known = v.CurrentSecret(owner, sec.Name)
-		}
-		value, err := b.valueFromSource(d, sec, given[sec.Name], known)
+		value, err := b.valueFromSource(d, sec, given[sec.Name], valueOf(v, stack.Name, sec, rotated))
 		if err != nil {
 			return nil, err
 		}
-		// A source must not overwrite a value that an operator has stored for this stack's external secret.
-		if err := d.checkKeepsOwn(v, sec, value); err != nil {
+		if err := d.refuseOverwritingOwn(v, sec, value); err != nil {
 			return nil, err
 		}
 		if value == nil {
@@ -71,8 +58,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 			}
 		}
 		sec.Digest = value.Digest
-		// This compares the digest that was just set, and refuses another one for a secret with rotate = False.
-		if err := d.keepFixed(v, spec.Find(running, sec.Name), sec); err != nil {
+		if err := d.enforceFixed(v, spec.Find(running, sec.Name), sec); err != nil {
 			return nil, err
 		}
 		values[sec.Name] = value
@@ -115,33 +101,32 @@ func fillDigests(stack *api.StackSpec, svc *api.ServiceSpec, values map[string]*
 	}
 }
 
-// valueFromSource returns the value g that the request brings for a secret with a source. It returns old if the request
-// brings none, or the same. Both may be nil. A source is where the playbook reads the value from, such as a variable or
-// a file. A new value is added to d.newSecrets.
+// valueFromSource returns the value that the request gives a secret with a source, such as a variable or a file, and
+// adds it to d.newSecrets. If the request gives none, or the same, it returns the current value, which may be nil.
 func (b *Builder) valueFromSource(
-	d *Draft, sec *api.SecretSpec, g *api.GivenSecret, old *api.SecretValue,
+	d *Draft, sec *api.SecretSpec, given *api.GivenSecret, current *api.SecretValue,
 ) (*api.SecretValue, error) {
 	if sec.Source == nil {
-		return old, nil
+		return current, nil
 	}
 	if d.isBlind {
-		return b.assumeSecret(d, sec, old) // it ignores g, or the caller could use plans to test guesses
+		return b.assumeSecret(d, sec, current)
 	}
-	if g == nil {
-		return old, nil
+	if given == nil {
+		return current, nil
 	}
-	value, err := b.Seal(d.Release.Stack, g.Name, g.Value)
+	value, err := b.Seal(d.Release.Stack, given.Name, given.Value)
 	if err != nil {
 		return nil, err
 	}
-	if value.Digest == old.GetDigest() {
-		return old, nil
+	if value.Digest == current.GetDigest() {
+		return current, nil
 	}
-	if text := textfile.MarkWarning("secret "+g.Name, g.Value); text != "" {
+	if text := textfile.MarkWarning("secret "+given.Name, given.Value); text != "" {
 		d.warn(text)
 	}
 	// If the release is rolled back, the replaced value becomes current again.
-	value.Replaces = old.GetDigest()
+	value.Replaces = current.GetDigest()
 	d.newSecrets = append(d.newSecrets, value)
 	return value, nil
 }
@@ -157,42 +142,13 @@ func sourceAdvice(s *api.SecretSource) string {
 	return fmt.Sprintf("the command %s has to print it", strings.Join(s.Command, " "))
 }
 
-// alphabet has the characters of generated secrets. It leaves out 0, O, 1, I and l, which look alike.
-const alphabet = "ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789"
-
-// Generate returns a random value for a secret of a stack, sealed.
-func (b *Builder) Generate(stack string, sec *api.SecretSpec) (*api.SecretValue, error) {
-	text := make([]byte, 0, sec.Generate)
-	buf := make([]byte, 1)
-	for len(text) < int(sec.Generate) {
-		if _, err := rand.Read(buf); err != nil {
-			return nil, refusal(Internal, err)
-		}
-		if int(buf[0]) < 256/len(alphabet)*len(alphabet) { // otherwise some letters would be more likely
-			text = append(text, alphabet[int(buf[0])%len(alphabet)])
+// valueOf returns the value of a stack's secret: the one among unstored, or else the current one, or nil.
+func valueOf(v state.View, stack string, secret *api.SecretSpec, unstored []*api.SecretValue) *api.SecretValue {
+	owner := spec.SecretOwner(stack, secret)
+	for _, value := range unstored {
+		if value.Stack == owner && value.Name == secret.Name {
+			return value
 		}
 	}
-	return b.Seal(stack, sec.Name, text)
-}
-
-// maxSecret is the maximum size of a secret's value, in bytes; the same as Docker's.
-const maxSecret = 500 << 10
-
-// SecretLimit is for commands, which stop reading a value that Seal would refuse.
-var SecretLimit = sizelimit.Limit{
-	Max: maxSecret, Hint: "put large data into a volume or an image, encrypted, and only its key into the secret",
-}
-
-// Seal returns a value of a secret as the cluster stores it. Secrets of the whole cluster have no stack.
-func (b *Builder) Seal(stack, name string, value []byte) (*api.SecretValue, error) {
-	if len(value) > maxSecret {
-		return nil, invalid("secret %q has %d bytes; at most %d are allowed: %s",
-			name, len(value), maxSecret, SecretLimit.Hint)
-	}
-	id := state.SecretID(stack, name)
-	data, err := b.Key.Seal(id, value)
-	if err != nil {
-		return nil, refusal(Internal, err)
-	}
-	return &api.SecretValue{Stack: stack, Name: name, Digest: b.Key.Digest(id, value), Sealed: data}, nil
+	return v.CurrentSecret(owner, secret.Name)
 }

@@ -19,7 +19,7 @@ type secretText struct {
 	sidecar  string // whose it is; empty: the main program's
 }
 
-// secretTexts returns the variables and the words of commands that contain secrets, with those of sidecars.
+// secretTexts returns the variables and the words of commands that contain secrets, including the sidecars'.
 func secretTexts(t *api.TaskSpec, sidecar string) (all []secretText) {
 	for _, name := range slices.Sorted(maps.Keys(t.GetEnv())) {
 		if api.HasSecret(t.Env[name]) {

@@ -29,9 +29,9 @@ func CheckFixed(v state.View, owner, name, digest string) error {
 	return nil
 }
 
-// keepFixed refuses a draft that gives another value to a secret with rotate = False. Only a playbook can remove that
-// argument, so a rollback to a release without it keeps it. running is the secret as the stack runs it, or nil.
-func (d *Draft) keepFixed(v state.View, running, sec *api.SecretSpec) error {
+// enforceFixed refuses a draft that gives another value to a secret with rotate = False. Only a playbook can remove
+// that argument, so a rollback to a release without it keeps it. running is the secret as the stack runs it, or nil.
+func (d *Draft) enforceFixed(v state.View, running, sec *api.SecretSpec) error {
 	if running.GetFixed() && !sec.Fixed && !d.isFromPlaybook() {
 		sec.Fixed, sec.FixedAdvice = true, running.FixedAdvice
 	}

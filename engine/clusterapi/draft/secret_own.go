@@ -81,10 +81,10 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 	}
 }
 
-// checkKeepsOwn refuses a playbook that now reads a secret from a source, such as a file, if that would overwrite the
-// stack's own value. Nobody could read the lost value back, and a rollback to the external secret would get the
-// replacement. value is what the draft would store. A blind plan must not compare values, so it passes.
-func (d *Draft) checkKeepsOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
+// refuseOverwritingOwn refuses a playbook that now reads a secret from a source, such as a file, if that would
+// overwrite the stack's own value. Nobody could read the lost value back, and a rollback to the external secret would
+// get the replacement. value is what the draft would store. A blind plan must not compare values, so it passes.
+func (d *Draft) refuseOverwritingOwn(v state.View, sec *api.SecretSpec, value *api.SecretValue) error {
 	if !d.isFromPlaybook() || d.isBlind || sec.Source == nil {
 		return nil
 	}

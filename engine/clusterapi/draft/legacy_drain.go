@@ -1,3 +1,5 @@
+// Legacy: specs and saved plans of 0.1.0, which have no fixed_drain.
+
 package draft
 
 import (
@@ -15,8 +17,8 @@ import (
 const fixesDrains = 13
 
 // postponeFixedDrains leaves out fixed_drain where an earlier version of orch did, so that an unchanged playbook plans
-// no change, and a saved plan still applies. d.savedPlanHash is the hash of that plan's spec, or "". If the spec still
-// differs afterward, Builder.Check refuses it as stale.
+// no change, and a saved plan still applies. If the spec still differs from that plan, Builder.Check refuses it as
+// stale.
 func (d *Draft) postponeFixedDrains(v state.View) {
 	if !slices.ContainsFunc(d.Release.Spec.Services, (*api.ServiceSpec).GetFixedDrain) {
 		return
