@@ -66,19 +66,20 @@ func (b *Builder) checkLimits(v state.View, old *api.StackSpec, d *Draft) error 
 	return refusal(Invalid, errors.Join(problems...))
 }
 
-// excesses returns all parts of a release that are beyond a limit. The release is that of d, or the one before it. Both
-// are measured with d's view of secrets, so that their sizes are comparable. A blind plan, whose caller may not deploy
-// the stack, measures placeholders instead of the values.
+// excesses returns all parts of the draft's spec, or of the running one, that are beyond a limit. Both are measured
+// with the draft's view of secrets, so that their sizes are comparable.
 func (b *Builder) excesses(v state.View, stack *api.StackSpec, params string, d *Draft) ([]excess, error) {
-	m, err := b.newMeter(v, stack, d.newSecrets, d.isBlind)
-	if err != nil {
-		return nil, err
+	m := newMeter(v, stack)
+	if !d.isBlind { // a refusal would reveal the length of a value
+		if err := m.measureSecrets(v, b.Key, d.newSecrets...); err != nil {
+			return nil, err
+		}
 	}
 	m.checkRelease(params)
 	for _, svc := range stack.Services {
 		m.checkService(svc)
 	}
-	return m.found, nil
+	return m.excesses, nil
 }
 
 // atMost records an excess if size is larger than limit. subject starts a sentence, and hint is the way out.
@@ -90,13 +91,13 @@ func (m *meter) atMost(origin, subject string, size, limit int64, hint string) {
 
 func (m *meter) add(origin, subject string, by int64, format string, args ...any) {
 	problem := spec.Problem{Origin: origin, Text: subject + " " + fmt.Sprintf(format, args...)}
-	m.found = append(m.found, excess{subject: subject, by: by, problem: problem})
+	m.excesses = append(m.excesses, excess{subject: subject, by: by, problem: problem})
 }
 
 // checkRelease checks the size of the release as a whole.
 func (m *meter) checkRelease(params string) {
 	s := m.stack
-	whose := fmt.Sprintf("stack %q: ", m.stack.Name)
+	prefix := fmt.Sprintf("stack %q: ", m.stack.Name)
 	size, configs := int64(proto.Size(s)), int64(0)
 	for _, c := range s.Configs {
 		size -= int64(len(c.Content))
@@ -104,16 +105,16 @@ func (m *meter) checkRelease(params string) {
 	}
 	if size > maxSpec {
 		origin, path, part := largestPart(s)
-		m.atMost(origin, whose+"its specification", size, maxSpec, fmt.Sprintf(
+		m.atMost(origin, prefix+"its specification", size, maxSpec, fmt.Sprintf(
 			"its largest part is %s, with %s; move data into configs, volumes or images, or split the stack",
 			path, bytesize.Format(part)))
 		// atMost has just added the excess. Origins and tags differ from release to release, so a stack that is too
 		// large already may grow by 1%. That is measured against the running spec, and so adds up over releases. A
 		// stack within the limit gets no slack.
-		m.found[len(m.found)-1].slack = size / 100
+		m.excesses[len(m.excesses)-1].slack = size / 100
 	}
-	m.atMost(s.Origin, whose+"the content of its configs", configs, maxConfigs,
+	m.atMost(s.Origin, prefix+"the content of its configs", configs, maxConfigs,
 		"move large files into volumes or images, or split the stack")
-	m.atMost(s.Origin, whose+"the JSON of its params", int64(len(params)), maxParams,
+	m.atMost(s.Origin, prefix+"the JSON of its params", int64(len(params)), maxParams,
 		"read large data with file() instead")
 }

@@ -13,14 +13,14 @@ import (
 func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpec, args, env []string) error {
 	stack := &api.StackSpec{Name: svc.Stack, Secrets: currentRelease(v, v.Stack(svc.Stack)).GetSpec().GetSecrets()}
 	// The meter only needs the stack's secrets, to measure their stored values in the task's environment.
-	m, err := b.newMeter(v, stack, nil, false)
-	if err != nil {
+	m := newMeter(v, stack)
+	if err := m.measureSecrets(v, b.Key); err != nil {
 		return err
 	}
 	// The task's own environment is checked first, and then that with the operator's variables and arguments.
-	p := program{meter: m, svc: svc.Spec, task: task, isVerbatim: true}
-	envSize := p.checkEnv() // this also adds the variables that are too large to m.found
-	if envSize > p.execLimit() || len(m.found) > 0 {
+	p := programMeter{meter: m, svc: svc.Spec, task: task, isVerbatim: true}
+	envSize := p.checkEnv() // this also adds the variables that are too large to m.excesses
+	if envSize > p.execLimit() || len(m.excesses) > 0 {
 		return nil
 	}
 	p.task = &api.TaskSpec{Env: map[string]string{}, Ulimits: task.Ulimits}
@@ -30,8 +30,8 @@ func (b *Builder) CheckCommand(v state.View, svc *api.Service, task *api.TaskSpe
 		p.task.Env[name] = value
 	}
 	p.checkArguments("", "the command", args, p.checkEnv())
-	if len(m.found) > 0 {
-		return invalid("%s", m.found[0].problem.Text)
+	if len(m.excesses) > 0 {
+		return invalid("%s", m.excesses[0].problem.Text)
 	}
 	return nil
 }

@@ -6,44 +6,47 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/security/seal"
 	"orch/engine/state"
 )
 
 // meter measures the texts of a stack as its tasks would get them, and collects those that are beyond a limit.
 type meter struct {
-	stack  *api.StackSpec
-	nodes  []*api.Node
-	growth map[string]int64  // by placeholder of a secret: how many bytes longer the value is
-	least  map[string]string // caches the results of shortest
-	found  []excess
+	stack    *api.StackSpec
+	nodes    []*api.Node
+	growth   map[string]int64  // by placeholder of a secret: how many bytes longer the value is
+	least    map[string]string // caches the results of shortest
+	excesses []excess
 }
 
-// newMeter returns a meter for a stack whose secrets have digests. fresh has the values that are not stored yet. A
-// blind meter takes each secret to be as long as its placeholder. It is for a caller who may plan the stack but not
-// deploy it, and must learn nothing about the values.
-func (b *Builder) newMeter(v state.View, stack *api.StackSpec, fresh []*api.SecretValue, blind bool) (*meter, error) {
-	m := &meter{stack: stack, nodes: v.Nodes(), growth: map[string]int64{}, least: map[string]string{}}
-	freshByName := map[string][]*api.SecretValue{}
-	for _, value := range fresh {
-		freshByName[value.Name] = append(freshByName[value.Name], value)
+// newMeter returns a meter that takes each secret to be as long as its placeholder, unless measureSecrets is called.
+func newMeter(v state.View, stack *api.StackSpec) *meter {
+	return &meter{stack: stack, nodes: v.Nodes(), growth: map[string]int64{}, least: map[string]string{}}
+}
+
+// measureSecrets reads the lengths of the values that the stack's secrets name by their digests.
+func (m *meter) measureSecrets(v state.View, key seal.Key, unstored ...*api.SecretValue) error {
+	unstoredByName := map[string][]*api.SecretValue{}
+	for _, value := range unstored {
+		unstoredByName[value.Name] = append(unstoredByName[value.Name], value)
 	}
-	for _, sec := range stack.Secrets {
-		// The digest picks the value among the draft's new ones, the stack's stored ones and the cluster's ("").
-		all := slices.Concat(freshByName[sec.Name], v.SecretValues(stack.Name, sec.Name), v.SecretValues("", sec.Name))
+	for _, sec := range m.stack.Secrets {
+		ofStack, ofCluster := v.SecretValues(m.stack.Name, sec.Name), v.SecretValues("", sec.Name)
+		all := slices.Concat(unstoredByName[sec.Name], ofStack, ofCluster)
 		i := slices.IndexFunc(all, func(s *api.SecretValue) bool { return s.Digest == sec.Digest })
-		if i < 0 || blind {
+		if i < 0 {
 			continue
 		}
-		value, err := b.Key.Open(state.SecretID(all[i].Stack, sec.Name), all[i].Sealed)
+		value, err := key.Open(state.SecretID(all[i].Stack, sec.Name), all[i].Sealed)
 		if err != nil {
-			return nil, refusal(Internal, err)
+			return refusal(Internal, err)
 		}
 		for _, forURL := range []bool{false, true} {
 			p := api.SecretPlaceholder(sec.Name, forURL)
 			m.growth[p] = int64(len(api.FillSecrets(p, map[string]string{sec.Name: string(value)})) - len(p))
 		}
 	}
-	return m, nil
+	return nil
 }
 
 // filledSize returns the size in bytes of a text with its placeholders filled in, without building a text that may be

@@ -40,46 +40,47 @@ func (m *meter) checkService(svc *api.ServiceSpec) {
 	if svc.Mode == api.ModeJob {
 		noun = "job"
 	}
-	main := program{meter: m, svc: svc, task: svc.Task, origin: svc.Origin}
-	main.whose = fmt.Sprintf("%s %q: ", noun, svc.Name)
+	main := programMeter{meter: m, svc: svc, task: svc.Task, origin: svc.Origin}
+	main.prefix = fmt.Sprintf("%s %q: ", noun, svc.Name)
 	main.check(svc.Alerts)
 	for _, side := range svc.Task.Sidecars {
-		whose := fmt.Sprintf("%ssidecar %q: ", main.whose, side.Name)
-		sidecar := program{meter: m, svc: svc, task: side.Task, origin: cmp.Or(side.Origin, svc.Origin), whose: whose}
+		prefix := fmt.Sprintf("%ssidecar %q: ", main.prefix, side.Name)
+		origin := cmp.Or(side.Origin, svc.Origin)
+		sidecar := programMeter{meter: m, svc: svc, task: side.Task, origin: origin, prefix: prefix}
 		sidecar.check(nil)
 	}
 }
 
-// program is the main program of a service's tasks, or a sidecar.
-type program struct {
+// programMeter measures the main program of a service's tasks, or a sidecar.
+type programMeter struct {
 	*meter
 	svc    *api.ServiceSpec
 	task   *api.TaskSpec
 	origin string
-	whose  string // starts messages, as in `service "web": `
+	prefix string // starts messages, as in `service "web": `
 
 	isVerbatim bool // its arguments are measured without filling in placeholders; see limits_command.go
 }
 
 // check adds the program's excesses to the meter. The commands of alerts are measured with the main program's
 // environment, so a sidecar passes none.
-func (p program) check(alerts []*api.AlertSpec) {
+func (p programMeter) check(alerts []*api.AlertSpec) {
 	t := p.task
-	env := p.checkEnv()
-	p.checkArguments(p.origin, "its command", slices.Concat(t.Entrypoint, t.Command), env)
-	if env > p.execLimit() {
-		env = 0 // the environment alone is too large, which the command has reported already
+	envSize := p.checkEnv()
+	p.checkArguments(p.origin, "its command", slices.Concat(t.Entrypoint, t.Command), envSize)
+	if envSize > p.execLimit() {
+		envSize = 0 // the environment alone is too large, which the command has reported already
 	}
-	p.checkArguments(cmp.Or(t.Health.GetOrigin(), p.origin), "its health check", t.Health.GetCommand(), env)
-	p.checkArguments(cmp.Or(t.Liveness.GetOrigin(), p.origin), "its liveness check", t.Liveness.GetCommand(), env)
+	p.checkArguments(cmp.Or(t.Health.GetOrigin(), p.origin), "its health check", t.Health.GetCommand(), envSize)
+	p.checkArguments(cmp.Or(t.Liveness.GetOrigin(), p.origin), "its liveness check", t.Liveness.GetCommand(), envSize)
 	for _, r := range t.Roles {
 		origin := cmp.Or(r.Check.GetOrigin(), p.origin)
-		p.checkArguments(origin, fmt.Sprintf("role %q", r.Name), r.Check.GetCommand(), env)
+		p.checkArguments(origin, fmt.Sprintf("role %q", r.Name), r.Check.GetCommand(), envSize)
 	}
 	for _, a := range alerts {
-		p.checkArguments(cmp.Or(a.Origin, p.origin), fmt.Sprintf("alert %q", a.Name), a.Check.GetCommand(), env)
+		p.checkArguments(cmp.Or(a.Origin, p.origin), fmt.Sprintf("alert %q", a.Name), a.Check.GetCommand(), envSize)
 	}
-	p.atMost(p.origin, p.whose+"its hostname", p.filledSize(p.svc, t.Hostname), maxHostname, "shorten it")
+	p.atMost(p.origin, p.prefix+"its hostname", p.filledSize(p.svc, t.Hostname), maxHostname, "shorten it")
 	p.checkPath(p.origin, "its workdir", t.Workdir)
 	for _, mount := range t.Mounts {
 		origin := cmp.Or(mount.Origin, p.origin)
@@ -99,11 +100,11 @@ func (p program) check(alerts []*api.AlertSpec) {
 const intoFile = "Linux can't start such a program; pass the data in a file, with config() or secret()"
 
 // checkEnv checks each variable, and returns the size of all that are not too large.
-func (p program) checkEnv() (total int64) {
+func (p programMeter) checkEnv() (total int64) {
 	for _, name := range slices.Sorted(maps.Keys(p.task.Env)) {
 		size := int64(len(name)+1) + p.filledSize(p.svc, p.task.Env[name])
 		if size > maxVariable {
-			subject := fmt.Sprintf("%sthe environment variable %.63s", p.whose, name)
+			subject := fmt.Sprintf("%sthe environment variable %.63s", p.prefix, name)
 			p.atMost(p.origin, subject, size, maxVariable, intoFile)
 		} else {
 			total += size + execOverhead
@@ -112,27 +113,27 @@ func (p program) checkEnv() (total int64) {
 	return total
 }
 
-// checkArguments checks each argument of a command, and all of them together with an environment of env bytes.
-func (p program) checkArguments(origin, what string, args []string, env int64) {
-	total := env
+// checkArguments checks each argument of a command, and all of them together with an environment of envSize bytes.
+func (p programMeter) checkArguments(origin, what string, args []string, envSize int64) {
+	total := envSize
 	for i, arg := range args {
 		size := int64(len(arg))
 		if !p.isVerbatim {
 			size = p.filledSize(p.svc, arg)
 		}
 		if size > maxVariable {
-			p.atMost(origin, fmt.Sprintf("%sargument %d of %s", p.whose, i, what), size, maxVariable, intoFile)
+			p.atMost(origin, fmt.Sprintf("%sargument %d of %s", p.prefix, i, what), size, maxVariable, intoFile)
 		} else {
 			total += size + execOverhead
 		}
 	}
 	if limit := p.execLimit(); total > limit {
-		p.atMost(origin, p.whose+what+", together with the environment,", total, limit, intoFile)
+		p.atMost(origin, p.prefix+what+", together with the environment,", total, limit, intoFile)
 	}
 }
 
 // execLimit returns the maximum size of all arguments and variables, which depends on the size of the stack.
-func (p program) execLimit() int64 {
+func (p programMeter) execLimit() int64 {
 	// This is the process's call stack, as in `ulimit -s`. The value is SOFT or SOFT:HARD, in bytes.
 	soft, _, _ := strings.Cut(p.task.Ulimits["stack"], ":")
 	if soft == "" {
@@ -145,27 +146,27 @@ func (p program) execLimit() int64 {
 	return max(maxVariable+1, min(stack/4, maxExecAnyStack))
 }
 
-func (p program) checkPath(origin, what, path string) {
+func (p programMeter) checkPath(origin, what, path string) {
 	// A short path is within both limits, unless placeholders make it longer.
 	if len(path) <= maxFileName && !api.PerTask(path) {
 		return
 	}
 	what = fmt.Sprintf("%s (%.30s...)", what, path)
-	p.atMost(origin, p.whose+what, p.filledSize(p.svc, path), maxPath, "shorten it")
+	p.atMost(origin, p.prefix+what, p.filledSize(p.svc, path), maxPath, "shorten it")
 	var longest int64
 	for name := range strings.SplitSeq(path, "/") {
 		longest = max(longest, p.filledSize(p.svc, name))
 	}
-	p.atMost(origin, p.whose+"a name in "+what, longest, maxFileName, "shorten it")
+	p.atMost(origin, p.prefix+"a name in "+what, longest, maxFileName, "shorten it")
 }
 
 // checkResources reports the resources that are below Docker's minimums. The shortfall is the size of the excess.
-func (p program) checkResources() {
+func (p programMeter) checkResources() {
 	r := p.task.Resources
 	origin := cmp.Or(r.GetOrigin(), p.origin)
 	memory := func(field string, size int64) {
 		if size > 0 && size < minMemory {
-			p.add(origin, p.whose+field, minMemory-size,
+			p.add(origin, p.prefix+field, minMemory-size,
 				`is %s, less than Docker's minimum of %s: raise it, with a unit as in "64Mi", or leave it out`,
 				bytesize.Format(size), bytesize.Format(int64(minMemory)))
 		}
@@ -173,7 +174,7 @@ func (p program) checkResources() {
 	memory("memory", r.GetMemory())
 	memory("memory_limit", r.GetMemoryLimit())
 	if n := r.GetCpusLimitMilli(); n > 0 && n < minCPUsMilli {
-		p.add(origin, p.whose+"cpus_limit", minCPUsMilli-n,
+		p.add(origin, p.prefix+"cpus_limit", minCPUsMilli-n,
 			"is %g, less than Docker's minimum of %g: raise it, or leave it out", float64(n)/1000, minCPUsMilli/1000.0)
 	}
 }

@@ -12,26 +12,27 @@ import (
 	"orch/internal/prose"
 )
 
-// scripts is the name of a folder of configs that orch's library declares. A newer library may change the files, and
-// the liveness checks that run them. That would restart databases, so the services that share such a folder keep the
-// deployed one until one of them is replaced anyway.
-type scripts string
+// scriptFolder is the name of a folder of configs that orch's library declares. A newer library may change the files,
+// and the liveness checks that run them. That would restart databases, so the services that share such a folder keep
+// the deployed one until one of them is replaced anyway.
+type scriptFolder string
 
-func (s scripts) has(config string) bool     { return strings.HasPrefix(config, string(s)+"/") }
-func (s scripts) isFile(f *api.FileRef) bool { return s.has(f.Name) }
+func (s scriptFolder) has(config string) bool     { return strings.HasPrefix(config, string(s)+"/") }
+func (s scriptFolder) isFile(f *api.FileRef) bool { return s.has(f.Name) }
 
-func (s scripts) isConfig(c *api.ConfigSpec) bool { return s.has(c.Name) }
+func (s scriptFolder) isConfig(c *api.ConfigSpec) bool { return s.has(c.Name) }
 
 // keepScripts gives a draft the deployed scripts where nothing else would replace their tasks.
 func (d *Draft) keepScripts(old *api.StackSpec) {
-	folders := map[scripts]bool{}
+	folders := map[scriptFolder]bool{}
 	for _, c := range d.Release.Spec.Configs {
 		if folder := spec.ScriptFolder(c.Name, c.Origin); folder != "" {
-			folders[scripts(folder)] = true
+			folders[scriptFolder(folder)] = true
 		}
 	}
 	for _, s := range slices.Sorted(maps.Keys(folders)) {
-		if services := s.keep(old, d.Release.Spec, d.refresh); services != nil {
+		if services := s.servicesThatWait(old, d.Release.Spec, d.refresh); len(services) > 0 {
+			s.restore(old, d.Release.Spec)
 			d.warnf("note: a fix for the scripts of %s is waiting, because it "+
 				"may need a restart. It comes with the next change that restarts %s, or when you deploy with "+
 				"--refresh %[2]s.", prose.List(services), services[0])
@@ -39,55 +40,56 @@ func (d *Draft) keepScripts(old *api.StackSpec) {
 	}
 }
 
-// keep puts the scripts of old into next, and returns the services that keep them. It changes nothing and returns nil
-// if the scripts are the same, or if one of those services is new, is replaced or is to be refreshed.
-func (s scripts) keep(old, next *api.StackSpec, refresh []string) (services []string) {
-	withOldScripts := map[*api.ServiceSpec]*api.TaskSpec{}
+// usersIn returns the services and jobs of a stack that get the scripts.
+func (s scriptFolder) usersIn(stack *api.StackSpec) []*api.ServiceSpec {
+	return filter(stack.Services, func(svc *api.ServiceSpec) bool {
+		return slices.ContainsFunc(svc.Task.Configs, s.isFile)
+	})
+}
+
+// servicesThatWait returns the services in which nothing but the scripts would change. They share the configs, so if
+// one of them is new, replaced or refreshed, all get the new scripts and none waits.
+func (s scriptFolder) servicesThatWait(old, next *api.StackSpec, refresh []string) (services []string) {
 	scriptsDiffer := false
-	for _, svc := range next.Services {
-		if !slices.ContainsFunc(svc.Task.Configs, s.isFile) {
-			continue
-		}
+	for _, svc := range s.usersIn(next) {
 		deployed := taskOf(old, svc.Name)
 		if !s.isStored(deployed, old) || slices.Contains(refresh, svc.Name) {
 			return nil
 		}
-		// task is what the service would run with the old scripts. If its version is the deployed one, nothing but the
-		// scripts has changed. Scripts are files that tasks reload, so a change to them shows in the revision.
-		task := s.withFilesOf(deployed, svc.Task)
-		withOldScripts[svc] = task
-		if !spec.SameRevision(&api.ServiceSpec{Task: task}, svc) {
+		withOldScripts := s.withFilesOf(deployed, svc.Task)
+		// Scripts are files that tasks reload, so a change to them shows in the revision.
+		if spec.Revision(withOldScripts).GetId() != spec.Revision(svc.Task).GetId() {
 			scriptsDiffer = true
 		}
 		if svc.Mode == api.ModeJob {
-			continue // it shares the services' configs, but replacing it is no reason to restart them
+			continue // replacing a job is no reason to restart the services
 		}
-		if spec.Version(task) != spec.Version(deployed) {
-			return nil // the service is replaced anyway, so all get the new scripts
+		if isNewVersion(deployed, withOldScripts) {
+			return nil
 		}
 		services = append(services, svc.Name)
 	}
-	// A liveness check isn't part of the revision, so a change to the check alone is deployed.
-	if !scriptsDiffer || services == nil {
-		return nil
+	if !scriptsDiffer {
+		return nil // a change to the liveness check alone is deployed
 	}
-	// The services share the configs, so either all of them keep the old scripts or none does.
-	for svc, task := range withOldScripts {
-		svc.Task = task
+	return services
+}
+
+// restore puts the scripts of old into next.
+func (s scriptFolder) restore(old, next *api.StackSpec) {
+	for _, svc := range s.usersIn(next) {
+		svc.Task = s.withFilesOf(taskOf(old, svc.Name), svc.Task)
 	}
 	next.Configs = slices.DeleteFunc(next.Configs, s.isConfig)
-	for _, c := range old.Configs {
-		if s.isConfig(c) {
-			next.Configs = append(next.Configs, proto.CloneOf(c))
-		}
+	for _, c := range filter(old.Configs, s.isConfig) {
+		next.Configs = append(next.Configs, proto.CloneOf(c))
 	}
 	spec.Normalize(next)
-	return services
 }
 
 // isStored reports whether a task has scripts, and its stack has their contents. After a release that failed halfway,
 // the stack may have others.
-func (s scripts) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
+func (s scriptFolder) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
 	files := filter(t.GetConfigs(), s.isFile)
 	for _, f := range files {
 		if spec.Find(stack.Configs, f.Name).GetDigest() != f.Digest {
@@ -98,7 +100,7 @@ func (s scripts) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
 }
 
 // withFilesOf returns a copy of t with the scripts of the deployed task.
-func (s scripts) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
+func (s scriptFolder) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 	deployed, t = proto.CloneOf(deployed), proto.CloneOf(t)
 	// The library's check belongs to its scripts. A check that the playbook sets or removes is a real change.
 	if s.isLivenessOf(deployed) && s.isLivenessOf(t) {
@@ -116,7 +118,7 @@ func (s scripts) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 }
 
 // isLivenessOf reports whether the scripts decide a task's liveness check: it has none, or it runs one of them.
-func (s scripts) isLivenessOf(t *api.TaskSpec) bool {
+func (s scriptFolder) isLivenessOf(t *api.TaskSpec) bool {
 	return t.Liveness == nil || slices.ContainsFunc(t.Configs, func(f *api.FileRef) bool {
 		return s.isFile(f) && slices.Contains(t.Liveness.Command, f.Path)
 	})
