@@ -46,8 +46,8 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 	return all, nil
 }
 
-// platformsOf returns the platforms that a build needs, sorted: those that it declares, or else those of the nodes that
-// its services may run on.
+// platformsOf returns the platforms that a build needs, sorted: those that it declares, or else the platforms of the
+// nodes that its services may run on.
 func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 	if len(build.Spec.Platforms) > 0 {
 		return build.Spec.Platforms, nil // a valid spec has them sorted

@@ -26,20 +26,20 @@ func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepSto
 	c.mayChange = func(stack string) bool { return access.MayChange(v, ca.From(ctx), stack) == nil }
 	// A stopped stack claims nothing, so all of its conflicts count as new when it starts.
 	if !st.GetStopped() {
-		c.running = specsOf(v, next.Name)
+		c.running = presentSpecs(v, next.Name)
 	}
 	for _, other := range v.Stacks() {
 		if other.Name == next.Name || other.Stopped {
 			continue
 		}
-		present := specsOf(v, other.Name)
+		present := presentSpecs(v, other.Name)
 		for i, theirs := range v.PossibleSpecs(other.Name) {
-			// The present specs come first. The others are those that a rollback or a waiting rollout may bring.
-			isPresent := i < len(present)
+			// PossibleSpecs lists the present specs first.
+			claimant := claimant{stack: other.Name, service: theirs, isReservation: i >= len(present)}
 			for _, svc := range claiming {
-				c.checkConflicts(svc, other.Name, theirs, isPresent)
-				if isPresent {
-					c.checkRedirects(svc, other.Name, theirs, present)
+				c.checkConflicts(svc, claimant)
+				if !claimant.isReservation {
+					c.checkRedirects(svc, claimant, present)
 				}
 			}
 		}
@@ -51,11 +51,18 @@ func claimsRouteOrPort(svc *api.ServiceSpec) bool {
 	return len(svc.Routes) > 0 || slices.ContainsFunc(svc.Ports, func(p *api.PortSpec) bool { return p.Publish > 0 })
 }
 
+// claimant is a service of another stack, with its ports and routes.
+type claimant struct {
+	stack         string
+	service       *api.ServiceSpec
+	isReservation bool // it doesn't have this spec now, but a rollback or a waiting rollout may bring it
+}
+
 // conflictKey identifies a conflict between a service and another stack over a port or a route.
 type conflictKey struct{ service, otherStack, what string }
 
-// specsOf returns the specs that the services of a stack have now.
-func specsOf(v state.View, stack string) (all []*api.ServiceSpec) {
+// presentSpecs returns the specs that the services of a stack have now.
+func presentSpecs(v state.View, stack string) (all []*api.ServiceSpec) {
 	for _, svc := range v.ServicesOf(stack) {
 		if !svc.Removed {
 			all = append(all, svc.Spec)
@@ -79,11 +86,11 @@ func (c *claimCheck) add(origin, format string, args ...any) {
 }
 
 // checkConflicts reports the new conflicts of a service with a present or possible service of another stack.
-func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, stack string, other *api.ServiceSpec, isPresent bool) {
-	for _, conflict := range spec.Conflicts(c.next.Name, svc, stack, other) {
+func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, other claimant) {
+	for _, conflict := range spec.Conflicts(c.next.Name, svc, other.stack, other.service) {
 		// Several specs of the other stack may have the same claim. Its present ones come first, so their wording wins.
-		key := conflictKey{svc.Name, stack, conflict.What}
-		if c.reported[key] || c.existsAlready(conflict, stack, other) {
+		key := conflictKey{svc.Name, other.stack, conflict.What}
+		if c.reported[key] || c.existsAlready(conflict, other) {
 			continue
 		}
 		c.reported[key] = true
@@ -91,18 +98,18 @@ func (c *claimCheck) checkConflicts(svc *api.ServiceSpec, stack string, other *a
 		if conflict.Route != nil {
 			ours, theirs = "has a route for", "already serves"
 		}
-		if !isPresent {
+		if other.isReservation {
 			theirs = "reserves until a release without it has succeeded"
 		}
 		c.add(conflict.Origin, "service %q %s %s, which service %q of stack %q %s: %s",
-			svc.Name, ours, conflict.What, other.Name, stack, theirs, c.advice(conflict, stack, isPresent))
+			svc.Name, ours, conflict.What, other.service.Name, other.stack, theirs, c.advice(conflict, other))
 	}
 }
 
 // existsAlready reports whether a running service has the same conflict with the service of another stack.
-func (c *claimCheck) existsAlready(conflict spec.Conflict, stack string, other *api.ServiceSpec) bool {
+func (c *claimCheck) existsAlready(conflict spec.Conflict, other claimant) bool {
 	for _, running := range c.running {
-		for _, old := range spec.Conflicts(c.next.Name, running, stack, other) {
+		for _, old := range spec.Conflicts(c.next.Name, running, other.stack, other.service) {
 			if old.What == conflict.What {
 				return true
 			}
@@ -112,11 +119,12 @@ func (c *claimCheck) existsAlready(conflict spec.Conflict, stack string, other *
 }
 
 // advice says how the caller can resolve a conflict with another stack.
-func (c *claimCheck) advice(conflict spec.Conflict, stack string, isPresent bool) string {
+func (c *claimCheck) advice(conflict spec.Conflict, other claimant) string {
+	stack := other.stack
 	switch {
 	case !c.mayChange(stack):
 		return fmt.Sprintf("choose another one, or ask an operator who may deploy stack %q to free it", stack)
-	case !isPresent:
+	case other.isReservation:
 		return fmt.Sprintf("wait for that, or free it now with `orch stack stop %s`", stack)
 	case conflict.Route == nil:
 		return "choose another port, for example with a playbook param"
@@ -127,25 +135,23 @@ func (c *claimCheck) advice(conflict spec.Conflict, stack string, isPresent bool
 	return fmt.Sprintf("to move it without a gap, add take_over = %q to route()", stack)
 }
 
-// checkRedirects reports the redirects that would be lost in a hand-over between a service and one of another stack,
-// which has the services all. In a hand-over, a route names another stack with take_over, and so may have the same host
-// name as that stack's route.
-func (c *claimCheck) checkRedirects(
-	svc *api.ServiceSpec, stack string, other *api.ServiceSpec, all []*api.ServiceSpec,
-) {
-	for _, theirs := range other.Routes {
+// checkRedirects reports the redirects that would be lost in a hand-over. In a hand-over, a route names another stack
+// with take_over, and so may have the same host name as that stack's route.
+func (c *claimCheck) checkRedirects(svc *api.ServiceSpec, other claimant, theirServices []*api.ServiceSpec) {
+	stack := other.stack
+	for _, theirs := range other.service.Routes {
 		for _, ours := range svc.Routes {
 			clash := spec.RouteClash(ours, theirs)
 			if clash == "" || !spec.HandsOver(c.next.Name, ours, stack, theirs) {
 				continue
 			}
 			if ours.TakeOver == stack {
-				if name := orphaned(theirs, ours, c.next.Services); name != "" {
+				if name := orphanedHost(theirs, ours, c.next.Services); name != "" {
 					c.add(ours.Origin, "service %q takes over %s, to which stack %q redirects %s: add %[4]q to "+
 						"redirect_from, or remove it from stack %[3]q first", svc.Name, clash, stack, name)
 				}
 			} else { // the other stack takes our route over
-				if name := orphaned(ours, theirs, all); name != "" {
+				if name := orphanedHost(ours, theirs, theirServices); name != "" {
 					c.add(ours.Origin, "service %q redirects %s to %s, which stack %q takes over: add %[2]q to "+
 						"redirect_from there", svc.Name, name, clash, stack)
 				}
@@ -154,10 +160,10 @@ func (c *claimCheck) checkRedirects(
 	}
 }
 
-// orphaned returns a host name that nobody would serve once taker has replaced the route taken, or "". services are
-// those of the taker's stack. For example, taken serves example.com and redirects www.example.com. Its redirects end
+// orphanedHost returns a host name that nobody would serve once taker has replaced the route taken, or "". services are
+// from the taker's stack. For example, taken serves example.com and redirects www.example.com. Its redirects end
 // with it, so www.example.com is orphaned unless one of the services has a route or a redirect for that name.
-func orphaned(taken, taker *api.RouteSpec, services []*api.ServiceSpec) string {
+func orphanedHost(taken, taker *api.RouteSpec, services []*api.ServiceSpec) string {
 	// If taker only gets a name that taken redirects, taken stays in place with its other redirects.
 	if !spec.NameClashes(taken, taken.Host, taker) {
 		return ""

@@ -17,7 +17,7 @@ import (
 // project may declare it. Only the cluster knows which, so this file decides it for services with compose_project.
 //
 // For example, the stack shop names the external network "proxy". If the stack edge creates a network under that name,
-// shop's spec is rewritten to join edge's network (see join). If Docker has it, the name stays (see useDockers). The
+// shop's spec is rewritten to join edge's network (see join). If Docker has it, the name stays (see stayOnDocker). The
 // release stores the result, so grants, plans and rollbacks only see ordinary networks.
 
 // composeNetworks resolves the external networks of one stack.
@@ -32,14 +32,14 @@ type composeNetworks struct {
 // resolveComposeNetworks connects the services with compose_project in a draft to the networks that they mean, and
 // gives them their names there.
 func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
-	c := &composeNetworks{stack: d.Release.Spec}
-	externals := filter(c.stack.Networks, func(n *api.NetworkSpec) bool {
-		return isDockerNetwork(n) && len(c.servicesOn(n.Name)) > 0
+	stack := d.Release.Spec
+	externals := filter(stack.Networks, func(n *api.NetworkSpec) bool {
+		return isCustomDockerNetwork(n) && len(composeServicesOn(stack, n.Name)) > 0
 	})
 	if len(externals) > 0 {
 		b.awaitFirstReport(ctx) // the report lists the networks of Docker
 	}
-	c.readCluster(ctx, b)
+	c := b.newComposeNetworks(ctx, stack)
 	// This comes before resolve, whose companion networks must get no name under Compose.
 	c.nameOwnNetworks()
 	var problems []error
@@ -55,21 +55,21 @@ func (b *Builder) resolveComposeNetworks(ctx context.Context, d *Draft) error {
 	return nil
 }
 
-// readCluster takes the present state of the cluster.
-func (c *composeNetworks) readCluster(ctx context.Context, b *Builder) {
-	c.view = b.View()
-	c.mayFind = func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, c.view, n) }
-	c.deployed = Running(c.view, c.stack.Name)
+// newComposeNetworks returns a resolver for a draft's spec, with the present state of the cluster.
+func (b *Builder) newComposeNetworks(ctx context.Context, stack *api.StackSpec) *composeNetworks {
+	v := b.View()
+	mayFind := func(n *api.Network) bool { return b.MayFindNetwork == nil || b.MayFindNetwork(ctx, v, n) }
+	return &composeNetworks{view: v, stack: stack, deployed: Running(v, stack.Name), mayFind: mayFind}
 }
 
-// isDockerNetwork reports whether a network is declared as one of Docker on which containers have names.
-func isDockerNetwork(n *api.NetworkSpec) bool {
+// isCustomDockerNetwork reports whether a stack expects a network in Docker, other than host, none and bridge.
+func isCustomDockerNetwork(n *api.NetworkSpec) bool {
 	return n.External && spec.HasDockerNames(n.Name)
 }
 
-// servicesOn returns the services with compose_project that are on a network.
-func (c *composeNetworks) servicesOn(network string) []*api.ServiceSpec {
-	return filter(c.stack.Services, func(svc *api.ServiceSpec) bool {
+// composeServicesOn returns the services with compose_project that are on a network.
+func composeServicesOn(stack *api.StackSpec, network string) []*api.ServiceSpec {
+	return filter(stack.Services, func(svc *api.ServiceSpec) bool {
 		return svc.ComposeProject != "" && slices.Contains(svc.Task.GetNetworks(), network)
 	})
 }
@@ -82,7 +82,7 @@ func (c *composeNetworks) warn(n *api.NetworkSpec, format string, args ...any) {
 // nameOwnNetworks gives the networks that the stack creates their names under Compose.
 func (c *composeNetworks) nameOwnNetworks() {
 	for _, n := range c.stack.Networks {
-		services := c.servicesOn(n.Name)
+		services := composeServicesOn(c.stack, n.Name)
 		if n.External || len(services) == 0 {
 			continue
 		}
@@ -90,7 +90,7 @@ func (c *composeNetworks) nameOwnNetworks() {
 		// network of that name, but orch creates a separate one.
 		if n.ComposeName == "" {
 			n.ComposeName = services[0].ComposeProject + "_" + n.Name
-		} else if others := c.named(n.ComposeName); len(others) > 0 {
+		} else if others := c.ofOtherStacks(n.ComposeName); len(others) > 0 {
 			c.warn(n, "stack %q also creates a network named %q, and the two aren't connected: to share one, set "+
 				"external: true in one of the projects", others[0].Stack, n.ComposeName)
 		} else if nodes := c.nodesWith(n.ComposeName); len(nodes) > 0 {
@@ -98,7 +98,7 @@ func (c *composeNetworks) nameOwnNetworks() {
 				"to use Docker's, or %s", prose.First(maxNamed, nodes), n.ComposeName, removalAdvice(n.ComposeName))
 		}
 		for _, svc := range services {
-			nameNetwork(svc, n.Name, n.ComposeName)
+			setComposeName(svc, n.Name, n.ComposeName)
 		}
 	}
 }
@@ -109,15 +109,15 @@ func removalAdvice(name string) string {
 		"them again), then run `docker network rm %s` on the nodes", name)
 }
 
-func nameNetwork(svc *api.ServiceSpec, inStack, underCompose string) {
+func setComposeName(svc *api.ServiceSpec, inStack, underCompose string) {
 	if svc.NetworkNames == nil {
 		svc.NetworkNames = map[string]string{}
 	}
 	svc.NetworkNames[inStack] = underCompose
 }
 
-// named returns the networks of other stacks that have a name under Compose, oldest first.
-func (c *composeNetworks) named(name string) []*api.Network {
+// ofOtherStacks returns the networks of other stacks that have a name under Compose, oldest first.
+func (c *composeNetworks) ofOtherStacks(name string) []*api.Network {
 	all := filter(c.view.Networks(), func(n *api.Network) bool {
 		return n.Spec.ComposeName == name && n.Stack != c.stack.Name && !c.view.Stack(n.Stack).GetRemoved()
 	})
@@ -141,7 +141,7 @@ func (c *composeNetworks) nodesWith(name string) (names []string) {
 // resolve decides which network an external one is. It returns why there is none, or "". A stack stays on the network
 // that it has joined, and Docker's network comes before another stack's, so that no stack can draw others away.
 func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
-	others := c.named(n.Name)
+	others := c.ofOtherStacks(n.Name)
 	for _, other := range others {
 		// An earlier release has joined this network under the same name.
 		if spec.Find(c.deployed.GetNetworks(), other.Id).GetComposeName() == n.Name {
@@ -155,7 +155,7 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 				"to join that one, %s, and deploy again",
 				n.Name, prose.First(maxNamed, nodes), others[0].Stack, removalAdvice(n.Name))
 		}
-		c.useDockers(n)
+		c.stayOnDocker(n)
 		return ""
 	}
 	for _, other := range others {
@@ -169,7 +169,7 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 		return problem
 	}
 	if !isKnownToBeMissing(c.view, n.Name, spec.MayHaveNetwork) {
-		c.useDockers(n) // the nodes don't report their networks
+		c.stayOnDocker(n) // the nodes don't report their networks
 		return ""
 	}
 	return fmt.Sprintf("network %q is external, and no stack or node has it: deploy the project that "+
@@ -193,13 +193,13 @@ func (c *composeNetworks) joinProblem(n *api.NetworkSpec, other *api.Network) st
 
 // join puts services on the network of another stack instead of n.
 func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
-	for _, svc := range c.servicesOn(n.Name) {
+	for _, svc := range composeServicesOn(c.stack, n.Name) {
 		// The other network takes the position of n, and is listed once even if the service also names it by its id.
 		networks := slices.Clone(svc.Task.Networks)
 		networks = slices.DeleteFunc(networks, func(name string) bool { return name == other.Id })
 		networks[slices.Index(networks, n.Name)] = other.Id
 		svc.Task.Networks = networks
-		nameNetwork(svc, other.Id, n.Name)
+		setComposeName(svc, other.Id, n.Name)
 	}
 	// A service without compose_project may still be on Docker's network, which then stays declared.
 	isUsed := slices.ContainsFunc(c.stack.Services, func(svc *api.ServiceSpec) bool {
@@ -217,16 +217,16 @@ func (c *composeNetworks) join(n *api.NetworkSpec, other *api.Network) {
 // companionPrefix starts the name of a companion network. No playbook can declare such a name.
 const companionPrefix = "_"
 
-// useDockers gives services their names on a network of Docker. That network ends at each node, so they also get a
+// stayOnDocker gives services their names on a network of Docker. That network ends at each node, so they also get a
 // companion: a network of the stack's own, on which they reach each other and the cluster's DNS. It is internal and
 // comes last, so that Docker's network still decides how they reach anything else.
-func (c *composeNetworks) useDockers(n *api.NetworkSpec) {
+func (c *composeNetworks) stayOnDocker(n *api.NetworkSpec) {
 	companion := &api.NetworkSpec{Name: companionPrefix + n.Name, Encrypted: true, Internal: true, Origin: n.Origin}
 	c.stack.Networks = append(c.stack.Networks, companion)
-	for _, svc := range c.servicesOn(n.Name) {
+	for _, svc := range composeServicesOn(c.stack, n.Name) {
 		svc.Task.Networks = append(slices.Clip(svc.Task.Networks), companion.Name)
 		svc.Task.DockerAliases = dockerAliases(svc)
-		nameNetwork(svc, companion.Name, n.Name)
+		setComposeName(svc, companion.Name, n.Name)
 	}
 	if len(c.view.Nodes()) > 1 {
 		c.warn(n, "network %q is Docker's, so it ends at each node: the services of this stack reach each other on "+

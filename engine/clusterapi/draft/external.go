@@ -14,8 +14,8 @@ import (
 func checkExternalObjects(v state.View, stack *api.StackSpec) error {
 	var problems []error
 	for _, n := range stack.Networks {
-		if !n.External || spec.IsInOtherStack(n.Name) {
-			continue // it isn't Docker's, but this stack's or another one's
+		if !spec.IsDockerNetwork(n) {
+			continue
 		}
 		joinsIt := func(t *api.TaskSpec) bool { return slices.Contains(t.GetNetworks(), n.Name) }
 		if hasContainer(stack, joinsIt) && isKnownToBeMissing(v, n.Name, spec.MayHaveNetwork) {

@@ -21,7 +21,7 @@ func authLoopWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	}
 	routes := slices.Clone(own)
 	// nil leaves the stack's deployed routes out, since the draft's replace them.
-	others := declaredBy(v, stack.Name, nil).services
+	others := declarationsAfter(v, stack.Name, nil).services
 	for _, id := range slices.Sorted(maps.Keys(others)) {
 		routes = append(routes, others[id].Routes...)
 	}

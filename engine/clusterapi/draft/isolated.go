@@ -31,7 +31,7 @@ func unreachable(v state.View, stack *api.StackSpec) (messages []string) {
 		if len(needs) == 0 {
 			continue
 		}
-		if n := onlyIsolated(v, svc); n != nil {
+		if n := firstIfAllIsolated(v, svc); n != nil {
 			messages = append(messages, spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf(
 				"service %q has %s, but node %s can't connect to containers: %s. Use %s, or run orch on a host whose "+
 					"Docker Engine runs as root",
@@ -64,9 +64,9 @@ func connectionsTo(svc *api.ServiceSpec) (needs, instead []string) {
 	return needs, append(instead, `port(..., mode = "host")`)
 }
 
-// onlyIsolated returns the first node that may run a service if all such nodes are isolated, or else nil. A node is
-// isolated if its agent can't connect to its containers, as with rootless Docker.
-func onlyIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
+// firstIfAllIsolated returns the first node that may run a service if all such nodes are isolated, or else nil. A node
+// is isolated if its agent can't connect to its containers, as with rootless Docker.
+func firstIfAllIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node) {
 	for _, n := range v.Nodes() {
 		switch {
 		case !spec.HasRuntime(n, api.RuntimeDocker) || !spec.Fits(svc, n):

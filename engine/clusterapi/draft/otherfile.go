@@ -8,9 +8,9 @@ import (
 	"orch/engine/state"
 )
 
-// otherFile returns an error text if the stack was deployed from a file of another name, as the
+// otherFileProblem returns an error text if the stack was deployed from a file of another name, as the
 // playbook was probably not meant for this stack, or "".
-func otherFile(v state.View, next *api.Release, b *api.Bundle) string {
+func otherFileProblem(v state.View, next *api.Release, b *api.Bundle) string {
 	st := v.Stack(next.Stack)
 	if st == nil || st.Removed {
 		return ""
@@ -25,4 +25,6 @@ func otherFile(v state.View, next *api.Release, b *api.Bundle) string {
 
 // IsFromOtherFile reports whether the draft's playbook has another file name than the stack's. Then it is worth a
 // release even if it changes nothing, since that records the name.
-func (d *Draft) IsFromOtherFile(v state.View) bool { return otherFile(v, d.Release, d.bundle) != "" }
+func (d *Draft) IsFromOtherFile(v state.View) bool {
+	return otherFileProblem(v, d.Release, d.bundle) != ""
+}

@@ -17,9 +17,9 @@ type declarations struct {
 	services map[string]*api.ServiceSpec // by id
 }
 
-// declaredBy returns what the stacks of a cluster declare once a stack has changed to next; nil: once it
+// declarationsAfter returns what the stacks of a cluster declare once a stack has changed to next; nil: once it
 // is removed.
-func declaredBy(v state.View, stack string, next *api.StackSpec) declarations {
+func declarationsAfter(v state.View, stack string, next *api.StackSpec) declarations {
 	all := declarations{map[string]*api.StackSpec{}, map[string]*api.ServiceSpec{}}
 	add := func(s *api.StackSpec) {
 		if s == nil {
@@ -39,13 +39,12 @@ func declaredBy(v state.View, stack string, next *api.StackSpec) declarations {
 	return all
 }
 
-// problemWith returns why a reference of a stack doesn't work and what to do about it, or "" if it works. There are
-// three kinds of reference. With a Condition, a service waits for the other one (depends_on). With Auth, nodes call the
-// other one for a route's forward_auth. Otherwise the service uses its address.
+// problemWith returns why a reference of a stack doesn't work and what to do about it, or "" if it works.
 func (all declarations) problemWith(from string, r spec.Reference) string {
 	stack, name := spec.SplitServiceID(r.To)
 	to := all.services[r.To]
 	isJob := to.GetMode() == api.ModeJob
+	waitsForIt := r.Condition != "" // otherwise, the service or its forward_auth uses the address
 	switch {
 	case all.stacks[stack] == nil:
 		return fmt.Sprintf("there is no stack %q: deploy it first", stack)
@@ -59,9 +58,9 @@ func (all declarations) problemWith(from string, r spec.Reference) string {
 		return "done() only applies to jobs, and it is a service: use ready()"
 	case spec.LacksRole(to, r.Role) != "":
 		return spec.LacksRole(to, r.Role)
-	case r.Condition != "" && to.GetJob().GetOnDemand():
+	case waitsForIt && to.GetJob().GetOnDemand():
 		return "it is a job that runs only when a rollout runs it"
-	case r.Condition == "" && isJob:
+	case !waitsForIt && isJob:
 		return "a job has no address"
 	case isJob: // waiting for a job needs no network
 		return ""
@@ -133,12 +132,11 @@ func (all declarations) networksOf(id string) (networks []string) {
 	stack, _ := spec.SplitServiceID(id)
 	task := all.services[id].GetTask()
 	for _, n := range all.stacks[stack].GetNetworks() {
-		isOfOtherStack := spec.IsInOtherStack(n.Name)
-		if n.External && !isOfOtherStack {
+		if spec.IsDockerNetwork(n) {
 			continue // a network of Docker has no names of services
 		}
 		// A process is on all networks that its stack creates.
-		joinsImplicitly := task.GetRuntime() == api.RuntimeProcess && !isOfOtherStack
+		joinsImplicitly := task.GetRuntime() == api.RuntimeProcess && !spec.IsInOtherStack(n.Name)
 		if joinsImplicitly || slices.Contains(task.GetNetworks(), n.Name) {
 			networks = append(networks, state.NetworkID(stack, n.Name))
 		}

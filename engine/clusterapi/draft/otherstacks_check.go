@@ -39,7 +39,7 @@ func unmetReferences(v state.View, stack *api.StackSpec) (problems []error) {
 	if len(refs) == 0 {
 		return nil
 	}
-	all := declaredBy(v, stack.Name, stack)
+	all := declarationsAfter(v, stack.Name, stack)
 	seen := map[[2]string]bool{}
 	for _, r := range refs {
 		pair := [2]string{r.Service, r.To}
@@ -63,8 +63,8 @@ func brokenReferences(v state.View, stack string, next *api.StackSpec) (all []st
 	if st == nil || st.Removed {
 		return nil
 	}
-	now := declaredBy(v, stack, Effective(v, st))
-	after := declaredBy(v, stack, next)
+	now := declarationsAfter(v, stack, Effective(v, st))
+	after := declarationsAfter(v, stack, next)
 	for _, name := range slices.Sorted(maps.Keys(after.stacks)) {
 		if name == stack {
 			continue

@@ -47,7 +47,7 @@ func (b *Builder) simulate(ctx context.Context, d *Draft) (*api.Plan, error) {
 			return nil, err
 		}
 		p.Rollouts, p.Tasks = rollouts, tasks
-		p.Warnings = slices.Concat(p.Warnings, stranded(v, after, "release"), SubnetNotes(v, after, p.Stack))
+		p.Warnings = slices.Concat(p.Warnings, sleeperWarnings(v, after, "release"), SubnetNotes(v, after, p.Stack))
 	}
 	p.Hash = planHash(p)
 	return p, nil

@@ -38,7 +38,7 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 				d.Release.Stack, whyStale(req, plan)))
 		}
 	}
-	if why := otherFile(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
+	if why := otherFileProblem(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
 		return refusal(Blocked, errors.New(why))
 	}
 	if req.Force {
@@ -68,7 +68,7 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 	if err != nil {
 		return err
 	}
-	why, advice := hopeless(plan)
+	why, advice := hopelessRollout(plan)
 	if why == "" {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 		"nothing was changed: %s: `orch plan` shows it, --force deploys it anyway%s", why, advice))
 }
 
-// hopeless returns which rollout of a plan can't succeed for lack of room, and why, or "" if all
+// hopelessRollout returns which rollout of a plan can't succeed for lack of room, and why, or "" if all
 // can. The advice may be empty.
-func hopeless(p *api.Plan) (problem, advice string) {
+func hopelessRollout(p *api.Plan) (problem, advice string) {
 	for _, r := range p.Rollouts {
 		if r.Outcome == "" || r.Outcome == api.OutcomeSucceeded {
 			continue

@@ -16,14 +16,13 @@ import (
 // the same name. A rollback to release 3 joins the new network, as it would otherwise be refused. from is the spec that
 // the rollback returns to.
 func (b *Builder) replaceDockerNetworks(ctx context.Context, d *Draft, from *api.StackSpec) {
-	c := &composeNetworks{stack: d.Release.Spec}
-	c.readCluster(ctx, b)
+	c := b.newComposeNetworks(ctx, d.Release.Spec)
 	project := c.projectOf(from)
 	if project == "" {
 		return
 	}
 	for _, n := range slices.Clone(from.Networks) {
-		if !isDockerNetwork(n) || len(c.nodesWith(n.Name)) > 0 {
+		if !isCustomDockerNetwork(n) || len(c.nodesWith(n.Name)) > 0 {
 			continue
 		}
 		next := c.successor(n)
@@ -60,7 +59,7 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 	if slices.ContainsFunc(c.view.Nodes(), func(node *api.Node) bool { return mayHaveNetwork(node, n.Name) }) {
 		return nil // Docker's network may still exist on a node that doesn't report its networks
 	}
-	for _, other := range c.named(n.Name) {
+	for _, other := range c.ofOtherStacks(n.Name) {
 		if c.joinProblem(n, other) == "" {
 			return &api.NetworkSpec{Name: other.Id, External: true, ComposeName: n.Name, Origin: n.Origin}
 		}
@@ -68,8 +67,8 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 	return nil
 }
 
-// replace moves services from a network of Docker, and from its companion (see useDockers), to next. It reports whether
-// there were any.
+// replace moves services from a network of Docker, and from its companion (see stayOnDocker), to next. It reports
+// whether there were any.
 func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project string) (changed bool) {
 	companion := companionPrefix + name
 	// An existing entry for next is replaced too, so that next is only listed once.
@@ -93,7 +92,7 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 			task.DockerAliases = nil // it has left the last network of Docker that needed them
 		}
 		delete(svc.NetworkNames, companion)
-		nameNetwork(svc, next.Name, name)
+		setComposeName(svc, next.Name, name)
 		if svc.ComposeProject == "" {
 			svc.ComposeProject = project // names only resolve between projects
 		}

@@ -13,8 +13,8 @@ import (
 	"orch/engine/state"
 )
 
-// stranded returns a warning for each sleeping service that a change, such as a release, keeps from waking.
-func stranded(before, after state.View, change string) (warnings []string) {
+// sleeperWarnings returns a warning for each sleeping service that a change, such as a release, keeps from waking.
+func sleeperWarnings(before, after state.View, change string) (warnings []string) {
 	for id, problem := range control.Stranded(before, after, time.Now()) {
 		warnings = append(warnings, fmt.Sprintf("service %s is asleep, and after this %s %s", id, change, problem))
 	}
@@ -26,7 +26,7 @@ func stranded(before, after state.View, change string) (warnings []string) {
 // take the room of a sleeping service, and for no longer than simulationTimeout: `orch doctor` reports the same
 // afterward.
 func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
-	if mayStrand(b.View(), d.Release.Spec) {
+	if mayTakeSleepersRoom(b.View(), d.Release.Spec) {
 		ctx, cancel := context.WithTimeout(ctx, simulationTimeout)
 		defer cancel()
 		// The plan has the draft's warnings and the simulation's. If the simulation fails, the release goes on without
@@ -41,18 +41,18 @@ func (b *Builder) Warnings(ctx context.Context, d *Draft) []string {
 // StartWarnings is like Warnings for a stack that is about to be started.
 func (b *Builder) StartWarnings(ctx context.Context, stack string) []string {
 	v := b.View()
-	if st := v.Stack(stack); st.GetStopped() && mayStrand(v, v.Release(stack, st.Release).GetSpec()) {
+	if st := v.Stack(stack); st.GetStopped() && mayTakeSleepersRoom(v, v.Release(stack, st.Release).GetSpec()) {
 		ctx, cancel := context.WithTimeout(ctx, simulationTimeout)
 		defer cancel()
 		if after, err := simulate.Started(ctx, v, stack, b.Strategy, time.Now()); err == nil {
-			return stranded(v, after, "start")
+			return sleeperWarnings(v, after, "start")
 		}
 	}
 	return nil
 }
 
-// mayStrand reports whether both a stack and some sleeping service reserve anything.
-func mayStrand(v state.View, stack *api.StackSpec) bool {
+// mayTakeSleepersRoom reports whether both a stack and some sleeping service reserve anything.
+func mayTakeSleepersRoom(v state.View, stack *api.StackSpec) bool {
 	takesRoom := func(s *api.ServiceSpec) bool { return schedule.TakesRoom(s.Task) }
 	needsRoom := func(svc *api.Service) bool { return state.IsAsleep(svc) && takesRoom(svc.Spec) }
 	return slices.ContainsFunc(stack.GetServices(), takesRoom) && slices.ContainsFunc(v.AutoscaledServices(), needsRoom)

@@ -12,7 +12,7 @@ import (
 
 // cookieWarnings returns a warning for each sticky cookie that another service also sets for the same host name.
 func cookieWarnings(v state.View, stack *api.StackSpec) (all []string) {
-	declared := sync.OnceValue(func() declarations { return declaredBy(v, stack.Name, stack) })
+	declared := sync.OnceValue(func() declarations { return declarationsAfter(v, stack.Name, stack) })
 	for _, s := range stack.Services {
 		own := spec.ServiceID(stack.Name, s.Name)
 		for _, r := range s.Routes {
