@@ -246,3 +246,13 @@ func (b *Builder) Rotate(ctx context.Context, stack string, value *api.SecretVal
 	}
 	return b.complete(ctx, d)
 }
+
+// keepGenerations keeps a release from undoing `orch service restart`. A restart raises the generation, and a playbook
+// or an older release has a lower one, which would replace the tasks again.
+func keepGenerations(v state.View, stack *api.StackSpec) {
+	for _, svc := range stack.Services {
+		if old := v.Service(spec.ServiceID(stack.Name, svc.Name)); old != nil {
+			svc.Task.Generation = max(svc.Task.Generation, old.Spec.Task.GetGeneration())
+		}
+	}
+}

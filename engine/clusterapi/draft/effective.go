@@ -27,6 +27,14 @@ func currentRelease(v state.View, st *api.Stack) *api.Release {
 	return newest
 }
 
+// hasFailedUpdate reports whether a stack's newest release is an update that has ended without success, so that the
+// stable release is the current one.
+func hasFailedUpdate(v state.View, st *api.Stack) bool {
+	newest := v.Release(st.Name, st.Release)
+	isUpdate := newest.GetPace() == "" // only rollbacks have a pace
+	return isUpdate && currentRelease(v, st) != newest
+}
+
 // Effective returns the spec that a stack runs or is being updated to: its current release, with the present specs of
 // services that have diverged from it. The result shares its parts with the state, so clone it before you change it.
 func Effective(v state.View, st *api.Stack) *api.StackSpec {
@@ -36,7 +44,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 	}
 	base := release.Spec
 	// The ttl comes from the newest release, which sets it even if it is rolled back.
-	s := &api.StackSpec{
+	effective := &api.StackSpec{
 		Name: base.Name, Labels: base.Labels, Notify: base.Notify, Services: effectiveServices(v, st.Name, release),
 		Networks: base.Networks, Volumes: base.Volumes, Secrets: base.Secrets, Configs: base.Configs,
 		OnFailure: base.OnFailure, MaxParallel: base.MaxParallel, Ttl: ttlOf(v, st.Name),
@@ -45,22 +53,20 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		if svc.Removed {
 			continue
 		}
-		// from is the stack as declared by the release that brought the service's version. The cases below add the
-		// networks, volumes, secrets and configs that the service uses from it.
-		from := v.StackOf(svc, svc.Version)
+		ofItsVersion := v.StackOf(svc, svc.Version)
 		switch {
 		case svc.Release > release.Number:
-			// A later release has updated the service before it failed, so its objects replace those of base.
-			addObjects(s, svc.Spec, from)
+			// A later release has updated the service before it failed, so its objects replace the current release's.
+			copyUsedObjects(effective, svc.Spec, ofItsVersion)
 		case hasEndedWithoutSuccess(release):
 			// No release has succeeded, so base is the newest. It may have dropped what the service still uses.
-			addObjects(s, svc.Spec, from)
+			copyUsedObjects(effective, svc.Spec, ofItsVersion)
 			// Here, base is the later declaration, so it wins where both have an object.
-			addObjects(s, svc.Spec, base)
+			copyUsedObjects(effective, svc.Spec, base)
 		}
 	}
-	dropOrphanedBackups(s)
-	return s
+	dropOrphanedBackups(effective)
+	return effective
 }
 
 // effectiveServices returns the spec that each service of a stack runs or is being updated to, given the stack's
@@ -100,15 +106,15 @@ func dropOrphanedBackups(s *api.StackSpec) {
 		}
 		// Programs lists sidecars as services, so that their mounts count too.
 		if vol.Backup != nil && !slices.ContainsFunc(spec.Programs(s).Services, needsBackup) {
-			plain := proto.CloneOf(vol)
-			plain.Backup = nil
-			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{plain}, vol.Name)
+			withoutBackup := proto.CloneOf(vol)
+			withoutBackup.Backup = nil
+			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{withoutBackup}, vol.Name)
 		}
 	}
 }
 
-// addObjects puts into s what a service uses of the spec of another release, replacing objects of the same name.
-func addObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
+// copyUsedObjects puts into s what a service uses of the spec of another release, replacing objects of the same name.
+func copyUsedObjects(s *api.StackSpec, svc *api.ServiceSpec, from *api.StackSpec) {
 	for _, name := range svc.Task.GetNetworks() {
 		s.Networks = withObject(s.Networks, from.GetNetworks(), name)
 	}
@@ -136,17 +142,7 @@ func withObject[T interface{ GetName() string }](list, others []T, name string) 
 	return list
 }
 
-// keepGenerations keeps a release from undoing `orch service restart`. A restart raises the generation, and a playbook
-// or an older release has a lower one, which would replace the tasks again.
-func keepGenerations(v state.View, stack *api.StackSpec) {
-	for _, svc := range stack.Services {
-		if old := v.Service(spec.ServiceID(stack.Name, svc.Name)); old != nil {
-			svc.Task.Generation = max(svc.Task.Generation, old.Spec.Task.GetGeneration())
-		}
-	}
-}
-
-// Running returns the spec that a stack runs or is being updated to, or nil if there is no such stack.
+// Running returns the Effective spec of the stack with a name, or nil if it doesn't exist or was removed.
 func Running(v state.View, stack string) *api.StackSpec {
 	if st := v.Stack(stack); st != nil && !st.Removed {
 		return Effective(v, st)

@@ -24,30 +24,47 @@ func ownFunctions(svc *api.ServiceSpec) (what, origin string) {
 	return "", ""
 }
 
-// codeOf returns a short hash of the playbook and the parameters that the functions of a release come from. r may be
-// nil. unstored is its bundle if the state doesn't have that yet.
-func codeOf(v state.View, r *api.Release, unstored *api.Bundle) string {
-	playbook := spec.PlaybookHash(cmp.Or(unstored, v.Bundle(r.GetBundleHash())))
-	return spec.Hash(&api.Release{BundleHash: playbook, ParamsJson: r.GetParamsJson()})[:12]
+// codeHash returns a short hash of the playbook and the parameters that the functions of a stored release come from. r
+// may be nil.
+func codeHash(v state.View, r *api.Release) string {
+	return hashPlaybook(v.Bundle(r.GetBundleHash()), r.GetParamsJson())
+}
+
+// codeHash is the same for a draft, whose playbook may not be stored yet.
+func (d *Draft) codeHash(v state.View) string {
+	return hashPlaybook(cmp.Or(d.bundle, v.Bundle(d.Release.BundleHash)), d.Release.ParamsJson)
+}
+
+func hashPlaybook(bundle *api.Bundle, paramsJSON string) string {
+	return spec.Hash(&api.Release{BundleHash: spec.PlaybookHash(bundle), ParamsJson: paramsJSON})[:12]
+}
+
+// usesOwnFunctions reports whether any service of a stack, which may be nil, uses functions from its playbook.
+func usesOwnFunctions(stack *api.StackSpec) bool {
+	return slices.ContainsFunc(stack.GetServices(), func(svc *api.ServiceSpec) bool {
+		what, _ := ownFunctions(svc)
+		return what != ""
+	})
 }
 
 // functionChanges returns a change for each service whose functions would come from other sources or parameters.
 // Callers use it if the specs are equal, because an edit to just a function's body would otherwise not be deployed.
 func (d *Draft) functionChanges(v state.View) (all []*api.Change) {
-	codes := map[*api.Release]string{} // a bundle may be large, and many services share it
-	code := func(r *api.Release, unstored *api.Bundle) string {
-		if codes[r] == "" {
-			codes[r] = codeOf(v, r, unstored)
-		}
-		return codes[r]
+	if !usesOwnFunctions(d.Release.Spec) {
+		return nil
 	}
+	next := d.codeHash(v)
+	hashes := map[*api.Release]string{} // a bundle may be large, and many services share it
 	for _, svc := range d.Release.Spec.Services {
 		what, origin := ownFunctions(svc)
 		if what == "" {
 			continue
 		}
 		running := v.FunctionsOf(v.Service(spec.ServiceID(d.Release.Stack, svc.Name)))
-		if old, next := code(running, nil), code(d.Release, d.bundle); old != next {
+		if hashes[running] == "" {
+			hashes[running] = codeHash(v, running)
+		}
+		if old := hashes[running]; old != next {
 			all = append(all, &api.Change{
 				Action: api.ChangeUpdate, Kind: api.KindService, Name: svc.Name, Effect: api.EffectInPlace,
 				Origin: origin, Fields: []*api.FieldChange{{Path: "sources of its " + what, Old: old, New: next}},

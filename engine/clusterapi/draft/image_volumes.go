@@ -32,7 +32,7 @@ func (d *Draft) carryImageVolumes(v state.View) {
 			spec.KeepPaths(stack, svc, spec.KeptPaths(taskOf(old, svc.Name)))
 		} else if d.isRollback {
 			// The release may be from before the service had such volumes, and must not detach their data.
-			keepInRollback(v, stack, svc)
+			keepImageVolumesInRollback(v, stack, svc)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (d *Draft) releaseOfSamePlaybook(v state.View) *api.Release {
 		return nil
 	}
 	for _, r := range []*api.Release{currentRelease(v, st), lastDeployment(v, st.Name)} {
-		if codeOf(v, r, nil) == codeOf(v, d.Release, d.bundle) {
+		if codeHash(v, r) == d.codeHash(v) {
 			return r
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // it, and their nodes deliver it before they start. project_missing.go decides which files a release declares,
 // project_order.go how its tasks are replaced, and project_preview.go says what the nodes are going to do.
 
-// takeProjectFiles gives the volumes of a rollback the files that a service had in them in an earlier spec.
-func (d *Draft) takeProjectFiles(from *api.StackSpec, service string) {
+// restoreProjectFiles gives the volumes of a rollback the files that a service had in them in an earlier spec.
+func (d *Draft) restoreProjectFiles(from *api.StackSpec, service string) {
 	stack := d.Release.Spec
 	oldService := spec.Find(from.GetServices(), service)
 	for _, m := range oldService.GetTask().GetMounts() {

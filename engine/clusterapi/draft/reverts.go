@@ -55,7 +55,7 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	// A rollback is only undone by deploying the same content that it has rolled back. A changed playbook isn't
 	// reported.
 	rollback := rollbackInEffect(v, deployment)
-	if rollback != nil && contentHashWith(v, next, d.bundle) == contentHash(v, deployment) {
+	if rollback != nil && d.contentHash(v) == contentHash(v, deployment) {
 		note(phrase.Cause(rollback), rollback)
 	}
 	for _, svc := range next.Spec.Services {

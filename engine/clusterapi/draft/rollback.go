@@ -49,7 +49,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 		d.warnf("Release %d has never succeeded.", number)
 	}
 	for _, svc := range d.Release.Spec.Services {
-		d.keepRunning(v, number, svc)
+		d.avoidScalingToZero(v, number, svc)
 	}
 	if len(v.VolumeSnapshotsOf(stack)) > 0 {
 		// The response mentions the snapshots that --data would use. An error only means that there are none to offer.
@@ -93,8 +93,8 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 		}
 		restored := proto.CloneOf(serviceIn(from, name))
 		restored.Replicas = countAfterRollback(v.Service(id), svc, restored)
-		d.keepRunning(v, from.Number, restored)
-		if what, _ := ownFunctions(restored); what != "" && codeOf(v, from, nil) != codeOf(v, d.Release, nil) {
+		d.avoidScalingToZero(v, from.Number, restored)
+		if what, _ := ownFunctions(restored); what != "" && codeHash(v, from) != d.codeHash(v) {
 			d.warnf("Service %s keeps the current code of its %s, which is part "+
 				"of the playbook. `orch rollback %s` restores that too.", id, what, stack)
 		}
@@ -102,7 +102,7 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 		d.setSource(name, spec.ServiceSource(from.Source, name))
 	}
 	// The files of a Compose project's folder are declared in its volume, not in the service's spec.
-	d.takeProjectFiles(from.Spec, name)
+	d.restoreProjectFiles(from.Spec, name)
 	d.Release.CausePhrase = phrase.RollbackService(name, from.Number)
 	// If the restored spec came from an operator who is limited to some stacks, those limits come back with it.
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
@@ -142,9 +142,9 @@ func rotationNote(v state.View, stack string) string {
 	return ""
 }
 
-// keepRunning changes s, which a rollback takes from a release, so that it doesn't stop its service only because an
-// operator had scaled that to 0 then.
-func (d *Draft) keepRunning(v state.View, release uint64, s *api.ServiceSpec) {
+// avoidScalingToZero changes s, which a rollback takes from a release, so that it doesn't stop its service only because
+// an operator had scaled that to 0 then.
+func (d *Draft) avoidScalingToZero(v state.View, release uint64, s *api.ServiceSpec) {
 	id := spec.ServiceID(d.Release.Stack, s.Name)
 	if n := v.KeptReplicas(v.Service(id), release, s); n > 0 {
 		s.Replicas = n

@@ -3,7 +3,6 @@ package draft
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -29,8 +28,7 @@ func (b *Builder) RollbackWithData(
 ) (*Draft, error) {
 	v := b.View()
 	if st := v.Stack(stack); st != nil && number == 0 {
-		// The running release is the newest one, or the stable one if the newest has failed or was rolled back.
-		if running := currentRelease(v, st); isDefaultDataTarget(v, st, running) {
+		if running := currentRelease(v, st); hasOnlyCodeGoneBack(v, st, running) {
 			number = running.Number
 		}
 	}
@@ -57,65 +55,15 @@ func (b *Builder) RollbackWithData(
 	return d, nil
 }
 
-// isDefaultDataTarget reports whether a rollback with data that names no release stays at the running one, because the
-// code has gone back already, but the data hasn't.
-func isDefaultDataTarget(v state.View, st *api.Stack, running *api.Release) bool {
-	newestIsUpdate := v.Release(st.Name, st.Release).GetPace() == "" // only rollbacks have a pace
-	if newestIsUpdate && running.Number != st.Release {
-		return true // that update has failed
+// hasOnlyCodeGoneBack reports whether a stack has returned to its running release without taking the data back.
+func hasOnlyCodeGoneBack(v state.View, st *api.Stack, running *api.Release) bool {
+	if hasFailedUpdate(v, st) {
+		return true
 	}
 	// Snapshots for the running release mean that the stack has left it and come back without the data. Unusable
 	// snapshots count too: the operator should get their error, not a rollback to an even older release.
 	snaps, err := snapshotsFor(v, running)
 	return len(snaps) > 0 || err != nil
-}
-
-// absence is a range of releases, from first to last, during which a stack has run something other than the target of
-// a rollback. The first snapshots in that range have the data as the target has left it.
-type absence struct {
-	first, last uint64
-	releases    []*api.Release // those that are kept
-}
-
-// stillAbsent is the last release of an absence that hasn't ended.
-const stillAbsent = math.MaxUint64
-
-// absences returns the times during which a stack has left what target declares, oldest first. With the target A, the
-// releases A B C A D have the absences 2 to 3, and 5 onward. An automatic rollback to A also ends one.
-func absences(v state.View, releases []*api.Release, target *api.Release) (all []*absence) {
-	targetHash := contentHash(v, target)
-	var (
-		open           *absence // the one that hasn't ended, or nil
-		previous       uint64   // the number of the previous release that is kept
-		ranTarget      bool     // the stack ran the target after that release
-		stableIsTarget bool     // an automatic rollback would return to the target
-	)
-	for _, r := range releases {
-		isRolledBack := r.Outcome == api.OutcomeRolledBack
-		bringsTarget := contentHash(v, r) == targetHash && !isRolledBack
-		// An absence ends if this release brings the target back, or if the previous one was rolled back to it. In the
-		// second case, this release may start the next absence right away.
-		if open != nil && (ranTarget || bringsTarget) {
-			open.last = previous
-			open = nil
-		}
-		if ranTarget && !bringsTarget {
-			// The absence may start before r, with releases that are no longer kept but whose snapshots are.
-			open = &absence{first: previous + 1, last: stillAbsent}
-			all = append(all, open)
-		}
-		if open != nil {
-			open.releases = append(open.releases, r)
-		}
-
-		// A release that takes data back is never rolled back, so it counts as stable whatever its outcome.
-		if r.Outcome == api.OutcomeSucceeded || state.TakesDataBack(r) {
-			stableIsTarget = bringsTarget
-		}
-		ranTarget = bringsTarget || (isRolledBack && stableIsTarget)
-		previous = r.Number
-	}
-	return all
 }
 
 // snapshotsFor returns the snapshots with the data as it was when the stack last stopped running target. It returns
@@ -125,10 +73,10 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
-	a := all[len(all)-1] // the snapshots of earlier ones lack what the target has written since
-	snaps := a.oldest(v, target)
-	takesAny := func(r *api.Release) bool { return len(snapshotted(r, target)) > 0 }
-	if len(snaps) == 0 && !slices.ContainsFunc(a.releases, takesAny) {
+	latest := all[len(all)-1] // the snapshots of earlier ones lack what the target has written since
+	snaps := latest.firstSnapshots(v, target)
+	takesAny := func(r *api.Release) bool { return len(snapshottedVolumes(r, target)) > 0 }
+	if len(snaps) == 0 && !slices.ContainsFunc(latest.releases, takesAny) {
 		return nil, nil
 	}
 	for _, snap := range snaps {
@@ -136,14 +84,18 @@ func snapshotsFor(v state.View, target *api.Release) ([]*api.Volume, error) {
 			return nil, err
 		}
 	}
-	if err := a.checkNoneMissing(v, target, snaps); err != nil {
+	if err := latest.checkNoneMissing(v, target, snaps); err != nil {
 		return nil, err
+	}
+	if len(snaps) == 0 {
+		return nil, fmt.Errorf("there is no snapshot from before release %d: it has expired, was used or purged, or "+
+			"was never completed; %s", latest.releases[0].Number, snapshotAdvice)
 	}
 	return snaps, nil
 }
 
-// oldest returns the first snapshot during an absence of each copy of the volumes that target declares.
-func (a *absence) oldest(v state.View, target *api.Release) (snaps []*api.Volume) {
+// firstSnapshots returns the first snapshot during an absence of each copy of the volumes that target declares.
+func (a *absence) firstSnapshots(v state.View, target *api.Release) (snaps []*api.Volume) {
 	declared := spec.Names(target.Spec.Volumes)
 	// Complete lists the snapshots of each volume oldest first.
 	for _, snap := range volumesnapshot.Complete(v, target.Stack) {
@@ -168,8 +120,8 @@ func isSameCopy(a, b *api.Volume) bool {
 		slices.ContainsFunc(a.Slots, func(id string) bool { return slices.Contains(b.Slots, id) }))
 }
 
-// snapshotted returns the volumes of target that the rollouts of a release take snapshots of.
-func snapshotted(r, target *api.Release) (names []string) {
+// snapshottedVolumes returns the volumes of target that the rollouts of a release take snapshots of.
+func snapshottedVolumes(r, target *api.Release) (names []string) {
 	if volumesnapshot.IsRollback(r) {
 		return nil
 	}
@@ -187,29 +139,25 @@ func snapshotted(r, target *api.Release) (names []string) {
 	return names
 }
 
+const snapshotAdvice = "`orch volume ls --trash` lists the snapshots, and `orch backup ls` the backups"
+
 // checkNoneMissing returns an error if a snapshot of an absence is gone. A later snapshot can't stand in for it,
 // because that already contains what the earlier release has changed.
 func (a *absence) checkNoneMissing(v state.View, target *api.Release, snaps []*api.Volume) error {
-	const advice = "`orch volume ls --trash` lists the snapshots, and `orch backup ls` the backups"
 	for _, r := range a.releases {
 		if r.Outcome != api.OutcomeSucceeded {
 			continue // it may have taken no snapshot, or have gone back to it
 		}
-		names := snapshotted(r, target)
+		names := snapshottedVolumes(r, target)
 		for _, row := range v.VolumesOf(r.Stack) {
 			covers := func(snap *api.Volume) bool {
 				return isSameCopy(snap, row) && snap.Trash.Snapshot.Release <= r.Number
 			}
 			if wasInUseBefore(row, r) && state.IsNamed(row, names) && !slices.ContainsFunc(snaps, covers) {
 				return fmt.Errorf("the snapshot of volume %q from before release %d has expired, or was used or "+
-					"purged; %s", row.Id, r.Number, advice)
+					"purged; %s", row.Id, r.Number, snapshotAdvice)
 			}
 		}
-	}
-	// snapshotsFor only gets here without snapshots if some release was meant to take one.
-	if len(snaps) == 0 {
-		return fmt.Errorf("there is no snapshot from before release %d: it has expired, was used or purged, or was "+
-			"never completed; %s", a.releases[0].Number, advice)
 	}
 	return nil
 }

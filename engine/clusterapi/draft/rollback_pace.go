@@ -1,7 +1,7 @@
 package draft
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,36 +17,35 @@ import (
 //   - policy, the default, follows each service's rollback policy, without the strategy of its updates;
 //   - now (--now) replaces all tasks at once, also without the strategy;
 //   - strategy (--strategy) runs strategies and jobs, as an update does.
-//
-// Older engines store no pace, and carry out every rollback like an update. So with them, --strategy needs no action.
 
 // SetPace sets how the draft of a rollback replaces tasks, and warns of what that leaves out. "" is the default.
 func (d *Draft) SetPace(v state.View, pace string) error {
-	// CheckCounts refuses to add replicas while their volume is renamed. With a strategy, new slots start at the
-	// running version, which would mount the wrong volume. At any other pace, they start at the version that the
-	// rollback returns to, so the error doesn't apply.
-	if err := rename.CheckCounts(v, d.Release.Spec); err != nil && pace == api.PaceStrategy {
+	pace = cmp.Or(pace, api.PacePolicy)
+	if err := d.checkPace(v, pace); err != nil {
+		return err
+	}
+	if lacksPaces(v) {
+		return d.doWithoutPace(pace)
+	}
+	d.Release.Pace = pace
+	d.warnOfPace(v)
+	return nil
+}
+
+func (d *Draft) checkPace(v state.View, pace string) error {
+	if pace == api.PacePolicy || pace == api.PaceNow {
+		return nil
+	}
+	if pace != api.PaceStrategy {
+		return invalid("unknown pace %q of a rollback: use policy, now or strategy", pace)
+	}
+	// Only with a strategy do new slots start at the running version. If the rollback adds replicas while their volume
+	// is renamed, those would mount the wrong one.
+	if err := rename.CheckCounts(v, d.Release.Spec); err != nil {
 		return invalid("%v, or leave out --strategy", err)
 	}
-	if pace == "" {
-		pace = api.PacePolicy
-	}
-	commandSet := v.Cluster().GetVersion()
-	// The set is 0 until the cluster is created. Store.Propose then uses this engine's own, which has paces.
-	enginesKnowPaces := commandSet == 0 || commandSet >= state.PacesRollbacks
-	switch {
-	case pace != api.PacePolicy && pace != api.PaceNow && pace != api.PaceStrategy:
-		return invalid("unknown pace %q of a rollback: use policy, now or strategy", pace)
-	case pace == api.PaceStrategy && d.dataSwitch != nil: // the rollback has --data
+	if d.dataSwitch != nil {
 		return invalid("a strategy runs two versions at once, so it can't take the data back: leave out --strategy")
-	case enginesKnowPaces:
-		d.Release.Pace = pace
-		d.warnOfPace(v)
-	case pace == api.PaceNow:
-		return refusal(Blocked, errors.New("not all engines support --now: leave it out, or finish their upgrade"))
-	case pace == api.PacePolicy:
-		d.warn("Until all engines are upgraded, a rollback runs strategies and jobs like " +
-			"an update.")
 	}
 	return nil
 }

@@ -4,10 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -29,37 +26,43 @@ func rollbackTarget(v state.View, stack string) (uint64, error) {
 		return 0, refusal(Blocked, fmt.Errorf("release %d was rolled back, and the last good one is %d. To go back "+
 			"further, name the release; `orch stack releases %s` lists them", st.Release, st.StableRelease, stack))
 	}
-	last := lastChange(v, stack)
+	undone := lastChange(v, stack)
 
 	// If the last change is a rollback that is in progress or has failed, this one goes to the same target.
-	if target := v.Release(stack, last.GetRepeats()); target != nil && !wasReached(v, last) {
+	if target := v.Release(stack, undone.GetRepeats()); target != nil && !wasReached(v, undone) {
 		if st.StableRelease > 0 && !hasWorked(st, target) {
 			return st.StableRelease, nil // an operator has named a release that has never worked
 		}
 		return target.Number, nil
 	}
 
-	undoneHash := contentHash(v, last)
-	// The target has to be older than this release, which is the one that first brought the content to undo.
-	before := originalNumber(v, last)
-	for _, r := range slices.Backward(v.Releases(stack)) {
-		if r.Number >= before || !hasWorked(st, r) || contentHash(v, r) == undoneHash {
+	return releaseBefore(v, st, undone)
+}
+
+// releaseBefore returns the newest release that has worked before a change, and declares something else.
+func releaseBefore(v state.View, st *api.Stack, undone *api.Release) (uint64, error) {
+	newest := v.Release(st.Name, st.Release)
+	undoneHash := contentHash(v, undone)
+	// If the change is a rollback itself, the search starts below the release that first brought its content.
+	olderThan := originalNumber(v, undone)
+	for _, r := range slices.Backward(v.Releases(st.Name)) {
+		if r.Number >= olderThan || !hasWorked(st, r) || contentHash(v, r) == undoneHash {
 			continue
 		}
 		if hasWorked(st, newest) && contentHash(v, r) == contentHash(v, newest) {
 			// The stack runs this one already, because its services have been rolled back one by one. If r is a
 			// rollback itself, the search also skips the releases that r has undone.
-			before = originalNumber(v, r)
+			olderThan = originalNumber(v, r)
 			continue
 		}
 		// If r is a rollback, it counts as the release that it repeats. Otherwise, original is r itself.
-		if original := v.Release(stack, originalNumber(v, r)); original != nil {
+		if original := v.Release(st.Name, originalNumber(v, r)); original != nil {
 			return original.Number, nil
 		}
 		return r.Number, nil // the release that it repeats is no longer kept
 	}
 	return 0, refusal(Blocked, fmt.Errorf("stack %q has no release before %d that succeeded and differs from it: "+
-		"there is nothing to roll back to", stack, before))
+		"there is nothing to roll back to", st.Name, olderThan))
 }
 
 // hasWorked reports whether a release has succeeded, or is the stable one, to which a failed release would return. The
@@ -116,43 +119,4 @@ func originalNumber(v state.View, r *api.Release) uint64 {
 		r = before
 	}
 	return r.GetNumber()
-}
-
-// contentHash returns a hash of what a stored release declares, including the code of its services' functions.
-func contentHash(v state.View, r *api.Release) string { return contentHashWith(v, r, nil) }
-
-// contentHashWith is like contentHash for a release whose bundle the state may not have yet.
-func contentHashWith(v state.View, r *api.Release, unstored *api.Bundle) string {
-	for _, svc := range r.GetSpec().GetServices() {
-		if what, _ := ownFunctions(svc); what != "" {
-			return declaredHash(r.Spec) + codeOf(v, r, unstored)
-		}
-	}
-	return declaredHash(r.GetSpec())
-}
-
-// declaredHash hashes a spec without replica counts, restarts and the values of secrets, which belong to operators.
-func declaredHash(s *api.StackSpec) string {
-	s = proto.CloneOf(s)
-	for _, secret := range s.GetSecrets() {
-		secret.Digest, secret.Own = "", false
-	}
-	for _, svc := range s.GetServices() {
-		svc.Replicas = 0
-		for _, policy := range []*api.RolloutPolicy{svc.Update, svc.Rollback} {
-			if policy.GetOverlapIfUnwritten() {
-				policy.Order = "" // it depends on what tasks had written when the release was made
-			}
-		}
-		if svc.Task != nil {
-			svc.Task.Generation = 0
-		}
-		for _, ref := range svc.GetTask().GetSecrets() {
-			ref.Digest = ""
-		}
-		for _, r := range svc.Routes {
-			r.Digests = nil
-		}
-	}
-	return spec.Hash(s)
 }

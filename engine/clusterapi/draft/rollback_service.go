@@ -19,36 +19,17 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 	if svc == nil || svc.Removed {
 		return nil, &Missing{"service", id}
 	}
-	st := v.Stack(svc.Stack)
-
-	// If its last rollback is in progress or has failed, this one goes to the same target.
-	target := unreachedTarget(v, svc)
-	if target != nil && target.Outcome != api.OutcomeSucceeded {
-		// An operator has named a release that has never worked, so the stable one is the better target.
-		if stable := v.Release(svc.Stack, st.StableRelease); stable != nil {
-			target = stable
-		}
-	}
-	if serviceIn(target, svc.Name) != nil { // false if target is nil
+	if target := targetOfRetry(v, svc); target != nil {
 		return target, nil
 	}
-
-	// running is the newest release, or the stable one if the newest has ended without success. runningHash is empty if
-	// that release lacks the service.
-	running := currentRelease(v, st)
-	runningHash := serviceHash(serviceIn(running, svc.Name))
-	newest := v.Release(svc.Stack, st.Release)
-	// If a failed update has left the service with its new spec, it returns to the stable release, which the search
-	// below would skip. A release with a pace is a rollback, and a failed rollback of this service is handled above.
-	hasUpdateFailed := running != newest && newest.GetPace() == ""
-	if hasUpdateFailed && runningHash != "" && serviceHash(svc.Spec) != runningHash {
-		return running, nil
+	if stable := targetAfterFailedUpdate(v, svc); stable != nil {
+		return stable, nil
 	}
-
-	// This is the usual case, as in the example above.
-	until := serviceOrigin(v, running, svc.Name)
+	running := currentRelease(v, v.Stack(svc.Stack))
+	runningHash := serviceHash(serviceIn(running, svc.Name))
+	origin := serviceOrigin(v, running, svc.Name)
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
-		if r.Number >= until || r.Outcome != api.OutcomeSucceeded {
+		if r.Number >= origin || r.Outcome != api.OutcomeSucceeded {
 			continue
 		}
 		if old := serviceIn(r, svc.Name); old != nil && serviceHash(old) != runningHash {
@@ -57,7 +38,36 @@ func serviceRollbackTarget(v state.View, id string) (*api.Release, error) {
 	}
 	return nil, refusal(Blocked, fmt.Errorf(
 		"no release before %d that succeeded has a different version of %s: there is nothing to "+
-			"roll back to", until, id))
+			"roll back to", origin, id))
+}
+
+// targetOfRetry returns the target for a service whose last rollback is in progress or has failed, or nil.
+func targetOfRetry(v state.View, svc *api.Service) *api.Release {
+	target := unreachedTarget(v, svc)
+	if target == nil {
+		return nil
+	}
+	stable := v.Release(svc.Stack, v.Stack(svc.Stack).StableRelease)
+	if target.Outcome != api.OutcomeSucceeded && stable != nil {
+		target = stable // an operator has named a release that has never worked
+	}
+	if serviceIn(target, svc.Name) == nil {
+		return nil
+	}
+	return target
+}
+
+// targetAfterFailedUpdate returns the stable release if a failed update has left a service with its new spec, or nil.
+func targetAfterFailedUpdate(v state.View, svc *api.Service) *api.Release {
+	st := v.Stack(svc.Stack)
+	if !hasFailedUpdate(v, st) {
+		return nil
+	}
+	stable := v.Release(st.Name, st.StableRelease)
+	if old := serviceIn(stable, svc.Name); old == nil || serviceHash(old) == serviceHash(svc.Spec) {
+		return nil
+	}
+	return stable
 }
 
 // unreachedTarget returns the target of the service's last rollback if that is in progress or has failed, or nil. For
@@ -107,12 +117,4 @@ func serviceOrigin(v state.View, r *api.Release, name string) uint64 {
 		}
 		r = before
 	}
-}
-
-// serviceHash is like declaredHash for one service. It returns "" for nil.
-func serviceHash(svc *api.ServiceSpec) string {
-	if svc == nil {
-		return ""
-	}
-	return declaredHash(&api.StackSpec{Services: []*api.ServiceSpec{svc}})
 }

@@ -8,16 +8,16 @@ import (
 	"orch/engine/state"
 )
 
-// keepInRollback keeps a rollback from detaching the volumes for an image's VOLUMEs. For example, release 4 has turned
-// on keep_image_volumes for redis, whose /data has been in a volume since. Release 3 has no such mount, so a rollback
-// to it would start redis empty. This adds the mount to svc, the spec from release 3.
+// keepImageVolumesInRollback keeps a rollback from detaching the volumes for an image's VOLUMEs. For example, release 4
+// has turned on keep_image_volumes for redis, whose /data has been in a volume since. Release 3 has no such mount, so a
+// rollback to it would start redis empty. This adds the mount to svc, the spec from release 3.
 //
 // It only keeps the paths that the service's stable spec has, too. Until release 4 has succeeded, some tasks may still
 // have their data in their containers, and the volumes only have what a failing version has written. An automatic
 // rollback doesn't keep them either.
 //
 // keep_image_volumes itself stays off, because agents would then refuse an older image that has another VOLUME.
-func keepInRollback(v state.View, stack *api.StackSpec, svc *api.ServiceSpec) {
+func keepImageVolumesInRollback(v state.View, stack *api.StackSpec, svc *api.ServiceSpec) {
 	row := v.Service(spec.ServiceID(stack.Name, svc.Name))
 	if row == nil || svc.Task.GetRuntime() != api.RuntimeDocker {
 		return
