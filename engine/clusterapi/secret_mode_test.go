@@ -136,3 +136,20 @@ func TestAPlanWithTheFormerModeOfSecrets(t *testing.T) {
 		t.Errorf("the stack is at release %d, want 2", st.Release)
 	}
 }
+
+func TestADefaultModeIsNoReasonToResolveATag(t *testing.T) {
+	for _, stored := range []uint32{0, 0o400} {
+		d := newDesk(t)
+		d.Key = seal.NewKey()
+		deploy := func(mode uint32) *api.ApplyResponse {
+			d.stack = withSecret("a", mode)
+			d.stack.Services[0].Task.Pull = "missing"
+			return d.apply(&api.ApplyRequest{})
+		}
+		deploy(stored) // no node can resolve the tag
+		d.tags["app:1"] = &api.ImageDigest{Digest: "sha256:1"}
+		if r := deploy(0); r.Changed {
+			t.Errorf("mode %#o: the same playbook changed %v", stored, r.Changes)
+		}
+	}
+}

@@ -176,6 +176,8 @@ func (b *Builder) checkContent(v state.View, old *api.StackSpec, d *Draft) error
 // anyway. It leaves the images, their VOLUMEs, the modes of secret files, the library's scripts and the hashes of all
 // project folders. That decides which services get new tasks. It is the first phase that asks nodes.
 func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) error {
+	// The modes come first. Until they are settled, an unchanged task with a secret file seems to have a new version.
+	secretsWithoutMode := b.keepSecretModes(ctx, v, old, d)
 	if d.isFromPlaybook() || d.serviceToResolve != "" {
 		if err := b.resolveTags(ctx, old, d); err != nil {
 			return err
@@ -184,7 +186,7 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 			return err
 		}
 	}
-	b.keepSecretModes(ctx, v, old, d)
+	d.applyPlannedModes(secretsWithoutMode)
 	if d.isFromPlaybook() {
 		d.keepScripts(old)
 	}

@@ -24,54 +24,54 @@ import (
 // formerSecretMode is the mode that earlier versions of orch gave to a secret without one.
 const formerSecretMode = 0o400
 
+// secretFile identifies a secret in the tasks of a service.
+type secretFile struct{ service, name, path string }
+
 // keepSecretModes gives the secrets without a mode the default that their service was deployed with, as its program may
-// refuse a key that others can read. old is what the stack runs, or nil.
-func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
-	services := d.Release.Spec.Services
-	for _, svc := range filter(services, hasDefaultModes) {
+// refuse a key that others can read. It removes their marks, and returns which ones they are. old may be nil.
+func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) map[secretFile]bool {
+	services := filter(d.Release.Spec.Services, hasDefaultModes)
+	for _, svc := range services {
 		svc.Task = proto.CloneOf(svc.Task) // its files are changed in place below
 	}
-	if d.wasPlannedWithFormerMode() {
-		giveFormerMode(services)
-	} else {
-		b.keepFormerMode(ctx, v, old, d)
+	b.keepFormerMode(ctx, v, old, d)
+	withoutMode := map[secretFile]bool{}
+	for _, svc := range services {
+		for _, f := range filesWithDefaultMode(svc) {
+			f.DefaultMode = false
+			withoutMode[secretFile{svc.Name, f.Name, f.Path}] = true
+		}
 	}
-	clearDefaultMarks(services)
+	return withoutMode
 }
 
 func hasDefaultModes(svc *api.ServiceSpec) bool { return len(filesWithDefaultMode(svc)) > 0 }
 
-func filesWithDefaultMode(services ...*api.ServiceSpec) (files []*api.FileRef) {
-	for _, svc := range services {
-		files = append(files, filter(svc.Task.Secrets, (*api.FileRef).GetDefaultMode)...)
-	}
-	return files
+func filesWithDefaultMode(svc *api.ServiceSpec) []*api.FileRef {
+	return filter(svc.Task.Secrets, (*api.FileRef).GetDefaultMode)
 }
 
-func giveFormerMode(services []*api.ServiceSpec) {
-	for _, f := range filesWithDefaultMode(services...) {
-		f.Mode = formerSecretMode
-	}
-}
-
-func clearDefaultMarks(services []*api.ServiceSpec) {
-	for _, f := range filesWithDefaultMode(services...) {
-		f.DefaultMode = false
-	}
-}
-
-// wasPlannedWithFormerMode reports whether the draft carries out a plan that was saved before the upgrade, and would be
-// stale with the new default. A plan only has the hash of its spec, so this tries whether the former default gives
-// that.
-func (d *Draft) wasPlannedWithFormerMode() bool {
+// applyPlannedModes gives the former default to all secrets without a mode if the draft carries out a plan that was
+// saved before the upgrade, and would otherwise be stale. A plan only has the hash of its spec, so this tries whether
+// the former default gives that hash.
+func (d *Draft) applyPlannedModes(withoutMode map[secretFile]bool) {
 	if d.savedPlanHash == "" {
-		return false
+		return
 	}
-	former := proto.CloneOf(d.Release.Spec)
-	giveFormerMode(former.Services)
-	clearDefaultMarks(former.Services)
-	planned := &Draft{Release: &api.Release{Spec: former}, newSecrets: d.newSecrets}
-	return planned.Hash() == d.savedPlanHash
+	giveFormerMode := func(stack *api.StackSpec) {
+		for _, svc := range stack.Services {
+			for _, f := range svc.Task.Secrets {
+				if withoutMode[secretFile{svc.Name, f.Name, f.Path}] {
+					f.Mode = formerSecretMode
+				}
+			}
+		}
+	}
+	trial := &Draft{Release: &api.Release{Spec: proto.CloneOf(d.Release.Spec)}, newSecrets: d.newSecrets}
+	giveFormerMode(trial.Release.Spec)
+	if trial.Hash() == d.savedPlanHash {
+		giveFormerMode(d.Release.Spec)
+	}
 }
 
 // keepFormerMode gives the former default to the files of each service that runs with it, except for files that run
