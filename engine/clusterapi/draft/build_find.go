@@ -35,10 +35,10 @@ func (b *Builder) FindImages(ctx context.Context, req *api.FindImagesRequest) ([
 		rows := ownImages(v, stack, build.Spec)
 		found := &api.FoundImages{
 			Key: build.Key, Platforms: platforms,
-			Images: bySource(rows, req.Sources[build.Key], running[build.Key], past),
+			Images: bestOfSource(rows, req.Sources[build.Key], running[build.Key], past),
 		}
 		// Other stacks may have an image of the same source. req.From is the stack that --images-from names, if any.
-		found.Offered, found.Withheld = offer(v, ca.From(ctx), req, build)
+		found.Offered, found.Withheld = offerImages(v, ca.From(ctx), req, build)
 		// Unrelated tells the CLI that the named stack doesn't run this build at all.
 		found.Unrelated = req.From != "" && runningImages(v, req.From)[build.Key] == nil
 		all = append(all, found)
@@ -54,7 +54,7 @@ func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 	}
 	platforms := map[string]bool{}
 	for _, svc := range build.Services {
-		for _, n := range candidates(svc, nodes) {
+		for _, n := range nodesToBuildFor(svc, nodes) {
 			platforms[spec.NodePlatform(n)] = true
 		}
 	}
@@ -66,10 +66,10 @@ func platformsOf(build *spec.Build, nodes []*api.Node) ([]string, error) {
 	return slices.Sorted(maps.Keys(platforms)), nil
 }
 
-// candidates returns the nodes whose platforms a service needs images for. Nodes that are down or drained count, so
-// that an outage changes no image. If no node meets the constraints, or none has a working Docker, that condition is
+// nodesToBuildFor returns the nodes whose platforms a service needs images for. Nodes that are down or drained count,
+// so that an outage changes no image. If no node meets the constraints, or none has a working Docker, that condition is
 // dropped: the service will wait until one of the present nodes gets a label or is repaired.
-func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
+func nodesToBuildFor(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 	nodes = filter(nodes, func(n *api.Node) bool {
 		return spec.Runtime(n, api.RuntimeDocker) != nil && spec.NodePlatform(n) != ""
 	})
@@ -77,10 +77,10 @@ func candidates(svc *api.ServiceSpec, nodes []*api.Node) []*api.Node {
 	return preferred(nodes, func(n *api.Node) bool { return spec.HasRuntime(n, api.RuntimeDocker) })
 }
 
-// bySource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
+// bestOfSource returns an image of a source for each platform that has one, sorted by platform. It prefers the running
 // ones, so that an unchanged source replaces no task. Then come those that weren't rejected, the latest push first. An
 // image is rejected if its release has failed or was rolled back (see verdictsOf).
-func bySource(rows []*api.Image, source string, running []*api.PlatformImage, past verdicts) (found []*api.Image) {
+func bestOfSource(rows []*api.Image, source string, running []*api.PlatformImage, past verdicts) (found []*api.Image) {
 	rank := func(row *api.Image) int {
 		switch {
 		case slices.ContainsFunc(running, func(i *api.PlatformImage) bool { return i.Id == row.Id }):

@@ -101,7 +101,7 @@ func (b *Builder) askForVolumes(
 		return nil
 	}
 	login := b.loginFor(ctx, use)
-	nodes = nodesToAsk(use, login.prefer(withTasksFirst(v, use, nodes)))
+	nodes = nodesToAsk(use, login.sortNodes(withTasksFirst(v, use, nodes)))
 	answers := mapInParallel(nodes, func(n *api.Node) imageAnswer {
 		return b.askNode(ctx, n, &api.ImageQuery{Image: use.image, Describe: true, LocalOnly: true})
 	})

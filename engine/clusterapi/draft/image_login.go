@@ -18,22 +18,22 @@ type imageLogin struct {
 	stack string
 	row   *api.RegistryLogin // nil: the stack has none for the tag's registry
 	// The caller may not deploy the stack, so its request must not bring the login to a node that couldn't ask for it.
-	restricted bool
+	isBlind bool
 }
 
 func (b *Builder) loginFor(ctx context.Context, use *imageUse) imageLogin {
 	v := b.View()
 	row := registry.Select(v.RegistryLogins(), registry.HostOf(use.image), use.stack)
-	restricted := row != nil && !registry.MayDeploy(v, ca.From(ctx), use.stack)
-	return imageLogin{view: v, key: b.Key, stack: use.stack, row: row, restricted: restricted}
+	isBlind := row != nil && !registry.MayDeploy(v, ca.From(ctx), use.stack)
+	return imageLogin{view: v, key: b.Key, stack: use.stack, row: row, isBlind: isBlind}
 }
 
 func (l imageLogin) isWithheldFrom(n *api.Node) bool {
-	return l.restricted && !registry.Runs(l.view, n.Id, l.stack)
+	return l.isBlind && !registry.Runs(l.view, n.Id, l.stack)
 }
 
-// prefer returns nodes with those first that may have the login.
-func (l imageLogin) prefer(nodes []*api.Node) []*api.Node {
+// sortNodes returns nodes with those first that may have the login.
+func (l imageLogin) sortNodes(nodes []*api.Node) []*api.Node {
 	return matchingFirst(nodes, func(n *api.Node) bool { return !l.isWithheldFrom(n) })
 }
 

@@ -52,7 +52,7 @@ func (b *Builder) askForDigest(ctx context.Context, use *imageUse, nodes []*api.
 		return []imageAnswer{{err: errUnknownRegistry}}
 	}
 	login := b.loginFor(ctx, use)
-	nodes = nodesToAsk(use, login.prefer(nodes))
+	nodes = nodesToAsk(use, login.sortNodes(nodes))
 	// The nodes that don't contact the registry only say whether they have a local image with that tag.
 	ask := func(asked, contactingRegistry []*api.Node) []imageAnswer {
 		return mapInParallel(asked, func(n *api.Node) imageAnswer {

@@ -15,9 +15,11 @@ func lacksPaces(v state.View) bool {
 	return commandSet > 0 && commandSet < state.PacesRollbacks
 }
 
-// doWithoutPace refuses or warns of a pace that such engines can't follow. They always do what --strategy asks for.
+// doWithoutPace refuses or warns of a pace that such engines can't follow.
 func (d *Draft) doWithoutPace(pace string) error {
 	switch pace {
+	case api.PaceStrategy:
+		return nil // that is what they do anyway
 	case api.PaceNow:
 		return refusal(Blocked, errors.New("not all engines support --now: leave it out, or finish their upgrade"))
 	case api.PacePolicy:

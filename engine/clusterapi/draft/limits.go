@@ -90,8 +90,12 @@ func (m *meter) atMost(origin, subject string, size, limit int64, hint string) {
 }
 
 func (m *meter) add(origin, subject string, by int64, format string, args ...any) {
+	m.excesses = append(m.excesses, newExcess(origin, subject, by, format, args...))
+}
+
+func newExcess(origin, subject string, by int64, format string, args ...any) excess {
 	problem := spec.Problem{Origin: origin, Text: subject + " " + fmt.Sprintf(format, args...)}
-	m.excesses = append(m.excesses, excess{subject: subject, by: by, problem: problem})
+	return excess{subject: subject, by: by, problem: problem}
 }
 
 // checkRelease checks the size of the release as a whole.
@@ -105,13 +109,12 @@ func (m *meter) checkRelease(params string) {
 	}
 	if size > maxSpec {
 		origin, path, part := largestPart(s)
-		m.atMost(origin, prefix+"its specification", size, maxSpec, fmt.Sprintf(
-			"its largest part is %s, with %s; move data into configs, volumes or images, or split the stack",
-			path, bytesize.Format(part)))
-		// atMost has just added the excess. Origins and tags differ from release to release, so a stack that is too
-		// large already may grow by 1%. That is measured against the running spec, and so adds up over releases. A
-		// stack within the limit gets no slack.
-		m.excesses[len(m.excesses)-1].slack = size / 100
+		tooLarge := newExcess(origin, prefix+"its specification", size-maxSpec,
+			"has %s: its largest part is %s, with %s; move data into configs, volumes or images, or split the stack",
+			sizelimit.Excess(size, maxSpec), path, bytesize.Format(part))
+		// Origins and tags differ from release to release, so a stack that is too large already may grow by 1% in each.
+		tooLarge.slack = size / 100
+		m.excesses = append(m.excesses, tooLarge)
 	}
 	m.atMost(s.Origin, prefix+"the content of its configs", configs, maxConfigs,
 		"move large files into volumes or images, or split the stack")

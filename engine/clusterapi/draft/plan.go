@@ -23,7 +23,7 @@ func (b *Builder) Plan(ctx context.Context, d *Draft) (*api.Plan, error) {
 	p.Spec = d.privateConfigs.Conceal(p.Spec)
 	p.BaseSource = runningSource(b.View(), p.Stack)
 	p.Images = slices.Concat(p.Images, moved)
-	p.Warnings = slices.Concat(p.Warnings, d.reruns(b.View()))
+	p.Warnings = slices.Concat(p.Warnings, d.rerunWarnings(b.View()))
 	// A saved plan is deployed without the usual question, because its reader has agreed to it.
 	for _, change := range d.Reverts(b.View(), time.Now()) {
 		p.Warnings = append(p.Warnings, "warning: this reverts what an operator has changed: "+change)

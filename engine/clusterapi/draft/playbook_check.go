@@ -15,28 +15,11 @@ import (
 // Check returns an error if the draft of a playbook must not be committed: it differs from the plan that req carries
 // out, or it would do harm that req doesn't accept with Replace or Force.
 func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
-	// A request that carries out a plan has its hashes. SpecHash covers the spec. PlanHash also covers the ops of the
-	// rollouts, so comparing it needs a simulation.
-	if want := req.SpecHash; want != "" && (want != d.Hash() || req.BaseRelease != d.Base) {
-		why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded",
-			d.Release.Stack)
-		// The order of a Compose service's update is part of the spec, and may change without any release (see
-		// project_order.go).
-		if req.BaseRelease == d.Base && slices.ContainsFunc(d.Release.Spec.Services, hasObservedOrder) {
-			why += ", or tasks have changed a writable folder, which decides whether they stop first"
-		}
-		return refusal(Stale, fmt.Errorf("the plan is stale: %s; plan again", why))
+	if err := d.checkSpecOfPlan(req); err != nil {
+		return err
 	}
-	if want := req.PlanHash; want != "" {
-		plan, err := b.simulate(ctx, d)
-		if err != nil {
-			return err
-		}
-		if plan.Hash != want {
-			return refusal(Stale, fmt.Errorf(
-				"the plan for stack %q is out of date: %s; plan again",
-				d.Release.Stack, whyStale(req, plan)))
-		}
+	if err := b.checkOpsOfPlan(ctx, d, req); err != nil {
+		return err
 	}
 	if why := otherFileProblem(b.View(), d.Release, d.bundle); why != "" && !req.Replace {
 		return refusal(Blocked, errors.New(why))
@@ -51,6 +34,32 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 		return err
 	}
 	return b.refuseHopeless(ctx, d)
+}
+
+// checkSpecOfPlan refuses a draft that has another spec or base than the plan that req carries out, if there is one.
+func (d *Draft) checkSpecOfPlan(req *api.ApplyRequest) error {
+	hasSameBase := req.BaseRelease == d.Base
+	if req.SpecHash == "" || (hasSameBase && req.SpecHash == d.Hash()) {
+		return nil
+	}
+	why := fmt.Sprintf("stack %q or the playbook has changed since it was made, or orch was upgraded", d.Release.Stack)
+	if hasSameBase && slices.ContainsFunc(d.Release.Spec.Services, hasObservedOrder) {
+		why += ", or tasks have changed a writable folder, which decides whether they stop first"
+	}
+	return refusal(Stale, fmt.Errorf("the plan is stale: %s; plan again", why))
+}
+
+// checkOpsOfPlan simulates a draft, and refuses it if its rollouts differ from the plan that req carries out.
+func (b *Builder) checkOpsOfPlan(ctx context.Context, d *Draft, req *api.ApplyRequest) error {
+	if req.PlanHash == "" {
+		return nil
+	}
+	plan, err := b.simulate(ctx, d)
+	if err != nil || plan.Hash == req.PlanHash {
+		return err
+	}
+	return refusal(Stale, fmt.Errorf("the plan for stack %q is out of date: %s; plan again",
+		d.Release.Stack, whyStale(req, plan)))
 }
 
 // refuseHopeless returns an error if a rollout of a draft would fail for lack of room. If the simulation

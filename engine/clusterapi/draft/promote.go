@@ -17,9 +17,9 @@ import (
 // very image that staging has tested. Images match by their source, such as the hash of the build's files. A row here
 // is an api.Image. A stack that takes an image gets its own row, whose TakenFrom names the other stack.
 
-// offer returns the images of a build's source that a stack may take from the caller's other stacks, sorted by
+// offerImages returns the images of a build's source that a stack may take from the caller's other stacks, sorted by
 // platform. If there is another one that it only takes on request, withheld says why.
-func offer(
+func offerImages(
 	v state.View, caller ca.Identity, req *api.FindImagesRequest, build *spec.Build,
 ) (offered []*api.Image, withheld string) {
 	stack := req.Spec.Name

@@ -15,8 +15,8 @@ func (d *Draft) IsRetry(v state.View) bool {
 	return d.isFromPlaybook() && v.NeedsRetry(d.Release.Stack)
 }
 
-// reruns returns a warning for each failed job that a playbook's draft runs again. That is none of its changes.
-func (d *Draft) reruns(v state.View) (warnings []string) {
+// rerunWarnings returns a warning for each failed job that a playbook's draft runs again. That is none of its changes.
+func (d *Draft) rerunWarnings(v state.View) (warnings []string) {
 	if !d.isFromPlaybook() {
 		return nil
 	}

@@ -69,18 +69,18 @@ func (c *composeNetworks) successor(n *api.NetworkSpec) *api.NetworkSpec {
 
 // replace moves services from a network of Docker, and from its companion (see stayOnDocker), to next. It reports
 // whether there were any.
-func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project string) (changed bool) {
-	companion := companionPrefix + name
+func (c *composeNetworks) replace(dockerName string, next *api.NetworkSpec, project string) (changed bool) {
+	companion := companionPrefix + dockerName
 	// An existing entry for next is replaced too, so that next is only listed once.
-	isReplaced := func(n string) bool { return n == name || n == companion || n == next.Name }
+	isReplaced := func(n string) bool { return n == dockerName || n == companion || n == next.Name }
 	isCompanion := func(n string) bool { return strings.HasPrefix(n, companionPrefix) }
 	for _, svc := range c.stack.Services {
 		task := svc.Task
-		i := slices.Index(task.Networks, name)
+		i := slices.Index(task.Networks, dockerName)
 		// The stack's own network may have the same name as Docker's had, so Task.Networks doesn't show which one a
 		// service is on. NetworkNames does: it lists the stack's network, but for Docker's only the companion. This
 		// matters in the rollback of a single service, where the others are on the stack's network already.
-		isOnNextAlready := name == next.Name && svc.NetworkNames[name] == name
+		isOnNextAlready := dockerName == next.Name && svc.NetworkNames[dockerName] == dockerName
 		if i < 0 || isOnNextAlready {
 			continue
 		}
@@ -92,7 +92,7 @@ func (c *composeNetworks) replace(name string, next *api.NetworkSpec, project st
 			task.DockerAliases = nil // it has left the last network of Docker that needed them
 		}
 		delete(svc.NetworkNames, companion)
-		setComposeName(svc, next.Name, name)
+		setComposeName(svc, next.Name, dockerName)
 		if svc.ComposeProject == "" {
 			svc.ComposeProject = project // names only resolve between projects
 		}

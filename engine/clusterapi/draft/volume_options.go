@@ -51,7 +51,7 @@ func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume)
 		assumed = api.OptionsHash(old.Driver, old.Options)
 	}
 	var nodes []string
-	var stale *api.Volume // one of the copies with other options
+	var mismatched *api.Volume // one of the copies with other options
 	for _, row := range rows {
 		if row.Adopted && old == nil {
 			continue // the operator has chosen it as it is
@@ -60,19 +60,19 @@ func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume)
 		node := c.ledger.NodeName(row)
 		if actual != declared && !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
-			stale = row
+			mismatched = row
 		}
 	}
 	// Until the cluster records volumes, there may be copies without a row. That is the case after an upgrade from a
 	// version without rows. Such copies would have the assumed options.
-	mayHaveUnrecordedStale := !c.view.Cluster().GetVolumesRecorded() && assumed != declared
-	if stale == nil && !mayHaveUnrecordedStale {
+	mayHaveUnrecordedMismatch := !c.view.Cluster().GetVolumesRecorded() && assumed != declared
+	if mismatched == nil && !mayHaveUnrecordedMismatch {
 		return
 	}
 	id := api.VolumeID(c.next.Name, spec.Shown(vol.Name))
 	where := ""
-	if stale != nil {
-		id = stale.Id
+	if mismatched != nil {
+		id = mismatched.Id
 		where = " on " + prose.First(maxNamed, nodes)
 	}
 	remove := fmt.Sprintf("run `orch stack rm %s`, `orch volume rm %s` and `orch volume purge %[2]s`", c.next.Name, id)

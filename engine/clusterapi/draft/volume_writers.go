@@ -11,22 +11,22 @@ import (
 
 // writer is a service that writes to a volume of Docker.
 type writer struct {
-	stack string
-	svc   *api.ServiceSpec
-	data  spec.Data
-	names []string // that the volume has in Docker
+	stack       string
+	svc         *api.ServiceSpec
+	data        spec.Data
+	dockerNames []string // only for a managed volume
 }
 
 // checkSecondWriters refuses a release in which services write to one Docker volume under two names. For example, the
 // volume "data" of stack shop is orch_shop_data in Docker, and another stack mounts that as an external volume. orch
 // takes them for different volumes, so neither writer would wait for the other to stop.
 func (c *dataCheck) checkSecondWriters() {
-	mine := c.writersOf(c.next)
-	if len(mine) == 0 {
+	ours := c.writersOf(c.next)
+	if len(ours) == 0 {
 		return
 	}
-	all := slices.Clone(mine)
-	before := c.writersOf(c.old)
+	all := slices.Clone(ours)
+	running := c.writersOf(c.old)
 	for _, st := range c.view.Stacks() {
 		if st.Name != c.next.Name {
 			all = append(all, c.writersOf(Running(c.view, st.Name))...)
@@ -37,15 +37,15 @@ func (c *dataCheck) checkSecondWriters() {
 			continue
 		}
 		for _, managed := range all {
-			if managed.data.Kind == api.VolumeManaged && slices.Contains(managed.names, external.data.Name) {
-				c.checkWriterPair(managed, external, before)
+			if managed.data.Kind == api.VolumeManaged && slices.Contains(managed.dockerNames, external.data.Name) {
+				c.checkWriterPair(managed, external, running)
 			}
 		}
 	}
 }
 
-// checkWriterPair reports two writers of one Docker volume. before has the writers that the stack runs now.
-func (c *dataCheck) checkWriterPair(managed, external writer, before []writer) {
+// checkWriterPair reports two writers of one Docker volume. running has the stack's present writers.
+func (c *dataCheck) checkWriterPair(managed, external writer, running []writer) {
 	if managed.data.Shared && external.data.Shared {
 		return
 	}
@@ -57,7 +57,7 @@ func (c *dataCheck) checkWriterPair(managed, external writer, before []writer) {
 		return // both belong to other stacks
 	}
 	writesAlready := func(w writer) bool {
-		return w.stack != c.next.Name || slices.ContainsFunc(before, func(old writer) bool {
+		return w.stack != c.next.Name || slices.ContainsFunc(running, func(old writer) bool {
 			return old.svc.Name == w.svc.Name && old.data.Name == w.data.Name
 		})
 	}
@@ -88,7 +88,7 @@ func (c *dataCheck) writersOf(stack *api.StackSpec) (all []writer) {
 				w := writer{stack: stack.Name, svc: svc, data: d}
 				w.data.Name = m.NameOf(d)
 				if d.Kind == api.VolumeManaged {
-					w.names = c.dockerNames(stack.Name, w.data)
+					w.dockerNames = c.dockerNames(stack.Name, w.data)
 				}
 				all = append(all, w)
 				if w.data.Name == d.Name {
