@@ -204,10 +204,10 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 		return rollbackOf(s.Update)
 	}
 	order := "start-first"
-	if fixed || s.AtMostOne || spec.Exclusive(s.Task) != "" {
+	if fixed || s.AtMostOne || spec.WhyExclusive(s.Task) != "" {
 		order = "stop-first"
 	}
-	mayOverlap := order == api.OrderStopFirst && !fixed && !s.AtMostOne && s.Labels[spec.CorrectedLabel] != ""
+	mayOverlap := order == api.OrderStopFirst && !fixed && !s.AtMostOne && s.Labels[spec.ComposeSemanticsLabel] != ""
 	if v == nil && mayOverlap {
 		r := proto.CloneOf(sharedRollouts[order])
 		r.OverlapIfUnwritten = true
@@ -261,11 +261,11 @@ func isServing(s *api.ServiceSpec) bool {
 
 // keepsAll refuses the order stop-first if min_available lets no task stop.
 func (c *call) keepsAll(name string, s *api.ServiceSpec, r *api.RolloutPolicy) {
-	if !spec.KeepsAll(s, r) {
+	if !spec.LetsNoTaskStop(s, r) {
 		return
 	}
 	why := `order = "stop-first"`
-	if exclusive := spec.Exclusive(s.Task); exclusive != "" {
+	if exclusive := spec.WhyExclusive(s.Task); exclusive != "" {
 		why = "since " + exclusive + ", it"
 	} else if len(s.Task.HostPorts) > 0 {
 		why = "since it has fixed ports of its host, it"

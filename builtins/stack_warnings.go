@@ -36,7 +36,7 @@ func (b *stackBuilder) suspicions() {
 // sideBySide warns about an explicit order that lets two tasks use at the same
 // time what each needs exclusively.
 func (b *stackBuilder) sideBySide(s *api.ServiceSpec, when string, p *api.RolloutPolicy) {
-	if why := spec.Exclusive(s.Task); why != "" && p.GetOrder() == api.OrderStartFirst && s.Mode != api.ModeJob {
+	if why := spec.WhyExclusive(s.Task); why != "" && p.GetOrder() == api.OrderStartFirst && s.Mode != api.ModeJob {
 		b.warn(p.Origin, `service %q: order = "start-first" (%s) runs an old and a new task side by side, `+
 			`but %s: leave out the order, or set shared = True if both may use it`, s.Name, when, why)
 	}
@@ -88,8 +88,8 @@ func (b *stackBuilder) cannotGuard(s *api.ServiceSpec) {
 	switch room, err := spec.Amount(s.Update.MaxSurge, replicas); {
 	case s.AtMostOne:
 		why = "it has at_most_one"
-	case spec.Exclusive(s.Task) != "" && s.Update.Order != api.OrderStartFirst:
-		why = spec.Shown(spec.Exclusive(s.Task))
+	case spec.WhyExclusive(s.Task) != "" && s.Update.Order != api.OrderStartFirst:
+		why = spec.Shown(spec.WhyExclusive(s.Task))
 	case s.Update.MaxSurge != "" && err == nil && room < replicas:
 		why = "it has max_surge = " + s.Update.MaxSurge
 	case len(s.Task.HostPorts) > 0:

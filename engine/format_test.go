@@ -40,6 +40,6 @@ func TestFolderShowsItsFormat(t *testing.T) {
 	defer f.Close()
 	require.NoError(t, f.SetUnlockKey(datadir.NewUnlockKey()))
 	require.True(t, isRecorded(), "locking the keys keeps the format")
-	require.NoError(t, f.ForgetLog())
+	require.NoError(t, f.RemoveLogAndLayers())
 	require.Contains(t, read(), number(state.FormatOriginal), "a worker may run an older orch")
 }

@@ -85,8 +85,8 @@ func (e *Engine) keptImages(
 // mayLeaveWithImages returns an error if the cluster can't spare an engine yet, either for its quorum or for its
 // layers. It is for an engine that leaves of its own accord, and so can wait for its layers to be copied.
 func (e *Engine) mayLeaveWithImages(node string) error {
-	if err := e.Member.MayLeave(node); err != nil {
+	if err := e.Member.PrepareToLeave(node); err != nil {
 		return err
 	}
-	return e.images.MayLeave(context.Background(), node)
+	return e.images.PrepareToLeave(context.Background(), node)
 }

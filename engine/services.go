@@ -54,27 +54,27 @@ func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 		return notifier.Send(ctx, hook, event)
 	}
 	return &clusterapi.Server{
-		Store:       gate,
-		Nodes:       gate,
-		Enroll:      e.enrollThrough(gate),
-		Notify:      notify,
-		Watch:       func() clusterapi.Watcher { return e.store.Watch() },
-		Evaluator:   e.cfg.Evaluator,
-		Strategy:    e.cfg.Strategy,
-		LogSource:   e.dispatcher,
-		Key:         e.key,
-		History:     e.history,
-		Version:     e.cfg.Version,
-		Engines:     e.Member,
-		NodeID:      e.id,
-		Tunnels:     &tunnel.Exchange{Engine: e.id, Open: e.openTunnel},
-		Metrics:     exporter.Text,
-		Condition:   e.Member.Condition,
-		Images:      e.images,
-		Logger:      e.cfg.Logger,
-		Followed:    e.dispatcher.Followed,
-		Scaling:     e.scaling.Describe,
-		NoteEntered: e.scaling.NoteEntered,
+		Store:      gate,
+		Nodes:      gate,
+		Enroll:     e.enrollThrough(gate),
+		Notify:     notify,
+		Watch:      func() clusterapi.Watcher { return e.store.Watch() },
+		Evaluator:  e.cfg.Evaluator,
+		Strategy:   e.cfg.Strategy,
+		LogSource:  e.dispatcher,
+		Key:        e.key,
+		History:    e.history,
+		Version:    e.cfg.Version,
+		Engines:    e.Member,
+		NodeID:     e.id,
+		Tunnels:    &tunnel.Exchange{Engine: e.id, Open: e.openTunnel},
+		Metrics:    exporter.Text,
+		Condition:  e.Member.Condition,
+		Images:     e.images,
+		Logger:     e.cfg.Logger,
+		Followed:   e.dispatcher.Followed,
+		Scaling:    e.scaling.Describe,
+		NoteTunnel: e.scaling.NoteTunnel,
 	}
 }
 
@@ -112,7 +112,7 @@ func (e *Engine) openTunnel(ctx context.Context, r *api.OpenTunnelRequest) (*api
 // enrollThrough returns a server for nodes that makes its changes in a store.
 func (e *Engine) enrollThrough(store enroll.Store) *enroll.Server {
 	return &enroll.Server{
-		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, MayLeave: e.mayLeaveWithImages,
-		Gone: e.Member.Gone,
+		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, PrepareToLeave: e.mayLeaveWithImages,
+		Gone: e.Member.AwaitRemoval,
 	}
 }

@@ -73,7 +73,7 @@ func checkRestoreRequest(v state.View, r *api.RestoreVolumeRequest, unlisted *ap
 		return refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
 	case r.Volume == api.ClusterSubject:
 		return refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
-	case len(Usable(v, r.Volume)) == 0 && unlisted == nil:
+	case len(Unexpired(v, r.Volume)) == 0 && unlisted == nil:
 		return refuse(state.NotFound, "there is no backup of volume %q; `orch backup ls` lists the backups", r.Volume)
 	}
 	return nil

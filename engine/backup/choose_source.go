@@ -111,7 +111,7 @@ func belongsToNode(row *api.Volume, node *api.Node) bool {
 func candidateBackups(v state.View, r *api.RestoreVolumeRequest, named namedRows) []*api.Backup {
 	if r.From != "" {
 		namesFirstSlot := strings.HasSuffix(r.From, ".1") // whose copy has no name
-		return filter(Usable(v, r.Volume), func(b *api.Backup) bool {
+		return filter(Unexpired(v, r.Volume), func(b *api.Backup) bool {
 			if namesFirstSlot && b.Copy == "" {
 				return true
 			}
@@ -121,7 +121,7 @@ func candidateBackups(v state.View, r *api.RestoreVolumeRequest, named namedRows
 	if named.backup != nil {
 		return []*api.Backup{named.backup}
 	}
-	return Usable(v, r.Volume)
+	return Unexpired(v, r.Volume)
 }
 
 func severalCopies(volume string, copies []string) error {

@@ -93,7 +93,7 @@ func isImportant(d state.Delta) bool {
 
 // newestState returns the newest backup of the cluster's state on a target, or nil.
 func newestState(v state.View, target string) *api.Backup {
-	return first(Usable(v, api.ClusterSubject), func(b *api.Backup) bool { return b.Target == target })
+	return first(Unexpired(v, api.ClusterSubject), func(b *api.Backup) bool { return b.Target == target })
 }
 
 // OtherWriterAdvice says what to do about an OtherWriter.
@@ -113,9 +113,9 @@ func OtherWriter(v state.View, target string) string {
 	return ""
 }
 
-// Recorded tells `orch backup run` when to stop waiting after its run has ended. The wait is over once a saved state on
+// IsInSavedState tells `orch backup run` when to stop waiting after its run has ended. The wait is over once a saved state on
 // the same target includes the new backup, or once an attempt to save one has failed. failure is that attempt's reason.
-func Recorded(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
+func IsInSavedState(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
 	if newestState(v, run.Target).GetIndex() >= run.Epoch { // it includes the entry that has ended the run
 		return true, nil
 	}

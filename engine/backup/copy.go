@@ -52,5 +52,5 @@ func isOfRow(v state.View, b *api.Backup, row *api.Volume) bool {
 
 // backupsOfRow returns the backups that have the data of a row, newest first.
 func backupsOfRow(v state.View, row *api.Volume) []*api.Backup {
-	return filter(Usable(v, row.Id), func(b *api.Backup) bool { return isOfRow(v, b, row) })
+	return filter(Unexpired(v, row.Id), func(b *api.Backup) bool { return isOfRow(v, b, row) })
 }

@@ -83,7 +83,7 @@ func TestFromARefutationToARepairedRepository(t *testing.T) {
 	c := backUp(&api.BackupWork{})
 	require.Zero(t, c.Parts)
 	require.Equal(t, []string{old.ShortID()}, c.Broken)
-	require.Len(t, c.Whole, len(backup.Usable(w.view(), data))-2)
+	require.Len(t, c.Whole, len(backup.Unexpired(w.view(), data))-2)
 }
 
 func TestACheckThatCannotRunDoesNotPreventAllBackups(t *testing.T) {

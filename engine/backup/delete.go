@@ -57,7 +57,7 @@ func (s *subject) backupsToDelete(v state.View, ids []string) (chosen []*api.Bac
 
 // allDeletable returns the backups that `orch backup rm --all` gives up.
 func (s *subject) allDeletable(v state.View) ([]*api.Backup, error) {
-	all := Usable(v, s.id)
+	all := Unexpired(v, s.id)
 	if !s.isCluster() && declaredBackup(s.release, s.id) == nil {
 		return all, nil
 	}

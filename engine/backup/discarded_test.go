@@ -58,7 +58,7 @@ func TestBackupsOfDataThatWasDiscarded(t *testing.T) {
 	t.Run("are replaced at once", func(t *testing.T) {
 		w, _, discarded := undeleted(t)
 		w.pass(time.Minute)
-		require.Equal(t, discarded[data].Id, backup.Usable(w.view(), data)[1].Id)
+		require.Equal(t, discarded[data].Id, backup.Unexpired(w.view(), data)[1].Id)
 		chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: "app"})
 		require.Zero(t, chosen[data].Generation+chosen[uploads].Generation)
 		require.True(t, chosen[data].TakenAt.AsTime().After(discarded[uploads].TakenAt.AsTime()))
@@ -107,7 +107,7 @@ func TestAMoveDoesNotHideARestore(t *testing.T) {
 		w, first := moved(t)
 		w.must(w.RunBackup(&api.RunBackupRequest{Subject: uploads, Kind: api.RunBackup}))
 		w.pass(time.Minute)
-		require.Equal(t, []string{first[data].ShortID()}, backup.Usable(w.view(), uploads)[0].Set.Follows)
+		require.Equal(t, []string{first[data].ShortID()}, backup.Unexpired(w.view(), uploads)[0].Set.Follows)
 	})
 	t.Run("from a recovery", func(t *testing.T) {
 		w, first := moved(t)

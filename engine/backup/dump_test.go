@@ -18,7 +18,7 @@ func dumping(t *testing.T) (world, *api.Backup) {
 	b.Consistency, b.Dump, b.Restore = api.ConsistencyDump, []string{"dump"}, []string{"load"}
 	_, err := w.Apply(s, "run")
 	w.must(err)
-	for len(backup.Usable(w.view(), data)) == 0 {
+	for len(backup.Unexpired(w.view(), data)) == 0 {
 		w.pass(100 * time.Millisecond)
 	}
 	require.Len(t, w.openRuns(api.RunVerify), 1)

@@ -27,7 +27,7 @@ func TestLostBackupsAreNeverPruned(t *testing.T) {
 	w.must(w.ChangeBackups(&api.ChangeBackups{PutRuns: []*api.BackupRun{run}}, nil))
 	w.TargetFault("offsite", "")
 	w.pass(0)
-	require.Len(t, backup.Usable(w.view(), data), 1)
+	require.Len(t, backup.Unexpired(w.view(), data), 1)
 	w.pass(50 * time.Hour)
 	_, isThere := w.ResticSnapshot(id)
 	require.True(t, isThere)
@@ -58,7 +58,7 @@ func TestARefutedBackupIsOnlyChosenByItsIDOrIfThereIsNoOther(t *testing.T) {
 	s, _ := hourly()
 	w.run(s)
 	w.pass(time.Hour)
-	all := backup.Usable(w.view(), data)
+	all := backup.Unexpired(w.view(), data)
 	refute := func(b *api.Backup) {
 		b = proto.CloneOf(b)
 		b.Check = &api.BackupCheck{At: timestamppb.New(w.Now), Error: "damaged"}
@@ -92,6 +92,6 @@ func TestSecretsStayUntilTheLastBackupGoes(t *testing.T) {
 	value := &api.SecretValue{Stack: "app", Name: "pw", Digest: "1", Sealed: []byte{1}}
 	_, err := w.Propose(&api.Command{Kind: &api.Command_PutSecret{PutSecret: value}})
 	w.must(err)
-	w.must(w.ChangeBackups(&api.ChangeBackups{Delete: backup.Usable(w.view(), data)[:1]}, nil))
+	w.must(w.ChangeBackups(&api.ChangeBackups{Delete: backup.Unexpired(w.view(), data)[:1]}, nil))
 	require.Len(t, w.view().Secrets(), 1)
 }

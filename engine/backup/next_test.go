@@ -47,11 +47,11 @@ func TestLeaderKilledAtEveryStep(t *testing.T) {
 		for _, run := range w.view().BackupRuns() {
 			require.Equal(t, api.OutcomeSucceeded, run.Outcome, "killed after entry %d: %v", killAt, run)
 		}
-		for _, b := range backup.Usable(w.view(), data) {
+		for _, b := range backup.Unexpired(w.view(), data) {
 			_, isThere := w.ResticSnapshot(b.Id)
 			require.True(t, isThere)
 		}
-		over, failure := backup.Recorded(w.view(), st.Runs[0])
+		over, failure := backup.IsInSavedState(w.view(), st.Runs[0])
 		require.True(t, over && failure == nil, "killed after entry %d, the state's backup lacks the volume's", killAt)
 		return w.Entries - begun
 	}
@@ -189,7 +189,7 @@ func (w world) expireOldest() string {
 	s, _ := hourly()
 	w.run(s)
 	w.pass(time.Hour)
-	id := backup.Usable(w.view(), data)[1].Id
+	id := backup.Unexpired(w.view(), data)[1].Id
 	w.must(w.ChangeBackups(backup.Delete(w.view(), data, []string{id[:8]}, w.Now)))
 	return id
 }

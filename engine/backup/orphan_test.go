@@ -40,7 +40,7 @@ func afterPreview(t *testing.T) world {
 
 func (w world) requireUsable(n int) {
 	w.Helper()
-	require.Len(w, backup.Usable(w.view(), data), n)
+	require.Len(w, backup.Unexpired(w.view(), data), n)
 }
 
 // requireAllGoes lets time pass. Then the repository must have been deleted, and no row may name the stack.

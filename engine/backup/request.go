@@ -204,7 +204,7 @@ func Title(subject, copy, target string) string {
 
 // Find returns the unexpired backup of a subject whose id starts with a text.
 func Find(v state.View, subject, id string) (*api.Backup, error) {
-	found := filter(Usable(v, subject), func(b *api.Backup) bool { return id != "" && strings.HasPrefix(b.Id, id) })
+	found := filter(Unexpired(v, subject), func(b *api.Backup) bool { return id != "" && strings.HasPrefix(b.Id, id) })
 	switch len(found) {
 	case 0:
 		return nil, refuse(state.NotFound, "%q has no backup %q; `orch backup ls %[1]s` lists them", subject, id)

@@ -47,7 +47,7 @@ func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Back
 
 func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
 	text := fmt.Sprintf("backup %s of %s FAILED its check: %s", b.ShortID(), b.Subject, b.Check.Error)
-	verified := first(Usable(v, b.Subject), func(other *api.Backup) bool {
+	verified := first(Unexpired(v, b.Subject), func(other *api.Backup) bool {
 		return other.Copy == b.Copy && isVerified(other)
 	})
 	if verified == nil {
@@ -63,7 +63,7 @@ func (r *Restoration) warnIfRefutedIsSkipped(v state.View, request *api.RestoreV
 	if request.Backup != "" && chosen.Subject == request.Volume {
 		return // the operator has chosen it, but not the backups of other volumes that are restored with it
 	}
-	skipped := first(Usable(v, chosen.Subject), func(b *api.Backup) bool {
+	skipped := first(Unexpired(v, chosen.Subject), func(b *api.Backup) bool {
 		isNewer := b.Copy == chosen.Copy && b.TakenAt.AsTime().After(chosen.TakenAt.AsTime())
 		return isNewer && isRefuted(b) && fitsRequestedTime(b, request)
 	})

@@ -49,10 +49,10 @@ func TestOnlyDataFromElsewhereIsBackedUpAtOnce(t *testing.T) {
 			w.run(other)
 			s, _ := hourly()
 			w.run(s)
-			before := backup.Usable(w.view(), data)[0]
+			before := backup.Unexpired(w.view(), data)[0]
 			c.change(w, s)
 			w.pass(20 * time.Minute)
-			after := backup.Usable(w.view(), data)
+			after := backup.Unexpired(w.view(), data)
 			require.Len(t, after, c.want)
 			require.Equal(t, before.Id, after[len(after)-1].Id, "the earlier backup stays")
 		})

@@ -95,7 +95,7 @@ func TestRecoveriesMatch(t *testing.T) {
 		for round := range 3 {
 			w.pass(time.Duration(rapid.IntRange(0, 240).Draw(rt, "seconds")) * time.Second)
 			if rapid.Bool().Draw(rt, "just after the database") {
-				for newest := backup.Usable(w.view(), data)[0]; backup.Usable(w.view(), data)[0].Id == newest.Id; {
+				for newest := backup.Unexpired(w.view(), data)[0]; backup.Unexpired(w.view(), data)[0].Id == newest.Id; {
 					w.must(w.Advance(every / 100))
 				}
 			}
@@ -105,7 +105,7 @@ func TestRecoveriesMatch(t *testing.T) {
 			w.must(w.NodeUp(&api.Node{Id: fmt.Sprint("new", round)}))
 			got, warnings := map[string]*api.Backup{}, ""
 			// Losses in quick succession can keep the files from getting any backup.
-			isLate := backup.Statuses(w.view(), backup.Usable(w.view(), data)[0].TakenAt.AsTime(), "app")[1].State ==
+			isLate := backup.Statuses(w.view(), backup.Unexpired(w.view(), data)[0].TakenAt.AsTime(), "app")[1].State ==
 				api.BackupLate
 			for _, id := range rapid.Permutation([]string{data, uploads}).Draw(rt, "order") {
 				plan, err := w.Restore(&api.RestoreVolumeRequest{Volume: id, Recover: true})
@@ -137,8 +137,8 @@ func TestRetentionKeepsWholeSets(t *testing.T) {
 	w.pass(19 * time.Minute)
 	w.run(blog(20 * time.Minute))
 	w.pass(40 * time.Hour)
-	files := backup.Usable(w.view(), uploads)
-	require.Less(t, len(backup.Usable(w.view(), data)), 2*len(files)+2)
+	files := backup.Unexpired(w.view(), uploads)
+	require.Less(t, len(backup.Unexpired(w.view(), data)), 2*len(files)+2)
 	for _, f := range files {
 		chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: f.TakenAt})
 		require.Equal(t, f.Id, chosen[uploads].Id)
@@ -165,7 +165,7 @@ func TestFilesThatHaveFallenBehind(t *testing.T) {
 	w.run(blog(time.Hour))
 	w.Data[uploads] = simulate.Data{Size: 1 << 50}
 	w.pass(10 * time.Hour)
-	newest := backup.Usable(w.view(), data)[0]
+	newest := backup.Unexpired(w.view(), data)[0]
 	chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: "app"})
 	require.Contains(t, chosen[uploads].Set.Follows, chosen[data].ShortID())
 	require.Contains(t, warnings[0], newest.ShortID()+" of app/data is newer, but is skipped")
@@ -183,7 +183,7 @@ func TestBackupsOfEarlierReleases(t *testing.T) {
 	w := newWorld(t)
 	w.run(blog(time.Hour))
 	c := &api.ChangeBackups{}
-	for _, b := range slices.Concat(backup.Usable(w.view(), data), backup.Usable(w.view(), uploads)) {
+	for _, b := range slices.Concat(backup.Unexpired(w.view(), data), backup.Unexpired(w.view(), uploads)) {
 		if b = proto.CloneOf(b); b.Subject == data {
 			b.TakenAt = timestamppb.New(w.Now)
 		}
@@ -208,7 +208,7 @@ func TestDatabasesOfASetKeepPace(t *testing.T) {
 	w.pass(25 * time.Minute)
 	w.run(s)
 	w.pass(3 * time.Hour)
-	own, other := backup.Usable(w.view(), data), backup.Usable(w.view(), uploads)
+	own, other := backup.Unexpired(w.view(), data), backup.Unexpired(w.view(), uploads)
 	for i := range 3 {
 		require.Equal(t, own[i].TakenAt.AsTime(), other[i].TakenAt.AsTime())
 	}
@@ -222,19 +222,19 @@ func TestRequests(t *testing.T) {
 		w.run(s)
 		w.must(w.RunBackup(&api.RunBackupRequest{Subject: "app", Kind: api.RunBackup}))
 		w.pass(time.Minute)
-		require.Equal(t, []string{backup.Usable(w.view(), data)[0].ShortID()},
-			backup.Usable(w.view(), uploads)[0].Set.Follows)
+		require.Equal(t, []string{backup.Unexpired(w.view(), data)[0].ShortID()},
+			backup.Unexpired(w.view(), uploads)[0].Set.Follows)
 	}
-	files := backup.Usable(w.view(), uploads)[0]
+	files := backup.Unexpired(w.view(), uploads)[0]
 	w.must(w.RunBackup(&api.RunBackupRequest{Subject: data, Kind: api.RunBackup}))
 	w.pass(time.Minute)
-	require.Equal(t, files.Id, backup.Usable(w.view(), uploads)[0].Id)
+	require.Equal(t, files.Id, backup.Unexpired(w.view(), uploads)[0].Id)
 
 	w.must(w.NodeUp(&api.Node{Id: "c"}))
 	w.must(w.NodeDown("a"))
 	w.must(w.NodeDown("b"))
 	chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: data, Recover: true})
-	require.Equal(t, backup.Usable(w.view(), data)[0].Id, chosen[data].Id)
+	require.Equal(t, backup.Unexpired(w.view(), data)[0].Id, chosen[data].Id)
 	require.Contains(t, warnings[0], "older than the database")
 }
 
@@ -244,7 +244,7 @@ func TestASkippedBackupStaysSkipped(t *testing.T) {
 	w.Data[uploads] = simulate.Data{Size: 20 << 30}
 	w.run(blog(time.Hour))
 	w.pass(time.Hour)
-	matching := backup.Usable(w.view(), data)[1]
+	matching := backup.Unexpired(w.view(), data)[1]
 	w.must(w.NodeDown("a"))
 	w.must(w.NodeDown("b"))
 	for _, node := range []string{"c", "d"} {
@@ -279,7 +279,7 @@ func TestAStaleVolumeLeavesTheOthersMatched(t *testing.T) {
 	w.must(w.NodeDown("a"))
 	w.must(w.NodeDown("b"))
 	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: data, Recover: true})
-	require.Equal(t, backup.Usable(w.view(), uploads)[0].Set.Follows, []string{chosen[data].ShortID()})
+	require.Equal(t, backup.Unexpired(w.view(), uploads)[0].Set.Follows, []string{chosen[data].ShortID()})
 }
 
 // A second request for a stack doesn't settle for files that began before its own backup of the database.

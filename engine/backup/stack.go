@@ -137,7 +137,7 @@ func (p *part) isBeingRestoredWithStack(r *api.RestoreVolumeRequest) bool {
 func leftOutWarnings(v state.View, stack string, op *api.VolumeOperation) (texts []string) {
 	for _, row := range v.VolumesOf(stack) {
 		isInUse := !row.InTrash() && row.Exists && len(v.VolumeUsers(row)) > 0
-		if isInUse && !v.IsReplica(row) && !slices.Contains(op.Rows, row.Key()) {
+		if isInUse && !v.IsReplicaVolume(row) && !slices.Contains(op.Rows, row.Key()) {
 			texts = append(texts, fmt.Sprintf("%s has no backup to restore, so it keeps its present data", row.Id))
 		}
 	}

@@ -18,8 +18,8 @@ type subject struct {
 	rank      rank // 0: it isn't a declared volume
 }
 
-// Usable returns the backups of a subject that haven't expired, newest first.
-func Usable(v state.View, subject string) []*api.Backup {
+// Unexpired returns the backups of a subject that haven't expired, newest first.
+func Unexpired(v state.View, subject string) []*api.Backup {
 	return filter(v.BackupsOf(subject), func(b *api.Backup) bool { return b.ExpiredAt == nil })
 }
 

@@ -87,7 +87,7 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 // Until then, a cluster that is restored from the target wouldn't know it.
 func addRecording(v state.View, status *api.BackupRunStatus, now time.Time) {
 	run := status.Run
-	isOver, failure := backup.Recorded(v, run)
+	isOver, failure := backup.IsInSavedState(v, run)
 	if !isOver && now.Sub(run.EndedAt.AsTime()) >= stateBackupTimeout {
 		isOver = true
 		failure = phrase.RunTimedOut(stateBackupTimeout)

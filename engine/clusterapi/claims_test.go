@@ -110,7 +110,7 @@ func TestOnlyOneRunningStackHasAPortOrARoute(t *testing.T) {
 			d.world.Hold("a/", api.TaskState_TASK_STATE_RUNNING)
 			d.must(d.without("a", "web:2"))
 			require.ErrorContains(d, errorOf(d.run(d.with("b", "web:1"), false)), "reserves")
-			d.world.Release("a/")
+			d.world.EndHold("a/")
 			require.NoError(d, d.world.Advance(time.Hour))
 			d.must(d.with("b", "web:1"))
 		},
@@ -130,7 +130,7 @@ func TestOnlyOneRunningStackHasAPortOrARoute(t *testing.T) {
 			bad.OnFailure = api.OnFailureContinue
 			d.must(bad)
 			require.NoError(d, d.signal(api.SignalAbort))
-			d.world.Release("a/web.1#2")
+			d.world.EndHold("a/web.1#2")
 			require.NoError(d, d.world.Advance(time.Hour))
 			d.finish(d.with("b", "web:1"))
 			require.ErrorContains(d, d.signal(api.SignalRetry), d.what)
@@ -181,7 +181,7 @@ func TestMemoryCountsWhileARollbackCanNeedIt(t *testing.T) {
 	d.world.Hold("s/", api.TaskState_TASK_STATE_RUNNING)
 	require.NoError(t, deploy("s", 10))
 	require.ErrorContains(t, deploy("s2", 90), "the limit for all")
-	d.world.Release("s/")
+	d.world.EndHold("s/")
 	require.NoError(t, d.world.Advance(time.Hour))
 	require.NoError(t, deploy("s2", 90))
 }
@@ -200,7 +200,7 @@ func TestARetryNeedsTheGrantsOfItsRelease(t *testing.T) {
 	next.OnFailure = api.OnFailureContinue
 	d.must(next)
 	require.NoError(t, signal(api.SignalAbort))
-	d.world.Release("s/web.1#2")
+	d.world.EndHold("s/web.1#2")
 	require.NoError(t, d.world.Advance(time.Hour))
 	d.wantGrant("privileged", func() error { return signal(api.SignalRetry) })
 }

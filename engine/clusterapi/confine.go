@@ -68,7 +68,7 @@ func (c *confinement) ownsStack(name string) bool { return spec.Find(c.ownStacks
 
 // checkReaches returns an error that lists the reaches for which the caller has no grant, or nil.
 func (c *confinement) checkReaches(all []*api.Reach) error {
-	return confine.Refuse(c.holder, c.grants, all)
+	return confine.CheckReaches(c.holder, c.grants, all)
 }
 
 // refuse returns the error for an action that the caller may not take, or nil if why is nil.

@@ -19,7 +19,7 @@ func mayStartConsole(ctx context.Context, v state.View, svc *api.Service, releas
 		return nil
 	}
 	// The node gets the newest declarations of the task's volumes and networks, which may come from any release.
-	assigned := &api.StackSpec{Name: svc.Stack, Volumes: v.Declaring(svc, task).Volumes}
+	assigned := &api.StackSpec{Name: svc.Stack, Volumes: v.FindDeclaringStack(svc, task).Volumes}
 	for _, name := range task.Networks {
 		if n := v.DeclaredNetwork(svc, name); n != nil {
 			assigned.Networks = append(assigned.Networks, n)

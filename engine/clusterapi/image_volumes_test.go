@@ -40,7 +40,7 @@ func (d *desk) keeping(image string, mounts ...*api.Mount) *api.ApplyResponse {
 func (d *desk) keeps(want ...string) {
 	d.Helper()
 	stack := d.View().ReleaseInForce("s").Spec
-	if got := spec.KeptPaths(stack.Services[0].Task); !slices.Equal(got, want) || len(stack.Volumes) != len(want) {
+	if got := spec.ImageVolumePaths(stack.Services[0].Task); !slices.Equal(got, want) || len(stack.Volumes) != len(want) {
 		d.Errorf("it keeps %q in %v, want %q", got, stack.Volumes, want)
 	}
 }
@@ -172,7 +172,7 @@ func TestARollbackKeepsTheVolumesOfImages(t *testing.T) {
 		require.NoError(t, d.world.Advance(time.Minute))
 		d.keeps("/data")
 		svc := d.View().Service("s/db").Spec
-		require.Equal(t, "db:1", spec.Tag(svc.Task.Image))
+		require.Equal(t, "db:1", spec.WithoutDigest(svc.Task.Image))
 		require.Equal(t, api.OrderStopFirst, state.RollbackPolicy(svc).Order)
 	}
 }

@@ -136,7 +136,7 @@ func bypassesTrash(v state.View, row *api.Volume) bool {
 	if row == nil {
 		return true
 	}
-	return row.Kind == api.VolumeManaged && volume.HasNoTrash(v, row)
+	return row.Kind == api.VolumeManaged && volume.HasOldAgent(v, row)
 }
 
 // noVolume returns the error for a volume that no node has, or not the requested one.

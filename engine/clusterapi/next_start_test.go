@@ -108,7 +108,7 @@ func TestASleeperNeedsItsNode(t *testing.T) {
 
 func TestATunnelWaitsForRoomThatIsBeingFreed(t *testing.T) {
 	d := newSleepDesk(t)
-	d.NoteEntered, d.world.Now = func(string) {}, time.Now()
+	d.NoteTunnel, d.world.Now = func(string) {}, time.Now()
 	hog := d.filling("hog")
 	hog.Ports, hog.Task.Drain = []*api.PortSpec{{Target: 80}}, durationpb.New(10*time.Second)
 	d.must(stackOf("t", hog))
@@ -117,8 +117,8 @@ func TestATunnelWaitsForRoomThatIsBeingFreed(t *testing.T) {
 	request := connect.NewRequest(&api.OpenTunnelRequest{Target: "s/web"})
 	require.ErrorContains(t, errorOf(d.OpenTunnel(t.Context(), request)), "lacks memory")
 
-	stalled := state.Followed{Applied: d.View().Index()}
-	d.world.Followed = func() state.Followed { return stalled }
+	stalled := state.NodeProgress{Applied: d.View().Index()}
+	d.world.Followed = func() state.NodeProgress { return stalled }
 	_, err := d.scale(t.Context(), &api.ScaleServiceRequest{Service: "t/hog"})
 	require.NoError(t, err)
 	require.NoError(t, d.world.Advance(time.Second))

@@ -40,7 +40,7 @@ func (s *Server) DeleteNode(
 	if err := mayAbandonReplicas(v, n.Id, r.Msg); err != nil {
 		return nil, err
 	}
-	if err := enroll.HoldsVolumes(v, n.Id); err != nil && !r.Msg.AbandonVolumes {
+	if err := enroll.CheckNoVolumes(v, n.Id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	if n.Status == api.NodeUp && !r.Msg.Force {
@@ -53,7 +53,7 @@ func (s *Server) DeleteNode(
 	if n.Role == string(ca.Engine) {
 		s.Enroll.Departing.Lock()
 		defer s.Enroll.Departing.Unlock()
-		if err := s.Engines.MayLeave(n.Id); err != nil {
+		if err := s.Engines.PrepareToLeave(n.Id); err != nil {
 			return nil, enroll.Refusal(fmt.Errorf("node %q can't be removed: %w", n.Name, err))
 		}
 	}

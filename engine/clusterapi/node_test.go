@@ -21,7 +21,7 @@ type neededEngines struct {
 // everyMethod lets a struct embed Engines, whose name would otherwise hide its method Engines.
 type everyMethod = Engines
 
-func (e neededEngines) MayLeave(string) error {
+func (e neededEngines) PrepareToLeave(string) error {
 	e.onCheck()
 	return errors.New("no quorum")
 }

@@ -84,9 +84,9 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 
 // mayDemote returns an error if the other engines need a node for their quorum, or for its images.
 func (s *Server) mayDemote(ctx context.Context, n *api.Node) error {
-	err := s.Engines.MayLeave(n.Id)
+	err := s.Engines.PrepareToLeave(n.Id)
 	if err == nil {
-		err = s.Images.MayLeave(ctx, n.Id)
+		err = s.Images.PrepareToLeave(ctx, n.Id)
 	}
 	if err != nil {
 		return fmt.Errorf("node %q can't be demoted: %w", n.Name, err)

@@ -18,7 +18,7 @@ import (
 // privateConfigs returns the configs of a stack whose content the caller may not read. It is nil for those who may
 // deploy the stack, as they could read them from a task.
 func (s *Server) privateConfigs(ctx context.Context, v state.View, stack string) *spec.Private {
-	if registry.MayDeploy(v, ca.From(ctx), stack) {
+	if registry.CanDeploy(v, ca.From(ctx), stack) {
 		return nil
 	}
 	return s.drafts().Private(v, stack)

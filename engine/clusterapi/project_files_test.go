@@ -20,7 +20,7 @@ import (
 func (d *desk) declareFolder(digest string) *api.ServiceSpec {
 	d.declare(api.PullNever, "web:1")
 	svc := d.stack.Services[0]
-	svc.Origin, svc.Labels = "compose.yml:2", map[string]string{spec.CorrectedLabel: "2"}
+	svc.Origin, svc.Labels = "compose.yml:2", map[string]string{spec.ComposeSemanticsLabel: "2"}
 	svc.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "conf", Target: "/conf"}}
 	svc.Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Parallelism: "1", OverlapIfUnwritten: true}
 	d.stack.Configs = []*api.ConfigSpec{{Name: "conf/a", Digest: digest}}

@@ -73,7 +73,7 @@ func hasLostRace(err error) bool { return connect.CodeOf(err) == connect.CodeAbo
 
 // allEnginesKnow reports whether all engines are new enough to apply a command.
 func allEnginesKnow(v state.View, c *api.Command) bool {
-	return v.Cluster().GetVersion() >= state.Set(c)
+	return v.Cluster().GetVersion() >= state.RequiredSet(c)
 }
 
 // wholeCluster takes the place of a stack's name for what belongs to no stack.

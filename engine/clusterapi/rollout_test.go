@@ -49,7 +49,7 @@ type rolloutDesk struct{ *desk }
 func newRolloutDesk(t *testing.T, strategy strategyFunc) rolloutDesk {
 	d := rolloutDesk{newDesk(t)}
 	d.world.Now = time.Now().Add(-time.Hour) // handlers read the real clock
-	d.world.Strategy, d.world.Prober, d.Strategy = strategy, simulate.Good{}, strategy
+	d.world.Strategy, d.world.Prober, d.Strategy = strategy, simulate.PassingProber{}, strategy
 	for i, image := range []string{"web:1", "web:2"} {
 		require.NoError(t, d.world.Advance(time.Duration(i)*time.Hour))
 		web := container("web")

@@ -25,7 +25,7 @@ func sleeper(s *api.ServiceSpec) *api.ServiceSpec {
 func newScaleDesk(t *testing.T) *desk {
 	d := newDesk(t)
 	loop := new(scaleloop.Loop)
-	d.Scaling, d.NoteEntered = loop.Describe, loop.NoteEntered
+	d.Scaling, d.NoteTunnel = loop.Describe, loop.NoteTunnel
 	d.must(stackOf("s", sleeper(container("web")), sleeper(container("api")), container("db")))
 	require.NoError(t, d.world.Advance(time.Hour))
 	return d

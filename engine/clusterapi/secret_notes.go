@@ -31,7 +31,7 @@ func createdNote(v state.View, s *api.SecretValue) string {
 func unusedValueNote(v state.View, s *api.SecretValue) string {
 	switch originOf(s) {
 	case setForCluster:
-		return draft.UnappliedSecret(v, s.Name)
+		return draft.LegacySecretAdvice(v, s.Name)
 	case cameWithRelease:
 		return ""
 	}

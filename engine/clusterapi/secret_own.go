@@ -70,7 +70,7 @@ func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
 		return ""
 	}
 	if isLegacySecret(v, name) {
-		return draft.UnappliedSecret(v, name)
+		return draft.LegacySecretAdvice(v, name)
 	}
 	return "`orch secret rotate` gives it a new value"
 }

@@ -79,7 +79,7 @@ func findSecret(v state.View, name string) (*api.SecretValue, error) {
 			return s, nil
 		}
 		if isLegacySecret(v, name) {
-			return nil, connect.NewError(connect.CodeNotFound, errors.New(draft.UnappliedSecret(v, name)))
+			return nil, connect.NewError(connect.CodeNotFound, errors.New(draft.LegacySecretAdvice(v, name)))
 		}
 		return nil, notFound(v, "secret", name)
 	}

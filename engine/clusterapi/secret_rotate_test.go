@@ -165,7 +165,7 @@ func TestRotationThatFails(t *testing.T) {
 	if r.Digest == old || d.View().CurrentSecret("a", "pw").Digest != r.Digest {
 		t.Fatalf("rotated from %s: %v", old, r)
 	}
-	if !d.world.End("a/app.1#2", "wrong password") {
+	if !d.world.EndTask("a/app.1#2", "wrong password") {
 		t.Fatal("a/app.1#2 isn't running")
 	}
 	if err := d.world.Advance(time.Minute); err != nil {

@@ -43,7 +43,7 @@ type LogSource interface {
 // Engines is the cluster's engines, as this engine knows them.
 type Engines interface {
 	Engines() []*api.EngineStatus
-	MayLeave(node string) error
+	PrepareToLeave(node string) error
 	// Unfit returns why engines can't do their work, by node id.
 	Unfit() map[string]string
 	// Failed reports whether this engine's host caused an error, so that the request can be retried
@@ -74,11 +74,11 @@ type Server struct {
 	// Condition, if set, adds the condition of this engine to the response of Info.
 	Condition func(*api.InfoResponse)
 	// Followed, if set, returns how far the nodes have applied the endpoint table.
-	Followed func() state.Followed
+	Followed func() state.NodeProgress
 	// Scaling returns how the count of a service with autoscale is decided. history adds the record of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
-	// NoteEntered keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
-	NoteEntered func(service string)
+	// NoteTunnel keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
+	NoteTunnel func(service string)
 
 	links    links
 	claimsMu sync.Mutex // held from the check of a command's claims until its commit

@@ -49,7 +49,7 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 		version := versions.lookUp(v, t)
 		n := nodeOf(t.NodeId)
 		// This is withReachability without a second lookup of the node.
-		t = status.Known(t, n)
+		t = status.TaskAsShown(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
 		t = wordedWithNote(t, note)
 		if r.Summaries {
@@ -151,7 +151,7 @@ func selectedVolumes(v state.View, r *api.ListTasksRequest, node string) []*api.
 
 // withReachability returns a task, which may be nil, marked as unreachable while its node is down.
 func withReachability(v state.View, t *api.Task) *api.Task {
-	return status.Known(t, v.Node(t.GetNodeId()))
+	return status.TaskAsShown(t, v.Node(t.GetNodeId()))
 }
 
 // runtimeNote returns the note about a task on node n that is ready although Docker is unusable there, or "". Either

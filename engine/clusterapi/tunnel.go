@@ -73,7 +73,7 @@ func (s *Server) openTask(
 		return nil, err
 	}
 	if v.Service(t.ServiceId).GetSpec().GetAutoscale() != nil {
-		s.NoteEntered(t.ServiceId) // keeps it from falling asleep
+		s.NoteTunnel(t.ServiceId) // keeps it from falling asleep
 	}
 	describe := audit.Describe
 	if m.Repeats { // each connection to a forwarded port is a tunnel

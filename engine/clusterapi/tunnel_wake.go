@@ -38,7 +38,7 @@ func (s *Server) wakeFor(ctx context.Context, v state.View, target, purpose stri
 	if err := mayEnter(ctx, v, svc.Id, svc.Spec.Task); err != nil {
 		return err
 	}
-	s.NoteEntered(svc.Id) // keeps it from falling asleep again
+	s.NoteTunnel(svc.Id) // keeps it from falling asleep again
 	if state.IsAsleep(svc) {
 		entry := &api.AuditEntry{Did: "wake", About: "service " + svc.Id, Detail: purpose}
 		audit.Describe(ctx, entry)

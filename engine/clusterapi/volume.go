@@ -142,7 +142,7 @@ func rowStatus(v state.View, row *api.Volume, onDisk *api.HostVolume) *api.Volum
 		Condition: d.Condition, Problem: d.Problem,
 		Unpinned: v.DeclarationOf(row) == state.Unpinned, // it is the same on every node, and ties no task to one
 		Unused:   volume.IsUnused(v, row),
-		Replica:  v.IsReplica(row), // its service can fill it again from its peers
+		Replica:  v.IsReplicaVolume(row), // its service can fill it again from its peers
 	}
 	// Giving up the data is only suggested once its node has been down for longer than a reboot takes.
 	d.SetAdvice(v, status, drain.MayBeLost(v.Node(row.NodeId), time.Now()))

@@ -152,16 +152,16 @@ func TestRequestsAboutVolumes(t *testing.T) {
 
 func TestANodeWithDataIsNotRemoved(t *testing.T) {
 	d := newDiskDesk(t, simulate.New(), map[string]uint32{"a": state.CommandSet})
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"),
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"),
 		`volume "data" of s/db.1; `+"`orch node drain a --volumes` moves it")
 	d.scale(0)
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "`orch volume export s/data`")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "`orch volume export s/data`")
 	require.NoError(t, d.world.SetStack("s", api.StackRemove))
 	require.NoError(t, d.world.Advance(time.Minute))
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "`orch volume rm s/data --node a`")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "`orch volume rm s/data --node a`")
 	_, err := d.remove("s/data", "a")
 	require.NoError(t, err)
-	require.NoError(t, enroll.HoldsVolumes(d.View(), "a"), "the trash doesn't count")
+	require.NoError(t, enroll.CheckNoVolumes(d.View(), "a"), "the trash doesn't count")
 }
 
 func TestALostNodeWithBackups(t *testing.T) {
@@ -170,12 +170,12 @@ func TestALostNodeWithBackups(t *testing.T) {
 	b := &api.Backup{Subject: "s/data", Id: "1", Target: "offsite", Copy: "a"}
 	require.NoError(t, d.world.ChangeBackups(&api.ChangeBackups{Put: []*api.Backup{b}}, nil))
 	require.NoError(t, d.world.NodeDown("a"))
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "run `orch volume recover s/data` first")
-	require.ErrorContains(t, enroll.HoldsVolumes(d.View(), "a"), "join it again under another name")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "run `orch volume recover s/data` first")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "join it again under another name")
 
 	row := proto.CloneOf(d.View().CopyOn("s/data", "a"))
 	row.PerNode = true
 	_, err := d.world.Propose(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{row}}))
 	require.NoError(t, err)
-	require.NoError(t, enroll.HoldsVolumes(d.View(), "a"), "it has to make way for a new node of its name")
+	require.NoError(t, enroll.CheckNoVolumes(d.View(), "a"), "it has to make way for a new node of its name")
 }

@@ -46,11 +46,11 @@ func (p *planner) sendToData(r *schedule.Request, home *place.Home) {
 	if home.Row != nil { // a copy exists already
 		r.Pin = home.Node
 		r.PinWhy = tieOf(home)
-		r.PinIsOptional = home.Loose
+		r.PinIsOptional = home.NodeIsOptional
 	}
 	// A group consists of the slots that share volumes, and so have to run on one node.
-	if home.Group != nil || len(home.Beside) > 0 {
-		r.Together = &schedule.Together{Globals: home.Beside}
+	if home.Group != nil || len(home.Globals) > 0 {
+		r.Together = &schedule.Together{Globals: home.Globals}
 	}
 	if home.Group != nil {
 		r.Together.ID = api.VolumeID(r.Service.Stack, home.Group.Shared[0])
@@ -112,7 +112,7 @@ func (p *planner) claimData(pl placement, node string, hold *api.Phrase) verdict
 	p.neededRows[t.Id] = placed.Keys
 	if pl.svc.Spec.Mode != api.ModeGlobal { // a global slot has its node in its key
 		p.setSlotNode(pl, node)
-		if placed.Found {
+		if placed.TookOverCopy {
 			p.clearAbandoned(pl)
 		}
 	}

@@ -168,7 +168,7 @@ func together(t *rapid.T, v state.View, stack *api.StackSpec) {
 		for _, d := range v.TaskData(task) {
 			id := api.VolumeID("app", d.Name)
 			require.Contains(t, v.CopyOn(id, task.NodeId).GetSlots(), task.SlotId, id)
-			if groups.IsShared(d.Name) && !api.PerTask(d.Name) {
+			if groups.TiesToOneNode(d.Name) && !api.PerTask(d.Name) {
 				if at[id] == "" {
 					at[id] = task.NodeId
 				}
@@ -225,8 +225,8 @@ func (s *contested) Propose(ctx context.Context, c *api.Command) (state.Result, 
 
 type followed struct{}
 
-func (followed) Followed() state.Followed { return state.Everywhere }
-func (followed) News() <-chan struct{}    { return nil }
+func (followed) Followed() state.NodeProgress { return state.Everywhere }
+func (followed) News() <-chan struct{}        { return nil }
 
 func TestARefusedPassIsPlannedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

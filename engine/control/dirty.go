@@ -22,7 +22,7 @@ type Dirty struct {
 	awaitNodes map[string]bool             // are due when the nodes have made progress beyond followed
 	focus      map[string]*reconcile.Focus // which slots their next plans have to read
 
-	followed state.Followed
+	followed state.NodeProgress
 }
 
 // NewDirty returns a set in which these services are due.
@@ -96,7 +96,7 @@ func (d *Dirty) Note(p Pass) {
 
 // noteProgress marks the services that wait for the nodes, if those have made progress: they have applied more of the
 // endpoint table, reported their tasks after a restart, or have other numbers of requests in flight.
-func (d *Dirty) noteProgress(f state.Followed) {
+func (d *Dirty) noteProgress(f state.NodeProgress) {
 	if f.Applied == d.followed.Applied && f.Reports == d.followed.Reports &&
 		maps.Equal(f.InFlight, d.followed.InFlight) {
 		return

@@ -52,7 +52,7 @@ func TestReplicasWaitForDockerOnTheirNodes(t *testing.T) {
 	}
 	setDocker("it is starting", "a", "b", "c")
 	for _, task := range w.State.View().Tasks() {
-		require.True(t, w.End(task.Id, "it disappeared"))
+		require.True(t, w.EndTask(task.Id, "it disappeared"))
 	}
 	require.NoError(t, w.Advance(time.Minute))
 	setDocker("", "a")
@@ -70,7 +70,7 @@ func TestNodesGetReplicasOnceTheyHaveTheImage(t *testing.T) {
 		if task.NodeId == "b" {
 			return simulate.Fate{}
 		}
-		return simulate.Fate{Crash: new(time.Duration), Early: true}
+		return simulate.Fate{Crash: new(time.Duration), CrashesBeforeReady: true}
 	}
 	runWeb(t, w, 3, nil)
 	require.NoError(t, w.Advance(2*time.Minute))

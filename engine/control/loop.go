@@ -16,7 +16,7 @@ import (
 
 // Follower knows how far the nodes have applied the endpoint table.
 type Follower interface {
-	Followed() state.Followed
+	Followed() state.NodeProgress
 	// News has a value when Followed has changed.
 	News() <-chan struct{}
 }

@@ -56,7 +56,7 @@ func TestPreparedJobWaitsForDocker(t *testing.T) {
 // Docker is back and starts the job just before the node hears that the task should move.
 func TestJobThatStartedBeforeItsMoveIsNotRepeated(t *testing.T) {
 	w, report := hungMigration(t)
-	w.Cut("a")
+	w.Disconnect("a")
 	require.NoError(t, w.Advance(5*time.Second))
 	require.False(t, state.Wanted(w.State.View().Task("app/migrate.1#1")))
 	report(func(s *api.TaskStatus) {

@@ -25,7 +25,7 @@ type Pass struct {
 // World is what a pass depends on beside the state.
 type World struct {
 	rollout.World
-	Followed state.Followed
+	Followed state.NodeProgress
 	Focus    map[string]*reconcile.Focus // of earlier passes, by service; it only saves time
 }
 

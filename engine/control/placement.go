@@ -39,7 +39,7 @@ func (q *requestQueue) add(r schedule.Request, pending placement) {
 
 // place chooses nodes for the tasks of all plans, and writes the decisions into the plans. followed only tells reclaim
 // how many connections it cuts by ending a task's drain.
-func (p *planner) place(followed state.Followed) {
+func (p *planner) place(followed state.NodeProgress) {
 	queue := p.collectRequests()
 	if len(queue.requests) == 0 {
 		return

@@ -136,7 +136,7 @@ func TestRestoreLargeSnapshot(t *testing.T) {
 	require.Greater(t, proto.Size(s.View().Release("app", 1)), 128<<10)
 	require.NoError(t, s.View().WriteRaftSnapshot(&got))
 	require.True(t, bytes.Equal(want.Bytes(), got.Bytes()))
-	require.Equal(t, 1, s.View().Declared("app/s1999"))
+	require.Equal(t, 1, s.View().CountRegular("app/s1999"))
 	require.Error(t, state.New().Restore(bytes.NewReader(want.Bytes()[:want.Len()/2])))
 }
 

@@ -22,7 +22,7 @@ import (
 // the lingering tasks that are in their way. It returns the revised decisions: a task that would have stopped its
 // predecessor first waits for that room instead.
 func (p *planner) reclaim(
-	cluster loadedCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.Followed,
+	cluster loadedCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.NodeProgress,
 ) []schedule.Decision {
 	search := roomSearch{requests: requests, decisions: slices.Clone(decisions)}
 	for i, d := range decisions {
@@ -96,7 +96,7 @@ func pinTo(node string, r schedule.Request) schedule.Request {
 
 // makeRoom ends the drain of the lingering tasks of a node that don't fit beside the requests for it. It starts from a
 // node without any of them, and puts back one after the other if all requests still fit then.
-func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.Followed) {
+func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.NodeProgress) {
 	stays := map[string]bool{}
 	// This loadedCluster's TasksOf is empty. The scheduler uses that for the balance, but these requests are pinned.
 	cluster := clusterAfterScaleDown{loadedCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}

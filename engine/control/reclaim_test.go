@@ -43,11 +43,11 @@ func scaleAway(t *testing.T, w *simulate.World, tasks int) {
 	busy := halves(w, "busy", 1)
 	busy.Services[0].Autoscale = &api.AutoscaleSpec{Max: int32(tasks), Policy: "app.star:policy"}
 	runFor(t, w, busy, time.Minute)
-	f := state.Followed{Applied: math.MaxUint64, InFlight: map[string]uint32{}}
+	f := state.NodeProgress{Applied: math.MaxUint64, InFlight: map[string]uint32{}}
 	for _, task := range w.State.View().TasksOf("busy/web") {
 		f.InFlight[task.Id] = 1
 	}
-	w.Followed = func() state.Followed { return f }
+	w.Followed = func() state.NodeProgress { return f }
 	require.NoError(t, simtest.SetScale(w, "busy/web", api.ScaleSleep, 0)) // at an operator's 0, none would linger
 	require.NoError(t, w.Advance(time.Second))
 }
@@ -112,7 +112,7 @@ func TestAnElectionDoesNotKeepATaskFromLingering(t *testing.T) {
 	w := simtest.New()
 	addNodes(t, w, "a")
 	scaleAway(t, w, 1)
-	w.Followed = func() state.Followed { return state.Followed{} } // no node has reported to the new leader
+	w.Followed = func() state.NodeProgress { return state.NodeProgress{} } // no node has reported to the new leader
 	require.NoError(t, w.Advance(20*time.Second))
 	require.True(t, state.IsLingering(w.State.View().Task("busy/web.1#1")))
 }

@@ -59,14 +59,14 @@ func (p *progress) epochOf(s *session) uint64 {
 // Followed returns which epoch of the table is in effect on all nodes that are up, and what is in
 // flight to draining tasks. A node that is up but not connected counts as epoch 0.
 // It drops the nodes that have caught up from progress.unsettled, so that the next call reads fewer.
-func (d *Dispatcher) Followed() state.Followed {
+func (d *Dispatcher) Followed() state.NodeProgress {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.leading {
-		return state.Followed{}
+		return state.NodeProgress{}
 	}
 	v, p := d.Store.View(), &d.progress
-	f := state.Followed{Applied: p.epoch, InFlight: map[string]uint32{}}
+	f := state.NodeProgress{Applied: p.epoch, InFlight: map[string]uint32{}}
 	f.Unreported, f.Reports = d.unreported.get() // Reports is a counter that changes with Unreported
 	for node := range p.unsettled {
 		s := d.sessions[node]

@@ -128,7 +128,7 @@ func (f *fed) disturb(t *rapid.T, node string) {
 		f.deploy(stack, all[:rapid.IntRange(1, 3).Draw(t, "services")]...)
 	case 2:
 		for _, task := range v.TasksOn(node) {
-			f.End(task.Id, "it broke")
+			f.EndTask(task.Id, "it broke")
 		}
 	case 3:
 		for _, task := range v.TasksOn(node) {

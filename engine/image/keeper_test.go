@@ -137,7 +137,7 @@ func TestADemotedEngineIsNoHolder(t *testing.T) {
 	c := newCluster(t)
 	c.store(newLayer(1), c.b, c.c)
 	c.apply(&api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "b", Role: api.RoleAgent}}})
-	if c.a.MayLeave(t.Context(), "c") == nil {
+	if c.a.PrepareToLeave(t.Context(), "c") == nil {
 		t.Error("the last holder may leave")
 	}
 }
@@ -145,13 +145,13 @@ func TestADemotedEngineIsNoHolder(t *testing.T) {
 func TestTheOnlyHolderStays(t *testing.T) {
 	c := newCluster(t)
 	c.store(newLayer(1), c.b)
-	if err := c.a.MayLeave(t.Context(), "b"); err == nil || !strings.Contains(err.Error(), "too few other engines") {
+	if err := c.a.PrepareToLeave(t.Context(), "b"); err == nil || !strings.Contains(err.Error(), "too few other engines") {
 		t.Errorf("the only holder may leave: %v", err)
 	}
-	c.must(c.a.MayLeave(t.Context(), "c"))
+	c.must(c.a.PrepareToLeave(t.Context(), "c"))
 	c.b.dead.Store(true)
-	c.must(c.a.MayLeave(t.Context(), "b"))
+	c.must(c.a.PrepareToLeave(t.Context(), "b"))
 	c.b.dead.Store(false)
 	c.must(c.pass(c.c))
-	c.must(c.a.MayLeave(t.Context(), "b"))
+	c.must(c.a.PrepareToLeave(t.Context(), "b"))
 }

@@ -120,7 +120,7 @@ func (s NodeService) Rejoin(
 	if !m.Serving() {
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("it does not lead"))
 	}
-	if err := m.MayLeave(id); err != nil { // the others must have a quorum without it
+	if err := m.PrepareToLeave(id); err != nil { // the others must have a quorum without it
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	m.changing.Lock()

@@ -7,10 +7,10 @@ import (
 	"orch/engine/membership/quorum"
 )
 
-// MayLeave implements clusterapi.Engines. It returns an error if the other engines would have no quorum
+// PrepareToLeave implements clusterapi.Engines. It returns an error if the other engines would have no quorum
 // without a node. A new leader first waits a moment for their announcements. If the node is the leader itself, it
 // hands over while it is still an engine, as the election may need its vote, and the error says to ask its successor.
-func (m *Member) MayLeave(node string) (err error) {
+func (m *Member) PrepareToLeave(node string) (err error) {
 	// This ends once the leader is no longer new, so it needs no deadline, and can't fail.
 	_ = pollUntil(context.Background(), func() bool {
 		err = quorum.Removal(node, m.Store.View().Nodes(), m.servers(), m.announcements.forQuorum(), time.Now())
@@ -36,8 +36,8 @@ func (errHandingOver) Again() bool { return true }
 // goneTimeout is the time limit for removing an engine from raft's servers.
 const goneTimeout = 10 * time.Second
 
-// Gone returns once an engine is no longer one of raft's servers.
-func (m *Member) Gone(ctx context.Context, node string) error {
+// AwaitRemoval returns once an engine is no longer one of raft's servers.
+func (m *Member) AwaitRemoval(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, goneTimeout)
 	defer cancel()
 	return pollUntil(ctx, func() bool { return !m.isServer(node) })

@@ -40,7 +40,7 @@ func fixedFilters(r Request) []filter {
 		filters = append(filters, planeFilter)
 	}
 	// A node that doesn't report its networks or volumes passes the next two kinds of filters.
-	for _, name := range r.External {
+	for _, name := range r.ExternalNetworks {
 		filters = append(filters, func(c *candidate) *api.Phrase {
 			if !spec.MayHaveNetwork(c.Node, name) {
 				return phrase.HasNoNetwork(name)
@@ -150,7 +150,7 @@ func platformFilter(t *api.TaskSpec) filter {
 
 // isolationFilter rejects nodes that can't connect to their containers.
 func isolationFilter(c *candidate) *api.Phrase {
-	why := spec.Isolated(c.Node)
+	why := spec.WhyIsolated(c.Node)
 	if why == "" {
 		return nil
 	}

@@ -27,9 +27,9 @@ type Request struct {
 	// FallbackNode is the id of a node that is accepted even if it is drained or paused, but only if no other one fits.
 	FallbackNode string
 
-	Networked       bool     // the task needs networks across hosts
-	External        []string // networks that must be on the node
-	ExternalVolumes []string // volumes that must be on the node
+	Networked        bool     // the task needs networks across hosts
+	ExternalNetworks []string // networks that must be on the node
+	ExternalVolumes  []string // volumes that must be on the node
 	// Unfit returns why the task's volumes rule a node out, by its id, or nil. It may be nil. A batch of requests
 	// uses the first one's.
 	Unfit func(node string) *api.Phrase
@@ -55,11 +55,11 @@ type Request struct {
 func NewRequest(v state.View, stack *api.StackSpec, svc *api.Service, t *api.Task, now time.Time) Request {
 	return Request{
 		Task: t, Service: svc, Stack: stack,
-		Spec:            cmp.Or(v.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
-		Networked:       len(v.AttachedTo(svc.Id, t.Version)) > 0,
-		External:        v.ExternalNetworks(svc.Id, t.Version),
-		ExternalVolumes: v.ExternalVolumes(t),
-		FailuresAfter:   now.Add(-failureMemory),
+		Spec:             cmp.Or(v.Version(svc.Id, t.Version).GetTask(), svc.Spec.GetTask()),
+		Networked:        len(v.AttachedTo(svc.Id, t.Version)) > 0,
+		ExternalNetworks: v.ExternalNetworks(svc.Id, t.Version),
+		ExternalVolumes:  v.ExternalVolumes(t),
+		FailuresAfter:    now.Add(-failureMemory),
 	}
 }
 

@@ -116,7 +116,7 @@ func (p *placer) roomFor(g *Together) filter {
 
 // whyUnsuitable returns why the constraints or the platforms of a service rule a node out, or nil.
 func whyUnsuitable(svc *api.ServiceSpec, c *candidate) *api.Phrase {
-	if constraint := spec.Fails(svc, c.Node); constraint != "" {
+	if constraint := spec.FailedConstraint(svc, c.Node); constraint != "" {
 		return phrase.FailsForGroup(constraint, svc.Name)
 	}
 	return platformFilter(svc.Task)(c)

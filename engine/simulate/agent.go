@@ -108,7 +108,7 @@ func (a *agent) stopOverdue(w *World) {
 	}
 	for _, t := range w.State.View().TasksOn(a.nodeID) {
 		if t.Deadline != nil && w.Now.After(t.Deadline.AsTime()) {
-			w.End(t.Id, "its node stopped it at the job's timeout")
+			w.EndTask(t.Id, "its node stopped it at the job's timeout")
 		}
 	}
 }

@@ -63,7 +63,7 @@ func Ahead(
 		if ro := after.Rollout(svc.RolloutId); ro != nil && ro.Release == r.Release {
 			planned := plannedRollout(after, ro, w.Now)
 			// A service that is scaled to 0 loses its last task on purpose, so that isn't shown as downtime.
-			planned.Down = forecast.hadDowntime[svc.Id] && after.Declared(svc.Id) > 0
+			planned.Down = forecast.hadDowntime[svc.Id] && after.CountRegular(svc.Id) > 0
 			rollouts = append(rollouts, planned)
 		}
 	}

@@ -10,13 +10,13 @@ import (
 // Fate is how a task behaves. With the zero value it is ready at once and stays so. World.Fate
 // gives each task its own, Break applies to images.
 type Fate struct {
-	Start    time.Duration  // from its start until it is ready
-	Never    bool           // it starts, but is never ready
-	Sick     *time.Duration // how long after it was ready it becomes unhealthy
-	Crash    *time.Duration // how long after it was ready it exits with code 1
-	Early    bool           // Crash happens at once, before it is ready
-	Output   string         // what it prints when its image is broken; see Break
-	Response                // to requests, if the Play has a load for its service
+	Start              time.Duration  // from its start until it is ready
+	NeverReady         bool           // it starts, but is never ready
+	UnhealthyAfter     *time.Duration // how long after it was ready it becomes unhealthy
+	Crash              *time.Duration // how long after it was ready it exits with code 1
+	CrashesBeforeReady bool           // Crash happens at once, before it is ready
+	Output             string         // what it prints when its image is broken; see Break
+	Response                          // to requests, if the Play has a load for its service
 }
 
 func (w *World) fate(t *api.Task) Fate {
@@ -42,11 +42,11 @@ func (f Fate) due(st *api.TaskStatus, now time.Time) (at time.Time) {
 	}
 	switch {
 	case st.State == api.TaskState_TASK_STATE_STARTING && st.StartedAt != nil:
-		if f.Start > 0 && !f.Never {
+		if f.Start > 0 && !f.NeverReady {
 			consider(st.StartedAt.AsTime().Add(f.Start))
 		}
 	case st.State == api.TaskState_TASK_STATE_RUNNING && st.ReadySince != nil:
-		for _, d := range []*time.Duration{f.Crash, f.Sick} {
+		for _, d := range []*time.Duration{f.Crash, f.UnhealthyAfter} {
 			if d != nil {
 				consider(st.ReadySince.AsTime().Add(*d))
 			}

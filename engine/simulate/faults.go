@@ -23,8 +23,8 @@ type breakage struct {
 // Hold("app/web.1", RUNNING) leaves them starting. It is unrelated to api.Task.Hold, which the engine sets.
 func (w *World) Hold(prefix string, before api.TaskState) { w.holds[prefix] = before }
 
-// Release ends a Hold.
-func (w *World) Release(prefix string) {
+// EndHold ends a Hold.
+func (w *World) EndHold(prefix string) {
 	delete(w.holds, prefix)
 	w.giveAllTurns()
 }
@@ -75,9 +75,9 @@ func (w *World) failBroken(t *api.Task, st *api.TaskStatus, image string) *api.T
 // HostFault makes a node's host keep tasks from starting, until it is called with an empty message.
 func (w *World) HostFault(node, message string) { w.hostFaults[w.nodeID(node)] = message }
 
-// End ends a running task: completed with an empty message, else failed. It reports whether there
+// EndTask ends a running task: completed with an empty message, else failed. It reports whether there
 // is such a task.
-func (w *World) End(task, message string) bool {
+func (w *World) EndTask(task, message string) bool {
 	return w.changeActual(task, func(st *api.TaskStatus) *api.TaskStatus {
 		if message == "" {
 			return w.withState(st, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")

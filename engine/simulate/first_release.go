@@ -13,7 +13,7 @@ import (
 // its result: "succeeded after 10s", or what keeps it from ending. All tasks work; jobs succeed.
 func First(from Source) (events []string, result string, err error) {
 	w := New()
-	w.JobsEnd, w.Prober = true, Good{}
+	w.JobsEnd, w.Prober = true, PassingProber{}
 	const plenty = 1 << 50
 	host := &api.Node{Id: "host", Facts: &api.NodeFacts{
 		Hostname: "host", Os: "linux", Arch: "amd64", CpusMilli: plenty, Memory: plenty,

@@ -77,7 +77,7 @@ func (w *World) startAgent(n *api.Node) {
 
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
-	w.Cut(name)
+	w.Disconnect(name)
 	// Its host may have reported the same volumes under a new id. This only queues the reports, so they are evaluated
 	// after the change below.
 	w.replayReports()
@@ -136,8 +136,8 @@ func (w *World) Rebalance() ([]*api.Move, error) {
 	return moves, err
 }
 
-// Has reports whether a node of that name is in the cluster, and whether it is disconnected.
-func (w *World) Has(name string) (known, down bool) {
+// NodeState reports whether a node of that name is in the cluster, and whether it is disconnected.
+func (w *World) NodeState(name string) (known, down bool) {
 	a := w.agents[w.nodeID(name)]
 	return a != nil, a != nil && a.isDisconnected
 }

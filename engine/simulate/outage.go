@@ -23,7 +23,7 @@ func (w *World) DockerStops(node string) error {
 	v := w.State.View()
 	for _, t := range v.TasksOn(w.nodeID(node)) {
 		if isContainer(v, t) && w.agents[t.NodeId].actual[t.Id].GetStartedAt() != nil {
-			w.End(t.Id, "exited with code 255")
+			w.EndTask(t.Id, "exited with code 255")
 		}
 	}
 	return w.DockerHangs(node)

@@ -17,7 +17,7 @@ import (
 func newPlanWorld(v state.View, s rollout.Strategy, now time.Time) *World {
 	w := fork(v, now)
 	w.Strategy = s
-	w.Prober = Good{}
+	w.Prober = PassingProber{}
 	w.JobsEnd = true // the tasks of jobs succeed as soon as they run
 	w.Quick = true   // agents only report the last state that a task reaches at one instant
 	w.skipsServingTasks = true
@@ -28,12 +28,12 @@ func newPlanWorld(v state.View, s rollout.Strategy, now time.Time) *World {
 	return w
 }
 
-// Good is a Prober whose probes always succeed.
-type Good struct{}
+// PassingProber is a Prober whose probes always succeed.
+type PassingProber struct{}
 
 // Probe implements rollout.Prober. A probe that counts requests finds a million, so that no strategy waits for more
 // traffic or skips a step for lack of it.
-func (Good) Probe(_ string, request rollout.ProbeOf) *api.Sample {
+func (PassingProber) Probe(_ string, request rollout.ProbeOf) *api.Sample {
 	if request.Probe.GetType() == api.ProbeCount {
 		return &api.Sample{Ok: true, Requests: 1e6, OldRequests: 1e6}
 	}

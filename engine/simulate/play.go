@@ -36,8 +36,8 @@ type Play struct {
 	Measure, MeasureValue Measure
 	// Signals are those that an operator sends a minute after a rollout began to wait for them; All
 	// sends any.
-	Signals []string
-	All     bool
+	Signals         []string
+	SendsAllSignals bool
 	// Down is when nodes go down, by name: how long after the release began, or, if negative, once
 	// its first new task is ready.
 	Down map[string]time.Duration

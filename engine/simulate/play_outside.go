@@ -41,7 +41,7 @@ func (r *playRun) sendSignals() (nextDue time.Time, err error) {
 		if op == nil {
 			continue
 		}
-		if !r.play.All && !slices.Contains(r.play.Signals, op.Text) {
+		if !r.play.SendsAllSignals && !slices.Contains(r.play.Signals, op.Text) {
 			continue // the operator never sends this one
 		}
 		if due := op.BegunAt.AsTime().Add(signalAfter); r.world.Now.Before(due) {

@@ -106,7 +106,7 @@ func (r *recorder) addNotifications(v state.View, d state.Delta) {
 func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service, expected *expectedReplicas) {
 	declared := map[string]bool{} // ids of slots
 	for _, slot := range v.SlotsOf(svc.Id) {
-		if state.Declared(slot) {
+		if state.IsRegular(slot) {
 			declared[slot.Id] = true
 		}
 	}

@@ -62,7 +62,7 @@ func (s *serviceScaler) readState(w *World) {
 func (s *serviceScaler) decide(r *playRun, probers scale.Probers) (err error) {
 	// NotDown is the reason why the service may not scale down now. If that is a node that has gone down, it expires
 	// after a while without any entry in the log, so the cached situation has to be read again.
-	if s.situation.NotDown != "" && r.world.State.View().NodesDown() > 0 {
+	if s.situation.WhyNotDown != "" && r.world.State.View().NodesDown() > 0 {
 		s.readState(r.world)
 	}
 	s.situation.ProbedBy = probers[s.id] // a service stays awake while another one's policy probes it

@@ -54,21 +54,21 @@ func TestFates(t *testing.T) {
 		"well": {simulate.Fate{}, "succeeded", 20 * time.Second, ""},
 		"slow": {simulate.Fate{Start: 30 * time.Second}, "succeeded", 80 * time.Second, ""},
 		"never ready": {
-			simulate.Fate{Never: true}, "rolled_back", 310 * time.Second, "waits for its first good health check",
+			simulate.Fate{NeverReady: true}, "rolled_back", 310 * time.Second, "waits for its first good health check",
 		},
 		"crash": {
-			simulate.Fate{Crash: d(0), Early: true}, "rolled_back", 10 * time.Second, "exited with code 1",
+			simulate.Fate{Crash: d(0), CrashesBeforeReady: true}, "rolled_back", 10 * time.Second, "exited with code 1",
 		},
 		"crash later": {
 			simulate.Fate{Crash: d(8 * time.Second)}, "rolled_back", 18 * time.Second, "exited with code 1",
 		},
 		"crash too late": {simulate.Fate{Crash: d(time.Hour)}, "succeeded", 20 * time.Second, ""},
 		"sick, then crash": {
-			simulate.Fate{Sick: d(8 * time.Second), Crash: d(30 * time.Second)},
+			simulate.Fate{UnhealthyAfter: d(8 * time.Second), Crash: d(30 * time.Second)},
 			"rolled_back", 40 * time.Second, "exited with code 1",
 		},
 		"sick": {
-			simulate.Fate{Sick: d(8 * time.Second)}, "rolled_back", 320 * time.Second, "its health check fails",
+			simulate.Fate{UnhealthyAfter: d(8 * time.Second)}, "rolled_back", 320 * time.Second, "its health check fails",
 		},
 	} {
 		p := newPlay()
@@ -180,7 +180,7 @@ func TestPlayRepeats(t *testing.T) {
 		s.Services = append(s.Services, worker)
 	}
 	twoServicesPaused.Fate = func(_ *api.Task, is simulate.Version, _ bool) simulate.Fate {
-		return simulate.Fate{Never: is == simulate.NewVersion}
+		return simulate.Fate{NeverReady: is == simulate.NewVersion}
 	}
 
 	for name, p := range map[string]*simulate.Play{"nodes": twoNodesDown, "services": twoServicesPaused} {

@@ -92,7 +92,7 @@ func newReplayer(r Replay) *replayer {
 func (p *replayer) serve(i int) {
 	now, end := intervalStart(p.Load, i), intervalEnd(p.Load, i)
 	rate := float64(p.Load.Requests[i])
-	if p.out.Last == 0 && p.situation.Sleeps() && rate > 0 {
+	if p.out.Last == 0 && p.situation.CanSleep() && rate > 0 {
 		p.changeCount(&api.ScaleChange{Kind: api.ScaleWake, To: 1, ReasonPhrase: phrase.ScaleReplayed}, now)
 	}
 	for now.Before(end) { // in parts, as tasks may get ready within the interval

@@ -25,8 +25,8 @@ func (w *World) Reboot(name string) {
 	w.RestartAgent(name)
 }
 
-// Cut disconnects a node before the leader notices; NodeDown is when it does. NodeUp ends either.
-func (w *World) Cut(name string) { w.agents[w.nodeID(name)].isDisconnected = true }
+// Disconnect disconnects a node before the leader notices; NodeDown is when it does. NodeUp ends either.
+func (w *World) Disconnect(name string) { w.agents[w.nodeID(name)].isDisconnected = true }
 
 // reconnect starts a new session: what was on its way is lost, and the agent gets its orders again.
 func (a *agent) reconnect(w *World) {

@@ -110,9 +110,9 @@ func (s taskStep) afterStarting() *api.TaskStatus {
 	fate := w.fate(s.task)
 	isStillStarting := fate.Start > 0 && !w.hasElapsed(fate.Start, s.current.StartedAt)
 	switch {
-	case fate.Crash != nil && fate.Early:
+	case fate.Crash != nil && fate.CrashesBeforeReady:
 		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
-	case fate.Never || isStillStarting:
+	case fate.NeverReady || isStillStarting:
 		return ensureNotReady(s.current, startingMessage)
 	case s.task.Console != nil:
 		return s.current // a console is never ready
@@ -133,7 +133,7 @@ func (s taskStep) afterRunning() *api.TaskStatus {
 	switch {
 	case fate.Crash != nil && w.hasElapsed(*fate.Crash, s.current.ReadySince):
 		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
-	case fate.Sick != nil && w.hasElapsed(*fate.Sick, s.current.ReadySince):
+	case fate.UnhealthyAfter != nil && w.hasElapsed(*fate.UnhealthyAfter, s.current.ReadySince):
 		return ensureNotReady(s.current, unhealthyMessage)
 	case isJob && w.JobsEnd:
 		return w.withState(s.current, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")

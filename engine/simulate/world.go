@@ -47,7 +47,7 @@ type World struct {
 	Fate func(*api.Task) Fate
 	// Followed returns how far the nodes have applied the endpoint table; nil: they apply it at
 	// once.
-	Followed func() state.Followed
+	Followed func() state.NodeProgress
 	// CommandSet is the cluster's; 0: the newest.
 	CommandSet uint32
 	// Entries is how many entries were committed.

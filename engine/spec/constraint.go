@@ -163,10 +163,10 @@ func (t term) holds(n *api.Node) bool {
 }
 
 // Fits reports whether n satisfies all constraints of a service.
-func Fits(s *api.ServiceSpec, n *api.Node) bool { return Fails(s, n) == "" }
+func Fits(s *api.ServiceSpec, n *api.Node) bool { return FailedConstraint(s, n) == "" }
 
-// Fails returns the first constraint of a service that n doesn't satisfy, or "".
-func Fails(s *api.ServiceSpec, n *api.Node) string {
+// FailedConstraint returns the first constraint of a service that n doesn't satisfy, or "".
+func FailedConstraint(s *api.ServiceSpec, n *api.Node) string {
 	for _, text := range s.GetPlacement().GetConstraints() {
 		if c, err := ParseConstraint(text); err != nil || !c.Holds(n) {
 			return text

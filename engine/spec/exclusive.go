@@ -8,10 +8,10 @@ import (
 	"orch/engine/api"
 )
 
-// Exclusive returns the resource that a task needs to itself, so that its successor must not run
+// WhyExclusive returns the resource that a task needs to itself, so that its successor must not run
 // beside it: `it writes to volume "data"`; or "" if it can share all it uses. Fixed ports don't
 // count: with those a second task could not even start.
-func Exclusive(t *api.TaskSpec) string {
+func WhyExclusive(t *api.TaskSpec) string {
 	for _, m := range t.GetMounts() {
 		switch {
 		case !IsExclusive(m):
@@ -39,10 +39,10 @@ func IsExclusive(m *api.Mount) bool {
 	return m.Type == api.MountVolume || !isShareable(m.Source)
 }
 
-// KeepsAll reports whether a policy, which may be nil, could never replace a task of a service: its order is
+// LetsNoTaskStop reports whether a policy, which may be nil, could never replace a task of a service: its order is
 // stop-first, but min_available lets no task stop. It is false for a policy that names a strategy, and so has
 // ParamsJson, because only the strategy knows how it replaces tasks.
-func KeepsAll(s *api.ServiceSpec, r *api.RolloutPolicy) bool {
+func LetsNoTaskStop(s *api.ServiceSpec, r *api.RolloutPolicy) bool {
 	if r.GetOrder() != api.OrderStopFirst || r.ParamsJson != "" || r.MinAvailable == "" {
 		return false
 	}

@@ -6,8 +6,8 @@ import (
 	"orch/engine/api"
 )
 
-// Tag returns an image's name without its digest: "nginx:1" for "nginx:1@sha256:...".
-func Tag(image string) string {
+// WithoutDigest returns an image's name without its digest: "nginx:1" for "nginx:1@sha256:...".
+func WithoutDigest(image string) string {
 	name, _, _ := strings.Cut(image, "@")
 	return name
 }
@@ -48,7 +48,7 @@ func PreviousImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 			continue
 		}
 		image := running.Task.GetImage()
-		if Tag(image) == svc.Task.Image && (found == "" || running.Name == svc.Name) {
+		if WithoutDigest(image) == svc.Task.Image && (found == "" || running.Name == svc.Name) {
 			found = image
 		}
 	}
@@ -61,5 +61,5 @@ func ShortImage(image string) string {
 	if strings.HasPrefix(image, "build:") && !strings.Contains(image, "@sha256:") {
 		return image
 	}
-	return Tag(image)
+	return WithoutDigest(image)
 }

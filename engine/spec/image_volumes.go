@@ -14,8 +14,8 @@ import (
 // A task with keep_image_volumes gets an ordinary volume for each VOLUME of its images at which it mounts nothing. So
 // that data has all the guards of other volumes, and a rollback finds the mounts in its release.
 
-// KeptPaths returns the paths at which a task has such volumes.
-func KeptPaths(t *api.TaskSpec) (paths []string) {
+// ImageVolumePaths returns the paths at which a task has such volumes.
+func ImageVolumePaths(t *api.TaskSpec) (paths []string) {
 	for _, m := range t.GetMounts() {
 		if m.FromImage {
 			paths = append(paths, m.Target)
@@ -24,17 +24,17 @@ func KeptPaths(t *api.TaskSpec) (paths []string) {
 	return paths
 }
 
-// WithoutImageVolumes returns the edit by which a service does without such volumes.
-func WithoutImageVolumes(svc *api.ServiceSpec) string {
-	if HasComposeSemantics(svc) || IsFromComposeFile(svc) {
+// ImageVolumesOptOut returns the edit by which a service does without such volumes.
+func ImageVolumesOptOut(svc *api.ServiceSpec) string {
+	if HasComposeSemantics(svc) || HasYAMLOrigin(svc) {
 		return "add `x-orch-keep-image-volumes: false` to the service"
 	}
 	return "set keep_image_volumes = False"
 }
 
-// KeepPaths makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
+// SetImageVolumes makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
 // whether that has changed anything; if so, the stack has to be normalized again.
-func KeepPaths(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {
+func SetImageVolumes(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {
 	var wanted []string
 	for _, p := range paths {
 		p = path.Clean(p)
@@ -49,7 +49,7 @@ func KeepPaths(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (chan
 		}
 	}
 	for _, p := range wanted {
-		if !slices.Contains(KeptPaths(svc.Task), p) {
+		if !slices.Contains(ImageVolumePaths(svc.Task), p) {
 			addImageVolume(stack, svc, p)
 			changed = true
 		}
@@ -117,7 +117,7 @@ func UnmountedDataHint(stack *api.StackSpec, svc *api.ServiceSpec, paths []strin
 		return ""
 	}
 	advice := ": mount a volume there, or tmpfs() if it may be lost"
-	if IsFromComposeFile(stack) {
+	if HasYAMLOrigin(stack) {
 		advice = ", as an earlier version of orch deployed it; the next change of the service's image or environment " +
 			"gives it a volume, and asks before it deletes the present data"
 	}

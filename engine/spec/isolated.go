@@ -7,8 +7,8 @@ import (
 	"orch/engine/api"
 )
 
-// Isolated returns why a node can't connect to its containers, or "" if it can.
-func Isolated(n *api.Node) string { return Runtime(n, api.RuntimeDocker).GetIsolated() }
+// WhyIsolated returns why a node can't connect to its containers, or "" if it can.
+func WhyIsolated(n *api.Node) string { return Runtime(n, api.RuntimeDocker).GetIsolated() }
 
 // HasNetworkCheck reports whether a task or one of its sidecars has a health check that connects to its container.
 func HasNetworkCheck(t *api.TaskSpec) bool {

@@ -63,7 +63,7 @@ func TestWhichConfigsArePrivate(t *testing.T) {
 func TestAFileOfUnknownModeIsPrivateUntilItChanges(t *testing.T) {
 	old, next := withConfig("c", "/c", 0o444, "text-1"), withConfig("c", "/c", 0o644, "text-2")
 	old.Labels = map[string]string{spec.ComposeLabel: "s"}
-	next.Labels, next.Services[0].Labels = old.Labels, map[string]string{spec.CorrectedLabel: "2"}
+	next.Labels, next.Services[0].Labels = old.Labels, map[string]string{spec.ComposeSemanticsLabel: "2"}
 	private := spec.NewPrivate().Add(old).Add(next)
 	require.True(t, private.Has(old.Configs[0]))
 	require.False(t, private.Has(next.Configs[0]))

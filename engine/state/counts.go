@@ -22,14 +22,14 @@ var (
 )
 
 var declaredSlots = rows.NewCount(schema, slotTable, func(slot *api.Slot) string {
-	if !Declared(slot) {
+	if !IsRegular(slot) {
 		return ""
 	}
 	return slot.ServiceId
 })
 
-// Declared returns the number of a service's slots that are Declared.
-func (v View) Declared(service string) int { return v.db.Count(declaredSlots, service) }
+// CountRegular returns the number of a service's slots that are Declared.
+func (v View) CountRegular(service string) int { return v.db.Count(declaredSlots, service) }
 
 func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
 

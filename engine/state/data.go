@@ -27,7 +27,7 @@ func (v View) DataOf(service, version string) []spec.Data {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return spec.DataOf(r.Spec, foldersOf(r.Spec), svc.Name, task)
 	}
-	stack := v.Declaring(svc, task)
+	stack := v.FindDeclaringStack(svc, task)
 	return spec.DataOf(stack, foldersOf(v.declaringFolders(svc, task, stack)), svc.Name, task)
 }
 

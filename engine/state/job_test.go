@@ -136,7 +136,7 @@ func TestScheduleChangedAt(t *testing.T) {
 // While an older engine may lead, only the schedules that it can run are accepted.
 func TestCommandSetOfSchedules(t *testing.T) {
 	for text, want := range map[string]uint32{"": 3, "*/5 3 1,15 * 0-6": 3, "0 3 * * 7": 11, "@daily": 11} {
-		if got := state.Set(schedule(0, text)); got != want {
+		if got := state.RequiredSet(schedule(0, text)); got != want {
 			t.Errorf("%q needs set %d, want %d", text, got, want)
 		}
 	}

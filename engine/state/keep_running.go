@@ -30,7 +30,7 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 		return 0
 	}
 	if svc.Spec.Mode == api.ModeGlobal { // it has become global since, and so has slots but no count
-		return int32(v.Declared(svc.Id))
+		return int32(v.CountRegular(svc.Id))
 	}
 	return Replicas(svc)
 }

@@ -25,7 +25,7 @@ func (v View) IsOutgoing(t *api.Task) bool {
 		return false
 	}
 	svc := v.Service(t.ServiceId)
-	return svc.Removed || t.Version != svc.Version || v.Mismatch(t) != ""
+	return svc.Removed || t.Version != svc.Version || v.MismatchedVolume(t) != ""
 }
 
 // goesBackWithData reports whether a release takes data back, and so changes the version or the data of any task of the

@@ -39,7 +39,7 @@ func (v View) MinAvailable(svc *api.Service, n int) int {
 // don't. A slot whose tasks an operation on volumes is about to stop doesn't serve.
 func (v View) Peers(service string, except []string) (serving, out []string) {
 	for slot, tasks := range v.SlotTasks(service) {
-		if !Declared(slot) || slices.Contains(except, slot.Id) {
+		if !IsRegular(slot) || slices.Contains(except, slot.Id) {
 			continue
 		}
 		serves := StandingOf(slot, tasks, v.Node).Serving == ServingOnUpNode
@@ -53,8 +53,8 @@ func (v View) Peers(service string, except []string) (serving, out []string) {
 	return serving, out
 }
 
-// IsReplica reports whether a row's stack declares that its service can fill it again from its peers.
-func (v View) IsReplica(row *api.Volume) bool { return v.replicaSpec(row) != nil }
+// IsReplicaVolume reports whether a row's stack declares that its service can fill it again from its peers.
+func (v View) IsReplicaVolume(row *api.Volume) bool { return v.replicaSpec(row) != nil }
 
 // replicaSpec returns the declaration of a row that is a replica, or nil.
 func (v View) replicaSpec(row *api.Volume) *api.VolumeSpec {

@@ -49,11 +49,11 @@ func (v View) hasNewVersionWorked(r *api.Rollout) bool {
 func (v View) servesEverywhere(svc *api.Service, version string) bool {
 	serves := func(t *api.Task) bool { return t.Version == version && Serving(t) }
 	for slot, tasks := range v.SlotTasks(svc.GetId()) {
-		if Declared(slot) && !slices.ContainsFunc(tasks, serves) {
+		if IsRegular(slot) && !slices.ContainsFunc(tasks, serves) {
 			return false
 		}
 	}
-	return v.Declared(svc.GetId()) > 0
+	return v.CountRegular(svc.GetId()) > 0
 }
 
 // markTurningPoint ends the open op of r, a copy of a rollout's row, with the reason that it is being rolled back.
@@ -99,7 +99,7 @@ func (w *writer) revertService(r *api.Rollout) {
 // reads.
 func mayGiveUpRollback(r *api.Rollout) bool {
 	isRollingBack := r.Phase == api.PhaseRollback && r.Outcome == ""
-	return isRollingBack && r.HasRun && spec.Exclusive(r.To.GetTask()) != ""
+	return isRollingBack && r.HasRun && spec.WhyExclusive(r.To.GetTask()) != ""
 }
 
 // giveUpRollback gives up the rollback of r, which the caller has copied: its service returns to the new version. The

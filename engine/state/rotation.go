@@ -26,8 +26,8 @@ const (
 	Draining                 // it gets no new connections, and finishes in-flight ones
 )
 
-// Followed is how far the nodes have applied the endpoint table, and what they have yet to report.
-type Followed struct {
+// NodeProgress is how far the nodes have applied the endpoint table, and what they have yet to report.
+type NodeProgress struct {
 	Applied  uint64            // the epoch that every node which is up has applied
 	InFlight map[string]uint32 // connections and requests to draining tasks, from all nodes
 
@@ -40,7 +40,7 @@ type Followed struct {
 type Unreported map[string]map[string]bool
 
 // HasReported reports whether a task's status was confirmed by its node's current session.
-func (f Followed) HasReported(t *api.Task) bool {
+func (f NodeProgress) HasReported(t *api.Task) bool {
 	unreported, hasUnreported := f.Unreported[t.NodeId]
 	if !hasUnreported {
 		return true
@@ -52,7 +52,7 @@ func (f Followed) HasReported(t *api.Task) bool {
 }
 
 // Everywhere is the Followed of a cluster whose nodes apply each epoch at once.
-var Everywhere = Followed{Applied: math.MaxUint64}
+var Everywhere = NodeProgress{Applied: math.MaxUint64}
 
 // RotationOf returns the rotation of a task; nil is Out.
 func RotationOf(t *api.Task) Rotation {

@@ -89,8 +89,8 @@ func (v View) WakingKey(service string) string {
 	return cmp.Or(key, "1")
 }
 
-// IsSleeping reports whether a slot is only removed until its service wakes. It keeps its volumes meanwhile.
-func (v View) IsSleeping(slot *api.Slot) bool {
+// IsSlotAsleep reports whether a slot is only removed until its service wakes. It keeps its volumes meanwhile.
+func (v View) IsSlotAsleep(slot *api.Slot) bool {
 	return slot.Removed && IsAsleep(v.Service(slot.ServiceId)) && slot.Key == v.WakingKey(slot.ServiceId)
 }
 
@@ -116,7 +116,7 @@ func isPlaced(t *api.Task) bool { return t.NodeId != "" }
 func (v View) hasPlacedFirstCount(svc *api.Service) bool {
 	placed := map[string]bool{}
 	for t := range v.EachTaskOf(svc.Id) {
-		if isPlaced(t) && Declared(v.Slot(t.SlotId)) {
+		if isPlaced(t) && IsRegular(v.Slot(t.SlotId)) {
 			placed[t.SlotId] = true
 		}
 		if len(placed) >= int(svc.Spec.Replicas) {

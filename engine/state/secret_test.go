@@ -135,7 +135,7 @@ func TestCommandSetOfSecrets(t *testing.T) {
 		{&api.PutRelease{Release: command}, 11},
 		{&api.PutRelease{Release: file, Secrets: []*api.SecretValue{{Name: "pw", Replaces: "d"}}}, 5},
 	} {
-		if got := state.Set(&api.Command{Kind: &api.Command_PutRelease{PutRelease: c.put}}); got != c.want {
+		if got := state.RequiredSet(&api.Command{Kind: &api.Command_PutRelease{PutRelease: c.put}}); got != c.want {
 			t.Errorf("%v is of set %d, want %d", c.put, got, c.want)
 		}
 	}

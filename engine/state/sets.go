@@ -11,10 +11,10 @@ import (
 // CommandSet is the newest command set that this binary knows.
 const CommandSet = api.CommandSet
 
-// Set returns the command set that every voter has to know before c may be proposed: compare it
+// RequiredSet returns the command set that every voter has to know before c may be proposed: compare it
 // with Cluster.version. A command without a kind, or of an unknown one, belongs to a set that no
 // engine knows.
-func Set(c *api.Command) uint32 { return SetBeyond(c, 1) }
+func RequiredSet(c *api.Command) uint32 { return SetBeyond(c, 1) }
 
 // SetBeyond returns the greater of Set(c) and known. It only looks at the fields that are newer than known, so at none
 // in a cluster that is up to date.

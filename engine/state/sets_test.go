@@ -79,7 +79,7 @@ func TestSets(t *testing.T) {
 	} {
 		for _, text := range commands {
 			c := parse(t, &api.Command{}, text)
-			if got := state.Set(c); got != want {
+			if got := state.RequiredSet(c); got != want {
 				t.Errorf("%s: set %d, want %d", text, got, want)
 			}
 			for known := uint32(1); known <= state.CommandSet; known++ {
@@ -107,7 +107,7 @@ func TestUpgradesKeepGoing(t *testing.T) {
 		3: {Kind: &api.Command_SetNode{SetNode: node}},
 	} {
 		c.Audit = simtest.Full(&api.AuditEntry{})
-		if got := state.Set(state.ForSet(c, want)); got != want {
+		if got := state.RequiredSet(state.ForSet(c, want)); got != want {
 			t.Errorf("%T with all fields belongs to set %d, want %d: a new field lacks the option any_engine",
 				c.Kind, got, want)
 		}

@@ -37,7 +37,7 @@ func TestRoleOfEverySlot(t *testing.T) {
 			require.Equal(t, want, role, "%v", slot)
 			require.Equal(t, row.removed, role.IsRemoved(), "%v", slot)
 			require.Equal(t, !row.removed && row.group != "", role.InSurge(), "%v", slot)
-			require.Equal(t, role == state.SlotRegular, state.Declared(slot), "%v", slot)
+			require.Equal(t, role == state.SlotRegular, state.IsRegular(slot), "%v", slot)
 		}
 	}
 	require.Equal(t, state.SlotLeaving, state.SlotRoleOf(nil))

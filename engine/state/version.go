@@ -31,7 +31,7 @@ func (v View) StackOf(svc *api.Service, version string) *api.StackSpec {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return r.Spec
 	}
-	return v.Declaring(svc, v.Version(svc.GetId(), version).GetTask())
+	return v.FindDeclaringStack(svc, v.Version(svc.GetId(), version).GetTask())
 }
 
 // putVersion stores the version that a release declares for a service.

@@ -10,9 +10,9 @@ import (
 // The release of a version isn't always known: a console has none, it may be deleted once the version's tasks have
 // ended, and clusters before KnowsWriters don't record it. These functions search the kept releases instead.
 
-// Declaring returns the stack's spec for a task whose release isn't known (see ReleaseOf). It prefers the service's
+// FindDeclaringStack returns the stack's spec for a task whose release isn't known (see ReleaseOf). It prefers the service's
 // release. If that has dropped the task's volumes, it takes the newest release that has them. It never returns nil.
-func (v View) Declaring(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
+func (v View) FindDeclaringStack(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 	current := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
 	if declaresVolumes(current, task) {
 		return current

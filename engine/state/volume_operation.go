@@ -77,7 +77,7 @@ func (v View) NeedsSuccessor(op *api.VolumeOperation, slotID string) bool {
 	if !volumeop.Of(op).Restores {
 		return slices.ContainsFunc(tasks, Runs)
 	}
-	if !Declared(slot) || slot.Version == noVersion || op.StackStopped {
+	if !IsRegular(slot) || slot.Version == noVersion || op.StackStopped {
 		return false // the slot isn't meant to have a task now
 	}
 	if hasCompleted(Latest(tasks)) && !restartsAfterSuccess(svc) {

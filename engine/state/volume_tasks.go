@@ -16,9 +16,9 @@ import (
 // generation 1, and holds it. In the steps stop and last_pass, no task may run (Halting). The commit changes the row to
 // b and generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
 
-// Mismatch returns the id of a volume whose current data is not what a task has on its node, or "". Such a task must
+// MismatchedVolume returns the id of a volume whose current data is not what a task has on its node, or "". Such a task must
 // not run: the data has moved, or was replaced or given up.
-func (v View) Mismatch(t *api.Task) string {
+func (v View) MismatchedVolume(t *api.Task) string {
 	if t.NodeId == "" {
 		return ""
 	}
@@ -61,8 +61,8 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 	return true
 }
 
-// Halting returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.
-func (v View) Halting(t *api.Task) *api.Volume {
+// HaltingVolume returns a row that a task mounts on its node, and whose operation lets no task run on it now; or nil.
+func (v View) HaltingVolume(t *api.Task) *api.Volume {
 	stack, _ := spec.SplitServiceID(t.ServiceId)
 	for _, d := range v.TaskData(t) {
 		if row := v.CopyOn(api.VolumeID(stack, d.Name), t.NodeId); row.GetOperation().Halts() {
@@ -88,7 +88,7 @@ func (w *writer) mayStart(t *api.Task) bool {
 	if w.set >= KnowsWriters && w.OtherWriter(t, t.NodeId) != nil {
 		return false
 	}
-	return w.Mismatch(t) == "" && w.Halting(t) == nil
+	return w.MismatchedVolume(t) == "" && w.HaltingVolume(t) == nil
 }
 
 // mayPlace reports whether a task without a node may get the node that a change assigns.

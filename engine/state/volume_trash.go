@@ -105,7 +105,7 @@ func isDisposable(row *api.Volume) bool {
 // rows that a slot or an operation uses, except for the folders of global services.
 func (w *writer) deleteRowsWithoutData(node string) {
 	for _, row := range w.VolumesAt(node) {
-		if row.NodeId == node && !row.InTrash() && !w.HoldsData(row) {
+		if row.NodeId == node && !row.InTrash() && !w.IsLostWithNode(row) {
 			w.deleteVolume(row)
 		}
 	}

@@ -36,7 +36,7 @@ func (v View) usesVolume(slot *api.Slot, row *api.Volume) bool {
 	isRow := func(d spec.Data) bool { return spec.MayName(d.NameInSlot(key), row.Name()) }
 	mounts := func(version string) bool { return slices.ContainsFunc(v.DataOf(slot.ServiceId, version), isRow) }
 
-	isWanted := !slot.Removed || v.IsSleeping(slot)
+	isWanted := !slot.Removed || v.IsSlotAsleep(slot)
 	if isWanted && !v.Service(slot.ServiceId).GetRemoved() && mounts(slot.Version) {
 		return true
 	}
@@ -153,8 +153,8 @@ func VolumeSpecOf(stack *api.StackSpec, name string) *api.VolumeSpec {
 	return best
 }
 
-// HoldsData reports whether the cluster would lose data, or a slot its place, if a row's node were removed.
-func (v View) HoldsData(row *api.Volume) bool {
+// IsLostWithNode reports whether the cluster would lose data, or a slot its place, if a row's node were removed.
+func (v View) IsLostWithNode(row *api.Volume) bool {
 	if row.InTrash() {
 		return false // otherwise no node could be retired within two days of a move
 	}

@@ -42,8 +42,8 @@ func (v View) Writer(row *api.Volume) *api.Task {
 	return nil
 }
 
-// HasWriter reports whether a task that may write to a row has started, and hasn't ended.
-func (v View) HasWriter(row *api.Volume) bool {
+// HasStartedWriter reports whether a task that may write to a row has started, and hasn't ended.
+func (v View) HasStartedWriter(row *api.Volume) bool {
 	return slices.ContainsFunc(v.TasksOn(row.NodeId), func(t *api.Task) bool {
 		return Live(t) && hasStarted(t.Status) && v.Writes(t, row)
 	})

@@ -43,7 +43,7 @@ func canRunOn(v state.View, svc *api.Service, row *api.Volume) bool {
 // checkFit returns why a service can't run on the node of an adopted copy, or nil.
 func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
 	node := c.view.Node(adopted.NodeId)
-	if constraint := spec.Fails(svc.Spec, node); constraint != "" {
+	if constraint := spec.FailedConstraint(svc.Spec, node); constraint != "" {
 		return fmt.Errorf("it needs %q", constraint)
 	}
 	// Only a merge with --only needs an active node. Other adoptions may come before their node is activated, such as
@@ -55,7 +55,7 @@ func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
 	replicas := 0
 	for _, id := range adopted.Slots {
 		slot := c.view.Slot(id)
-		if !state.Declared(slot) {
+		if !state.IsRegular(slot) {
 			continue
 		}
 		if slot.ServiceId == svc.Id {

@@ -105,7 +105,7 @@ func (c choice) replace(rival, chosen *api.Volume) handover {
 	}
 
 	// A rival may even stay on a node that is down, for the global slots that wait for their node.
-	isDeclared := func(id string) bool { return state.Declared(c.view.Slot(id)) }
+	isDeclared := func(id string) bool { return state.IsRegular(c.view.Slot(id)) }
 	if !needsOperator(rival) && slices.ContainsFunc(staying, isDeclared) {
 		remaining := c.modify(rival)
 		remaining.Slots = staying
@@ -138,7 +138,7 @@ func (c choice) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 			continue // the chosen copy has this slot's data
 		}
 		slot := c.view.Slot(owner)
-		keepsOwnCopy := state.Declared(slot) && slices.Contains(services, slot.ServiceId)
+		keepsOwnCopy := state.IsRegular(slot) && slices.Contains(services, slot.ServiceId)
 		if keepsOwnCopy || isGlobalSlot(c.view, id) {
 			staying = append(staying, id)
 		}

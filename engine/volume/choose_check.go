@@ -58,7 +58,7 @@ func checkFormer(v state.View, row *api.Volume) error {
 	if row.Former == "" {
 		return nil
 	}
-	if HasNoTrash(v, row) {
+	if HasOldAgent(v, row) {
 		return refuse(state.InUse, "cannot use the Docker volume %q: the agent of node %q is too old for that; "+
 			"upgrade it, or declare volume(%[1]q, external = True)", row.Former, row.NodeName)
 	}

@@ -199,7 +199,7 @@ func secondCopyInUse(v state.View, row *api.Volume) *api.Volume {
 	}
 	for _, c := range v.Copies(row.Id) {
 		if c.Key() != row.Key() && !c.PerNode && len(v.VolumeUsers(c)) > 0 {
-			if !groupsOf(v, row).IsShared(row.Name()) { // this is checked last, as it reads the whole stack
+			if !groupsOf(v, row).TiesToOneNode(row.Name()) { // this is checked last, as it reads the whole stack
 				return nil
 			}
 			return c

@@ -25,8 +25,8 @@ func Migrate(v state.View) []*api.Command {
 	return []*api.Command{Command(c)}
 }
 
-// HasNoTrash reports whether a row is on a node whose agent is too old to know rows, and so keeps no trash.
-func HasNoTrash(v state.View, row *api.Volume) bool {
+// HasOldAgent reports whether a row is on a node whose agent is too old to know rows, and so keeps no trash.
+func HasOldAgent(v state.View, row *api.Volume) bool {
 	n := v.Node(row.NodeId)
 	return n != nil && !state.KnowsRows(n)
 }

@@ -115,7 +115,7 @@ func (e *edit) observeLive(old *api.Volume, reported *api.HostVolume) {
 	// The node has just looked at the copy. If it was empty, only a task that still runs can have changed that.
 	// Clusters with older engines don't maintain Written.
 	if reported != nil && !row.Missing && e.view.Cluster().GetVersion() >= state.KnowsWriters {
-		row.Written = row.Empty && e.view.HasWriter(row)
+		row.Written = row.Empty && e.view.HasStartedWriter(row)
 	}
 	if e.protectsNothing(row, reported) {
 		e.delete(old)

@@ -30,7 +30,7 @@ func Remove(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.
 		switch {
 		case row.Unowned: // the row has to stay, or the node's next report would offer the copy again
 			e.trash(row, phrase.TrashSetAside, by)
-		case row.Kind != api.VolumeManaged, !row.Exists, HasNoTrash(v, row):
+		case row.Kind != api.VolumeManaged, !row.Exists, HasOldAgent(v, row):
 			e.forget(row)
 		default:
 			e.trash(row, phrase.TrashRemoved, by)
@@ -74,7 +74,7 @@ func (e *edit) purge(row *api.Volume) error {
 	if slots := externalUsers(e.view, row); len(slots) > 0 && !isBeingPurged(row) {
 		return refuseUsedAsExternal(row, slots)
 	}
-	if HasNoTrash(e.view, row) {
+	if HasOldAgent(e.view, row) {
 		return refuse(state.InUse, "cannot purge volume %q: the agent of node %q is too old for that; upgrade it",
 			row.Id, row.NodeName)
 	}

@@ -29,7 +29,7 @@ func CheckReplicasOn(v state.View, node string, now time.Time) error {
 
 // checkReplaceable returns why a replica shouldn't start empty now, or nil. Other rows pass.
 func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
-	if !v.IsReplica(row) || row.Unowned || row.InTrash() {
+	if !v.IsReplicaVolume(row) || row.Unowned || row.InTrash() {
 		return nil
 	}
 	if len(row.Slots) == 0 || IsUnused(v, row) {

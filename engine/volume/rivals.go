@@ -113,7 +113,7 @@ func (s rivalSearch) areReplicasSearching() bool {
 	if s.isFreeForReplicas(s.chosen) {
 		return true
 	}
-	return s.groups.IsShared(s.chosen.Name()) && !s.isUsedByReplica(s.chosen)
+	return s.groups.TiesToOneNode(s.chosen.Name()) && !s.isUsedByReplica(s.chosen)
 }
 
 // copiesThatLoseTheirSlots returns the copies, among some on other nodes, whose slots go to the chosen one.
@@ -145,7 +145,7 @@ func (s rivalSearch) copiesThatLoseTheirSlots(others []*api.Volume) ([]*api.Volu
 
 // isForAllReplicas reports whether a chosen copy is meant for all slots that aren't global.
 func isForAllReplicas(groups *place.Groups, chosen *api.Volume) bool {
-	allShareOneCopy := groups.IsShared(chosen.Name())
+	allShareOneCopy := groups.TiesToOneNode(chosen.Name())
 	passesFromGlobalToOnlySlot := chosen.PerNode && groups.HasOneCopy(chosen.Name())
 	return allShareOneCopy || passesFromGlobalToOnlySlot
 }
@@ -155,7 +155,7 @@ func (s rivalSearch) hasReplicaWithoutCopy() bool {
 	live := filter(s.view.Copies(s.chosen.Id), isLive)
 	for _, user := range s.groups.Users(s.chosen.Name()) {
 		slot := state.SlotID(spec.ServiceID(s.chosen.Stack(), user.Service.Name), user.Key)
-		if state.Declared(s.view.Slot(slot)) && !isSlotListed(live, slot) {
+		if state.IsRegular(s.view.Slot(slot)) && !isSlotListed(live, slot) {
 			return true
 		}
 	}

@@ -77,7 +77,7 @@ func TestAVolumeThatIsNotPinnedLeavesTheTrashWhenItIsDeclaredAgain(t *testing.T)
 	r := newRig(t, "a")
 	r.run(service("db", 1, "nfs"))
 	r.report("a", &api.HostVolume{Id: "app/nfs", Runtime: api.RuntimeDocker, OnRemove: api.OnRemoveDelete})
-	require.False(t, r.view().HoldsData(r.view().CopyOn("app/nfs", "a")))
+	require.False(t, r.view().IsLostWithNode(r.view().CopyOn("app/nfs", "a")))
 	r.refuses("is used by app/db.1", volume.Remove, "app/nfs")
 	r.commit(&api.Command{Kind: &api.Command_ChangeVolumes{ChangeVolumes: &api.ChangeVolumes{Put: []*api.Volume{
 		trashed(r.view().CopyOn("app/nfs", "a"), r.Now),
@@ -209,7 +209,7 @@ func TestAdopt(t *testing.T) {
 		r.pass(time.Minute)
 		r.run(service("db", 1, "data"))
 		r.serves()
-		require.True(t, r.view().HoldsData(r.view().CopyOn(data, "a")))
+		require.True(t, r.view().IsLostWithNode(r.view().CopyOn(data, "a")))
 		r.do(volume.Abandon, data)
 		r.pass(2 * state.TrashFor)
 		r.serves("a")

@@ -110,9 +110,9 @@ func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []str
 	for _, was := range spec.Programs(t.Stack).Services {
 		namesIt := func(s *api.ServiceSpec) bool { return s.Name == was.Name && s.Task.Image == image }
 		deployed := was.Task.GetImage()
-		if was.Task.GetBuild() == nil && (t.hasSucceeded || deployed != spec.Tag(deployed)) &&
+		if was.Task.GetBuild() == nil && (t.hasSucceeded || deployed != spec.WithoutDigest(deployed)) &&
 			slices.ContainsFunc(programs, namesIt) {
-			all = append(all, deployed, spec.Tag(deployed))
+			all = append(all, deployed, spec.WithoutDigest(deployed))
 		}
 	}
 	return all

@@ -32,7 +32,7 @@ func (t *Target) FindEarlier(releases []*api.Release) {
 	}
 	// A playbook that calls compose() has no labels of ours, so the age of its releases has to tell.
 	isEarlier := func(r *api.Release) bool { return r.CausePhrase == nil }
-	if t.Stack != nil && (spec.IsFromComposeFile(t.Stack) || slices.ContainsFunc(releases, isEarlier)) {
+	if t.Stack != nil && (spec.HasYAMLOrigin(t.Stack) || slices.ContainsFunc(releases, isEarlier)) {
 		t.Untouched = true
 		for _, s := range t.Stack.Services {
 			t.Earlier = append(t.Earlier, s.Name)
@@ -84,7 +84,7 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 		c.Content = nil // the cluster may have withheld it, and the digest says enough
 	}
 	for _, svc := range s.Services {
-		spec.KeepPaths(s, svc, nil)
+		spec.SetImageVolumes(s, svc, nil)
 	}
 	programs := spec.Programs(evaluated).Services
 	for _, svc := range spec.Programs(s).Services {
@@ -93,7 +93,7 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 			continue
 		}
 		task, declared := svc.Task, programs[i].Task
-		if task.Generation = 0; spec.Tag(task.Image) == declared.Image {
+		if task.Generation = 0; spec.WithoutDigest(task.Image) == declared.Image {
 			task.Image = declared.Image
 		}
 		if task.Build != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // correctedLabel is the label of a service that has the corrected translation.
-const correctedLabel, correctedValue = spec.CorrectedLabel, "2"
+const correctedLabel, correctedValue = spec.ComposeSemanticsLabel, "2"
 
 // CorrectedSet is the command set since which engines can evaluate the corrected translation.
 const CorrectedSet = 12
@@ -25,7 +25,7 @@ const CorrectedSet = 12
 func (t *Target) findReleased() {
 	for _, s := range t.Stack.GetServices() {
 		// A rollback to the translation of 0.1.0 keeps the volumes of VOLUMEs, which that translation would drop.
-		if s.Labels[correctedLabel] == "" && len(spec.KeptPaths(s.Task)) == 0 {
+		if s.Labels[correctedLabel] == "" && len(spec.ImageVolumePaths(s.Task)) == 0 {
 			t.Released = append(t.Released, s.Name)
 		}
 	}

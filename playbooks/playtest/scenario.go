@@ -42,7 +42,7 @@ func (s *scenario) fates() error {
 		return err
 	}
 	if err := s.each("unhealthy", func(name string, after *time.Duration) error {
-		return s.befall("unhealthy", name, false, func(f *simulate.Fate) { f.Sick, f.Never = after, after == nil })
+		return s.befall("unhealthy", name, false, func(f *simulate.Fate) { f.UnhealthyAfter, f.NeverReady = after, after == nil })
 	}); err != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func (s *scenario) fates() error {
 			return s.nodeDown(node, after)
 		}
 		return s.befall("crash", name, false, func(f *simulate.Fate) {
-			f.Crash, f.Early = after, after == nil
-			if f.Early {
+			f.Crash, f.CrashesBeforeReady = after, after == nil
+			if f.CrashesBeforeReady {
 				f.Crash = new(time.Duration)
 			}
 		})

@@ -239,8 +239,8 @@ func (t *tester) play(c *call) (*simulate.Play, error) {
 	if play.Start, err = c.start(); err != nil {
 		return nil, err
 	}
-	play.All = c.value("signals") == starlark.None
-	if !play.All {
+	play.SendsAllSignals = c.value("signals") == starlark.None
+	if !play.SendsAllSignals {
 		if play.Signals, err = c.list("signals"); err != nil {
 			return nil, err
 		}

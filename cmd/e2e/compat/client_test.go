@@ -113,7 +113,7 @@ func (daemon) Status(
 type oneEngine struct{}
 
 func (oneEngine) Engines() []*api.EngineStatus { return nil }
-func (oneEngine) MayLeave(string) error        { return nil }
+func (oneEngine) PrepareToLeave(string) error  { return nil }
 func (oneEngine) Unfit() map[string]string     { return nil }
 func (oneEngine) Failed(error) bool            { return false }
 

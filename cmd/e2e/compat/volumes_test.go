@@ -54,7 +54,7 @@ func TestVolumesAreMigrated(t *testing.T) {
 		require.Empty(t, f.pass(nil))
 		require.Equal(t, before.Tasks(), f.View().Tasks())
 		for _, task := range f.View().TasksOf("db/db") {
-			require.Empty(t, f.View().Mismatch(task))
+			require.Empty(t, f.View().MismatchedVolume(task))
 		}
 	})
 }

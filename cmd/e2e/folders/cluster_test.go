@@ -61,7 +61,7 @@ func (c *cluster) Stop()                                       {}
 func (c *cluster) deploy(t *rapid.T, checkout files, deleted map[string]bool) {
 	vol := &api.VolumeSpec{Name: "data"}
 	c.next = &api.StackSpec{Name: "s", Volumes: []*api.VolumeSpec{vol}, Services: []*api.ServiceSpec{{
-		Name: "web", Mode: api.ModeReplicated, Replicas: 1, Labels: map[string]string{spec.CorrectedLabel: "2"},
+		Name: "web", Mode: api.ModeReplicated, Replicas: 1, Labels: map[string]string{spec.ComposeSemanticsLabel: "2"},
 		Update: &api.RolloutPolicy{Order: api.OrderStopFirst, Parallelism: "1"},
 		Task: &api.TaskSpec{
 			Runtime: api.RuntimeDocker, Image: "web:1", Pull: api.PullNever,

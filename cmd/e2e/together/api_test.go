@@ -42,11 +42,11 @@ func (c *cluster) handler() http.Handler {
 	_, h := apiconnect.NewClusterServiceHandler(&clusterapi.Server{
 		Store: gate, Nodes: gate, Watch: c.watch, Evaluator: evaluator{}, Strategy: strategies, LogSource: nodes{c},
 		Key: c.key, History: c.history, Engines: engine{}, Images: layers{}, NodeID: hosts[0],
-		Enroll:      &enroll.Server{Store: gate, Key: c.key, MayLeave: engine{}.MayLeave},
-		Logger:      slog.New(slog.DiscardHandler),
-		Notify:      func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
-		NoteEntered: func(string) {},
-		Scaling:     new(scaleloop.Loop).Describe,
+		Enroll:     &enroll.Server{Store: gate, Key: c.key, PrepareToLeave: engine{}.PrepareToLeave},
+		Logger:     slog.New(slog.DiscardHandler),
+		Notify:     func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
+		NoteTunnel: func(string) {},
+		Scaling:    new(scaleloop.Loop).Describe,
 	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}),
 		connect.WithInterceptors(clusterapi.ResolveVolumes(store{c}.View)))
 	return h
@@ -135,7 +135,7 @@ func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*a
 type nodes struct{ c *cluster }
 
 func (n nodes) AwaitConnected(_ context.Context, node string) bool {
-	isKnown, isDown := n.c.Has(node)
+	isKnown, isDown := n.c.NodeState(node)
 	return isKnown && !isDown
 }
 
@@ -162,7 +162,7 @@ func (engine) Engines() []*api.EngineStatus { return nil }
 func (engine) Unfit() map[string]string     { return nil }
 func (engine) Failed(error) bool            { return false }
 
-func (engine) MayLeave(node string) error {
+func (engine) PrepareToLeave(node string) error {
 	if strings.HasPrefix(node, hosts[0]) {
 		return errors.New("it is the only engine")
 	}
@@ -176,7 +176,7 @@ func (layers) Holders(_ context.Context, all []*api.Image) [][]string {
 	return make([][]string, len(all))
 }
 func (layers) Available(context.Context, []*api.Image) error { return nil }
-func (layers) MayLeave(context.Context, string) error        { return nil }
+func (layers) PrepareToLeave(context.Context, string) error  { return nil }
 
 func (layers) Replicate(context.Context, []string, func(int, int)) ([]*api.Layer, []string, error) {
 	return nil, nil, nil

@@ -68,7 +68,7 @@ func (c *cluster) run(line string) (output string, err error) {
 
 // happen carries out an event that is not a command, and reports whether there is one of that name.
 func (c *cluster) happen(event, arg string) bool {
-	isKnown, isDown := c.Has(arg)
+	isKnown, isDown := c.NodeState(arg)
 	d, _ := time.ParseDuration(arg) // only some events have one
 	switch event {
 	case "wait":

@@ -21,7 +21,7 @@ var sicknesses = map[string]func(c *cluster, stack string){
 				}
 			}
 			c.withoutDocker(40*time.Second, hosts...)
-			c.Release(stack + "/")
+			c.EndHold(stack + "/")
 			c.advance(time.Second)
 		}
 	},
@@ -37,7 +37,7 @@ var sicknesses = map[string]func(c *cluster, stack string){
 		}
 		c.Hold(stack+"/", api.TaskState_TASK_STATE_RUNNING)
 		c.advance(3 * time.Minute)
-		c.Release(stack + "/")
+		c.EndHold(stack + "/")
 		for _, id := range slow {
 			c.SetReady(id, true)
 		}

@@ -116,7 +116,7 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 	if ctx.Err() == nil && within.Err() != nil {
 		d.log.Info("this host is now a worker: its engine has stopped")
 		d.setReady()
-		return d.folder.ForgetLog()
+		return d.folder.RemoveLogAndLayers()
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func exclusiveUse(stack *api.StackSpec, svc *api.ServiceSpec) string {
 			rest.Mounts = append(rest.Mounts, m)
 		}
 	}
-	if why := spec.Exclusive(rest); why != "" || len(folders) == 0 {
+	if why := spec.WhyExclusive(rest); why != "" || len(folders) == 0 {
 		return why
 	}
 	return "it may keep data in " + strings.Join(folders, " or ")

@@ -12,7 +12,7 @@ import (
 func TestAPlanDoesNotClaimWritesToAProjectsFolder(t *testing.T) {
 	task := &api.TaskSpec{}
 	stack := &api.StackSpec{Services: []*api.ServiceSpec{{
-		Name: "web", Task: task, Labels: map[string]string{spec.CorrectedLabel: "2"},
+		Name: "web", Task: task, Labels: map[string]string{spec.ComposeSemanticsLabel: "2"},
 		Update: &api.RolloutPolicy{Order: api.OrderStopFirst},
 	}}}
 	mount := func(name string, files ...*api.FileRef) {

@@ -31,7 +31,7 @@ func PrintTasks(cmd *cobra.Command, client clients.Cluster, request *api.ListTas
 func taskTable(r *api.ListTasksResponse, output string) *cli.Table {
 	all := r.Summaries
 	for _, t := range r.Tasks { // from an older engine
-		all = append(all, api.Summarize(t, r.NodeNames[t.NodeId], spec.Tag(r.Images[t.Id])))
+		all = append(all, api.Summarize(t, r.NodeNames[t.NodeId], spec.WithoutDigest(r.Images[t.Id])))
 	}
 	slices.SortFunc(all, func(a, b *api.TaskSummary) int { return cli.CompareIDs(a.Id, b.Id) })
 	t := &cli.Table{Wide: 7, Header: []string{

@@ -21,7 +21,7 @@ type Loop struct {
 	DNS   DNS
 	Key   seal.Key
 	// Followed returns how far the nodes have applied the endpoint table, and with it the answers to challenges.
-	Followed func() state.Followed
+	Followed func() state.NodeProgress
 	Logger   *slog.Logger
 }
 

@@ -206,7 +206,7 @@ func (r *records) Visible(_ context.Context, record *api.DnsRecord) (bool, error
 func leader(m *memory, cas CAs, key seal.Key) *Loop {
 	return &Loop{
 		Store: m, CAs: cas, Key: key, Logger: slog.New(slog.DiscardHandler),
-		Followed: func() state.Followed { return state.Everywhere },
+		Followed: func() state.NodeProgress { return state.Everywhere },
 	}
 }
 
@@ -503,10 +503,10 @@ func TestWaitsForNodes(t *testing.T) {
 		var mu sync.Mutex
 		applied := uint64(0)
 		l := leader(m, a, key)
-		l.Followed = func() state.Followed {
+		l.Followed = func() state.NodeProgress {
 			mu.Lock()
 			defer mu.Unlock()
-			return state.Followed{Applied: applied}
+			return state.NodeProgress{Applied: applied}
 		}
 		go m.Lead(t.Context(), l.Run)
 		time.Sleep(10 * time.Second)

@@ -134,7 +134,7 @@ func (b *Builder) Restart(ctx context.Context, id string) (*Draft, error) {
 func dropDigests(t *api.TaskSpec) {
 	// A build's name also has an @, but that is followed by its id, which no registry could resolve.
 	if t.Build == nil {
-		t.Image = spec.Tag(t.Image)
+		t.Image = spec.WithoutDigest(t.Image)
 	}
 	for _, side := range t.Sidecars {
 		dropDigests(side.Task)

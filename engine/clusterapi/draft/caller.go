@@ -39,7 +39,7 @@ var errUnknownRegistry = errors.New(
 // and a plan shows the response. Admit has checked the grants of callers who may deploy the stack.
 func mayAskAbout(ctx context.Context, v state.View, use *imageUse) bool {
 	host := confine.RegistryOf(use.programs[0].Task) // "" if there is no registry, or it needs no grant
-	return host == "" || registry.MayDeploy(v, ca.From(ctx), use.stack) || grants.IsKnownRegistry(v, use.stack, host)
+	return host == "" || registry.CanDeploy(v, ca.From(ctx), use.stack) || grants.IsKnownRegistry(v, use.stack, host)
 }
 
 // assumeSecret returns the value that a blind plan gives a secret with a source: old, its current one, or else a random

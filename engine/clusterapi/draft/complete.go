@@ -61,7 +61,7 @@ func (d *Draft) validate(v state.View) error {
 // A confined one has content from a caller who is limited to some stacks, whose grants then limit probes and webhooks.
 func (b *Builder) authorize(ctx context.Context, v state.View, d *Draft) error {
 	caller := ca.From(ctx)
-	d.isBlind = d.isPlan && !registry.MayDeploy(v, caller, d.Release.Stack)
+	d.isBlind = d.isPlan && !registry.CanDeploy(v, caller, d.Release.Stack)
 	if err := d.checkPermissions(v, caller); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (c *mountCheck) describeCovered(svc *api.ServiceSpec, m *api.Mount, t *api.
 			"tools, or run `orch cp -a %s - >data.tar` while nothing writes to it, and "+
 			"`orch volume import %s data.tar` after you deploy. If it may be lost at each update, %s.",
 			shellwords.Quote(t.SlotId+":"+target+"/."),
-			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)), spec.WithoutImageVolumes(svc))
+			api.VolumeID(c.next.Name, spec.Data{Name: source}.NameInSlot(key)), spec.ImageVolumesOptOut(svc))
 	}
 	return &api.DetachedData{
 		Service: svc.Name, Path: target, Replacement: source, StartsEmpty: true, Origin: m.Origin,

@@ -116,7 +116,7 @@ func (c *mountCheck) mayHaveData(row *api.Volume) bool {
 // place.HoldsData).
 func (c *mountCheck) preventsEmptyStart(row *api.Volume) bool {
 	report := c.reportOn(row)
-	return place.HoldsData(row) || (report != nil && !report.Empty)
+	return place.HasAssumedData(row) || (report != nil && !report.Empty)
 }
 
 // hasFilesOnAllNodes reports whether a mount without rows, which may be nil, has data on every node that may run a
@@ -166,7 +166,7 @@ func (c *mountCheck) nodesWithDataOf(svc *api.ServiceSpec) map[string]bool {
 	nodes := map[string]bool{}
 	for _, d := range pinningData(c.next, svc.Name, svc.Task) {
 		for _, row := range c.ledger.Rows(c.next.Name, d) {
-			if place.HoldsData(row) {
+			if place.HasAssumedData(row) {
 				nodes[row.NodeId] = true
 			}
 		}

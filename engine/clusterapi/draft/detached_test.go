@@ -275,14 +275,14 @@ func TestLeavingDataThatNoPlaybookDeclares(t *testing.T) {
 
 func TestARollbackOnlyKeepsAVolumeThatHasWorked(t *testing.T) {
 	first, next := app("db"), app("db")
-	spec.KeepPaths(next, next.Services[0], []string{"/data"})
+	spec.SetImageVolumes(next, next.Services[0], []string{"/data"})
 	w := clusterOf(t, first)
 	_, err := w.Apply(next, "run")
 	succeed(t, err)
 	for _, want := range [][]string{nil, {"/data"}} {
 		d := &Draft{Release: &api.Release{Stack: "app", Spec: app("db")}, isRollback: true}
 		d.carryImageVolumes(w.State.View())
-		require.Equal(t, want, spec.KeptPaths(d.Release.Spec.Services[0].Task))
+		require.Equal(t, want, spec.ImageVolumePaths(d.Release.Spec.Services[0].Task))
 		succeed(t, w.Advance(time.Minute))
 	}
 }

@@ -99,7 +99,7 @@ func (d *Draft) reuseDigests(v state.View, oldPrograms *api.StackSpec) (kept, un
 // only counts if it adds nothing but a digest to the tag.
 func (d *Draft) imageOfSavedPlan(image string) *api.ResolvedImage {
 	for _, planned := range d.savedPlanImages {
-		if planned.Image == image && spec.Tag(planned.Resolved) == image {
+		if planned.Image == image && spec.WithoutDigest(planned.Resolved) == image {
 			return planned
 		}
 	}

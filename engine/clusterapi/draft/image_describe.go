@@ -50,7 +50,7 @@ func (b *Builder) findImagePaths(
 		if noNodeKnows && needsRegistry[use] {
 			d.warnf("warning: cannot find out which VOLUMEs image %s has (%s). "+
 				"If it has a new one, %s won't start until you deploy again.",
-				spec.Tag(use.image), describeProblems(answers[i]), use.programs[0].Name)
+				spec.WithoutDigest(use.image), describeProblems(answers[i]), use.programs[0].Name)
 		}
 	}
 	for _, use := range pulled {

@@ -24,7 +24,7 @@ type imageLogin struct {
 func (b *Builder) loginFor(ctx context.Context, use *imageUse) imageLogin {
 	v := b.View()
 	row := registry.Select(v.RegistryLogins(), registry.HostOf(use.image), use.stack)
-	isBlind := row != nil && !registry.MayDeploy(v, ca.From(ctx), use.stack)
+	isBlind := row != nil && !registry.CanDeploy(v, ca.From(ctx), use.stack)
 	return imageLogin{view: v, key: b.Key, stack: use.stack, row: row, isBlind: isBlind}
 }
 

@@ -29,7 +29,7 @@ func (d *Draft) carryImageVolumes(v state.View) {
 	}
 	for _, svc := range stack.Services {
 		if svc.Task.GetKeepImageVolumes() {
-			spec.KeepPaths(stack, svc, spec.KeptPaths(taskOf(old, svc.Name)))
+			spec.SetImageVolumes(stack, svc, spec.ImageVolumePaths(taskOf(old, svc.Name)))
 		} else if d.isRollback {
 			// The release may be from before the service had such volumes, and must not detach their data.
 			keepImageVolumesInRollback(v, stack, svc)
@@ -49,14 +49,14 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 	for _, svc := range services {
 		oldTask := taskOf(old, svc.Name)
 		// KeepPaths adds and removes the mounts and their volumes. The steps below look at its result.
-		if spec.KeepPaths(stack, svc, d.pathsToKeep(v, svc, oldTask, byProgram)) {
+		if spec.SetImageVolumes(stack, svc, d.pathsToKeep(v, svc, oldTask, byProgram)) {
 			changed = true
 		}
 		d.noteImageVolumes(svc, oldTask)
 		if err := checkNotShared(svc, byProgram); err != nil {
 			return err
 		}
-		if len(spec.KeptPaths(svc.Task)) > 0 {
+		if len(spec.ImageVolumePaths(svc.Task)) > 0 {
 			// The old and the new task of a slot would write to the same volume, so they must not overlap.
 			svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
 			if err := checkMayStop(svc); err != nil {
@@ -74,7 +74,7 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 func (d *Draft) pathsToKeep(
 	v state.View, svc *api.ServiceSpec, oldTask *api.TaskSpec, byProgram map[string]imagePaths,
 ) []string {
-	carried := spec.KeptPaths(svc.Task)
+	carried := spec.ImageVolumePaths(svc.Task)
 	var paths []string
 	knowsAll := true
 	for _, program := range programsOf(svc) {
@@ -100,7 +100,7 @@ func (d *Draft) pathsToKeep(
 // checkNotShared refuses a VOLUME that two programs of a task have. Docker would give each its own, but the programs of
 // a task have the same mounts.
 func checkNotShared(svc *api.ServiceSpec, byProgram map[string]imagePaths) error {
-	for _, kept := range spec.KeptPaths(svc.Task) {
+	for _, kept := range spec.ImageVolumePaths(svc.Task) {
 		var names []string
 		for _, program := range programsOf(svc) {
 			isKeptPath := func(p string) bool { return path.Clean(p) == kept }
@@ -124,12 +124,12 @@ func checkMayStop(svc *api.ServiceSpec) error {
 	refuse := func(name string, policy *api.RolloutPolicy) error {
 		return invalidService(svc, "%s keeps its image's data in %s, so its tasks stop before they are replaced, but "+
 			"min_available = %s in its %s lets no task stop: allow one less, or mount a tmpfs there if that data may "+
-			"be lost", svc.Name, prose.List(spec.KeptPaths(svc.Task)), policy.MinAvailable, name)
+			"be lost", svc.Name, prose.List(spec.ImageVolumePaths(svc.Task)), policy.MinAvailable, name)
 	}
-	if spec.KeepsAll(svc, svc.Update) {
+	if spec.LetsNoTaskStop(svc, svc.Update) {
 		return refuse("update", svc.Update)
 	}
-	if spec.KeepsAll(svc, svc.Rollback) {
+	if spec.LetsNoTaskStop(svc, svc.Rollback) {
 		return refuse("rollback", svc.Rollback)
 	}
 	return nil
@@ -155,7 +155,7 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 // noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. If an
 // earlier version of orch has given a scratch path such a volume, every draft has the note.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
-	kept := spec.KeptPaths(svc.Task)
+	kept := spec.ImageVolumePaths(svc.Task)
 	if len(kept) == 0 {
 		return
 	}
@@ -163,7 +163,7 @@ func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	if isReplaced || slices.ContainsFunc(kept, api.IsScratchPath) {
 		d.warnf("note: %s keeps its image's data in %s, so its tasks stay on "+
 			"their nodes, and stop before they are replaced. If that data may be lost, %s.",
-			svc.Name, prose.List(kept), spec.WithoutImageVolumes(svc))
+			svc.Name, prose.List(kept), spec.ImageVolumesOptOut(svc))
 	}
 }
 

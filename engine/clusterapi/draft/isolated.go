@@ -35,7 +35,7 @@ func unreachable(v state.View, stack *api.StackSpec) (messages []string) {
 			messages = append(messages, spec.Problem{Origin: svc.Origin, Text: fmt.Sprintf(
 				"service %q has %s, but node %s can't connect to containers: %s. Use %s, or run orch on a host whose "+
 					"Docker Engine runs as root",
-				svc.Name, strings.Join(needs, " and "), n.Name, spec.Isolated(n), strings.Join(instead, " and "),
+				svc.Name, strings.Join(needs, " and "), n.Name, spec.WhyIsolated(n), strings.Join(instead, " and "),
 			)}.Error())
 		}
 	}
@@ -71,7 +71,7 @@ func firstIfAllIsolated(v state.View, svc *api.ServiceSpec) (isolated *api.Node)
 		switch {
 		case !spec.HasRuntime(n, api.RuntimeDocker) || !spec.Fits(svc, n):
 			continue
-		case spec.Isolated(n) == "":
+		case spec.WhyIsolated(n) == "":
 			return nil
 		case isolated == nil:
 			isolated = n

@@ -20,7 +20,7 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 		running := spec.Find(old.GetServices(), svc.Name)
 		// The CLI of 0.1.0 sets neither of these.
 		isFromNewerCLI := spec.HasComposeSemantics(svc) || svc.ComposeProject != ""
-		if running == nil || !spec.IsFromComposeFile(svc) || isFromNewerCLI {
+		if running == nil || !spec.HasYAMLOrigin(svc) || isFromNewerCLI {
 			continue
 		}
 		// After a release that has failed halfway, any CLI goes by the current release, not by what services run.
@@ -30,7 +30,7 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 			return invalidService(svc, "this version of orch is too old to send the files of %s to the volume of %s: "+
 				"upgrade orch on this machine, and deploy again", running.Task.Mounts[i].Target, svc.Name)
 		}
-		if len(spec.KeptPaths(running.Task)) > 0 {
+		if len(spec.ImageVolumePaths(running.Task)) > 0 {
 			svc.Task.KeepImageVolumes = true
 			d.warnf("note: %s keeps the volumes for its image's data, which "+
 				"this version of orch doesn't know of: upgrade orch on this machine", svc.Name)
@@ -44,7 +44,7 @@ func (d *Draft) keepForOldCLI(v state.View) error {
 // other such leftovers itself, but only the statuses of running tasks show this one.
 func (d *Draft) noteDataInContainers(v state.View) {
 	stack := d.Release.Spec
-	if !d.isPlan || !spec.IsFromComposeFile(stack) {
+	if !d.isPlan || !spec.HasYAMLOrigin(stack) {
 		return
 	}
 	for _, svc := range stack.Services {

@@ -81,7 +81,7 @@ func onlyWritesToProjects(task *api.TaskSpec) bool {
 			withoutFolders.Mounts = append(withoutFolders.Mounts, m)
 		}
 	}
-	return spec.Exclusive(withoutFolders) == "" // no other mount or device that two tasks can't share
+	return spec.WhyExclusive(withoutFolders) == "" // no other mount or device that two tasks can't share
 }
 
 // noteOverlap states the two limits of starting first, which orch can't rule out by looking.

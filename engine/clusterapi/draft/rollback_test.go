@@ -177,7 +177,7 @@ func TestUnchangedPlaybookRetries(t *testing.T) {
 	require.False(t, isRetry())
 
 	h.Break("v1", "exited with code 1", -time.Second, -1)
-	require.True(t, h.End(h.serving()[0], "exited with code 1"))
+	require.True(t, h.EndTask(h.serving()[0], "exited with code 1"))
 	require.NoError(t, h.Advance(5*time.Minute))
 	h.Mend("v1")
 	require.True(t, isRetry())

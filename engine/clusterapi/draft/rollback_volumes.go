@@ -22,9 +22,9 @@ func keepImageVolumesInRollback(v state.View, stack *api.StackSpec, svc *api.Ser
 	if row == nil || svc.Task.GetRuntime() != api.RuntimeDocker {
 		return
 	}
-	stablePaths := spec.KeptPaths(row.StableSpec.GetTask())
-	paths := filter(spec.KeptPaths(row.Spec.GetTask()), func(p string) bool { return slices.Contains(stablePaths, p) })
-	if spec.KeepPaths(stack, svc, append(paths, spec.KeptPaths(svc.Task)...)) {
+	stablePaths := spec.ImageVolumePaths(row.StableSpec.GetTask())
+	paths := filter(spec.ImageVolumePaths(row.Spec.GetTask()), func(p string) bool { return slices.Contains(stablePaths, p) })
+	if spec.SetImageVolumes(stack, svc, append(paths, spec.ImageVolumePaths(svc.Task)...)) {
 		// The old and the new task of a slot would write to the same volume, so they must not overlap.
 		svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)
 	}

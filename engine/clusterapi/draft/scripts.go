@@ -108,7 +108,7 @@ func (s scriptFolder) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 	}
 	// A tag that runs without a digest gets one when its tasks are replaced. If only the new scripts have caused
 	// that, the digest must not replace the tasks either.
-	if deployed.Image == spec.Tag(t.Image) && t.Pull != api.PullAlways {
+	if deployed.Image == spec.WithoutDigest(t.Image) && t.Pull != api.PullAlways {
 		t.Image = deployed.Image
 	}
 	t.Configs = append(slices.DeleteFunc(t.Configs, s.isFile), filter(deployed.Configs, s.isFile)...)

@@ -75,7 +75,7 @@ func (d *Draft) settleOwnSecrets(v state.View) {
 		if note := ownerNote(v, stack, old, sec); note != "" {
 			d.warn("note: " + note)
 		}
-		if note := UnappliedSecret(v, state.SecretID(stack.Name, sec.Name)); note != "" && d.isFromPlaybook() {
+		if note := LegacySecretAdvice(v, state.SecretID(stack.Name, sec.Name)); note != "" && d.isFromPlaybook() {
 			d.warn("note: " + note)
 		}
 	}
@@ -125,9 +125,9 @@ func mayExpectOwnValue(v state.View, stack *api.StackSpec, secret string) bool {
 	return slices.ContainsFunc(v.Releases(stack.Name), hadOwn) || slices.ContainsFunc(v.Secrets(), isOwnElsewhere)
 }
 
-// UnappliedSecret says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the
+// LegacySecretAdvice says how to make STACK/NAME apply if an earlier version of orch has stored it as a secret of the
 // cluster, or else returns "". Such versions took the slash for a part of the name.
-func UnappliedSecret(v state.View, name string) string {
+func LegacySecretAdvice(v state.View, name string) string {
 	stack, _ := spec.SplitSecretName(name)
 	if stack == "" || v.CurrentSecret("", name) == nil {
 		return ""
@@ -140,7 +140,7 @@ func UnappliedSecret(v state.View, name string) string {
 // createAdvice says how to give an external secret of a stack its value.
 func createAdvice(v state.View, stack string, sec *api.SecretSpec) string {
 	own := state.SecretID(stack, sec.Name)
-	if note := UnappliedSecret(v, own); note != "" {
+	if note := LegacySecretAdvice(v, own); note != "" {
 		return note
 	}
 	if sec.Own {

@@ -78,11 +78,11 @@ func (c *dataCheck) competingCopies(group *place.Group, d spec.Data) []*api.Volu
 	return filter(c.ledger.Rows(c.next.Name, d), func(row *api.Volume) bool {
 		// Data that the group doesn't share may have copies that belong to other slots. An unowned copy isn't used
 		// until an operator adopts it.
-		isForOthers := !c.nextGroups.IsShared(d.Name) && !c.listsMember(row, group)
+		isForOthers := !c.nextGroups.TiesToOneNode(d.Name) && !c.listsMember(row, group)
 		if row.Unowned || isForOthers {
 			return false
 		}
-		return len(row.Slots) > 0 || place.HoldsData(row)
+		return len(row.Slots) > 0 || place.HasAssumedData(row)
 	})
 }
 
@@ -109,7 +109,7 @@ func (c *dataCheck) bestCopy(group *place.Group, rows []*api.Volume, home string
 	rows = preferred(rows, func(row *api.Volume) bool { return node(row) != nil && group.Suits(node(row)) })
 	rows = preferred(rows, func(row *api.Volume) bool { return node(row).GetAvailability() == api.NodeActive })
 	rows = preferred(rows, func(row *api.Volume) bool { return row.NodeId == home })
-	rows = preferred(rows, place.HoldsData)
+	rows = preferred(rows, place.HasAssumedData)
 	rows = preferred(rows, func(row *api.Volume) bool { return len(c.view.VolumeUsers(row)) > 0 })
 	return rows[0]
 }

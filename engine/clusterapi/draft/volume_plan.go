@@ -76,7 +76,7 @@ func (c *dataCheck) copiesOf(declared string, d spec.Data) (all []*api.PlannedVo
 			continue // its node hasn't created it yet
 		}
 		all = append(all, planned(row))
-		if place.HoldsData(row) && !row.Unowned && !c.isLost(row) {
+		if place.HasAssumedData(row) && !row.Unowned && !c.isLost(row) {
 			hasOwnData = true
 		}
 	}

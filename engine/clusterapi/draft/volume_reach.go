@@ -84,7 +84,7 @@ func (c *dataCheck) checkReachable(slot place.Member, rows []*api.Volume) {
 		alternative = "use bind(pin = False) if the folder is the same on every node (Compose: x-orch-pin: false)"
 	}
 	c.refuse(svc.Origin, "service %q: %s of %s is on node %q, which fails %q: %s, or %s",
-		svc.Name, describeRow(row), c.slotOf(svc, slot.Key), n.Name, spec.Fails(svc, n),
+		svc.Name, describeRow(row), c.slotOf(svc, slot.Key), n.Name, spec.FailedConstraint(svc, n),
 		c.wayToMove(svc, row), alternative)
 }
 
@@ -116,7 +116,7 @@ func (c *dataCheck) copyUsedSince(slot place.Member, own *api.Volume) *api.Volum
 		}
 		for _, row := range c.ledger.Rows(c.next.Name, d) {
 			// PerNode marks a copy that only global services use.
-			wasUsed := row.PerNode && place.HoldsData(row) && c.mayRunAt(old, row)
+			wasUsed := row.PerNode && place.HasAssumedData(row) && c.mayRunAt(old, row)
 			if wasUsed && c.mayRunAt(slot.Service, row) {
 				return row
 			}

@@ -59,7 +59,7 @@ type mountPlace struct{ service, target string }
 func (b *Builder) findUnwritten(ctx context.Context, old, next *api.StackSpec) map[mountPlace]bool {
 	unwritten := map[mountPlace]bool{}
 	for _, svc := range old.GetServices() {
-		before, after := spec.KeptPaths(svc.Task), spec.KeptPaths(taskOf(next, svc.Name))
+		before, after := spec.ImageVolumePaths(svc.Task), spec.ImageVolumePaths(taskOf(next, svc.Name))
 		for _, p := range slices.Concat(before, after) {
 			if slices.Contains(before, p) && slices.Contains(after, p) {
 				continue // it keeps its volume

@@ -30,7 +30,7 @@ func addMounts(v state.View, c *api.StartConsole, declared *api.TaskSpec) (notes
 	svc := v.Service(c.ServiceId)
 	// The console has no id yet. "TASK" only shows up in notes, as mounts that are named after a task are left out.
 	plan := mountPlan{
-		view: v, console: c, stackName: svc.Stack, stack: v.Declaring(svc, declared),
+		view: v, console: c, stackName: svc.Stack, stack: v.FindDeclaringStack(svc, declared),
 		names:     state.NamesOf(v, &api.Task{Id: "TASK", ServiceId: svc.Id, SlotId: c.SlotId, NodeId: c.NodeId}),
 		isProcess: declared.Runtime == api.RuntimeProcess,
 	}
@@ -152,7 +152,7 @@ func (p mountPlan) canMountWithoutCreating(vol *api.VolumeSpec) bool {
 // while no such task runs, since one may start at any time.
 func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
 	isExclusiveUse := func(o *api.Mount) bool {
-		return o.Type == m.Type && o.Source == m.Source && spec.Exclusive(&api.TaskSpec{Mounts: []*api.Mount{o}}) != ""
+		return o.Type == m.Type && o.Source == m.Source && spec.WhyExclusive(&api.TaskSpec{Mounts: []*api.Mount{o}}) != ""
 	}
 	if isExclusiveUse(m) {
 		return true

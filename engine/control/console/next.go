@@ -65,7 +65,7 @@ func whyInTheWay(v state.View, t *api.Task) *api.Phrase {
 	case node.Availability == api.NodeDrain:
 		return phrase.ConsoleDrained(node.Name)
 	}
-	if id := v.Mismatch(t); id != "" { // its data is no longer the current one
+	if id := v.MismatchedVolume(t); id != "" { // its data is no longer the current one
 		return phrase.ConsoleInWay(id)
 	}
 	for _, d := range v.TaskData(t) {

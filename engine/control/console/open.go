@@ -70,7 +70,7 @@ func taskOf(declared *api.TaskSpec) (t *api.TaskSpec, notes []string) {
 	}
 	t.Devices = nil
 	for _, d := range declared.Devices {
-		if spec.Exclusive(&api.TaskSpec{Devices: []string{d}}) == "" {
+		if spec.WhyExclusive(&api.TaskSpec{Devices: []string{d}}) == "" {
 			t.Devices = append(t.Devices, d)
 		} else {
 			notes = append(notes, fmt.Sprintf("device %s is left out: only one task may use it", d))
@@ -88,7 +88,7 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 	placement := &api.Placement{Constraints: s.Placement.GetConstraints()}
 	// The made-up service id keeps the scheduler from counting the console among the service's replicas.
 	r := schedule.Request{
-		Task: &api.Task{}, Spec: task, Stack: v.Declaring(svc, s.Task),
+		Task: &api.Task{}, Spec: task, Stack: v.FindDeclaringStack(svc, s.Task),
 		Service: &api.Service{Id: svc.Id + state.ConsoleSuffix, Spec: &api.ServiceSpec{Placement: placement}},
 		Unfit: func(node string) *api.Phrase {
 			if state.AgentSet(v.Node(node)) < consoleSet {
@@ -101,7 +101,7 @@ func request(v state.View, svc *api.Service, s *api.ServiceSpec, task *api.TaskS
 		if v.Network(state.NetworkID(svc.Stack, name)) != nil { // only orch's own networks have rows
 			r.Networked = true
 		} else {
-			r.External = append(r.External, name)
+			r.ExternalNetworks = append(r.ExternalNetworks, name)
 		}
 	}
 	return r
@@ -126,7 +126,7 @@ func candidateSites(v state.View, svc *api.Service, task *api.TaskSpec) (all []s
 	state.SortSlots(slots)
 	// The nodes that slots are bound to, those of regular slots first.
 	for _, s := range slots {
-		if state.Declared(s) {
+		if state.IsRegular(s) {
 			add(s.Id, s.NodeId)
 		}
 	}
@@ -134,7 +134,7 @@ func candidateSites(v state.View, svc *api.Service, task *api.TaskSpec) (all []s
 		add(s.Id, s.NodeId)
 	}
 	// Other nodes with a copy of its data.
-	stack := v.Declaring(svc, task)
+	stack := v.FindDeclaringStack(svc, task)
 	for _, d := range spec.DataOf(stack, spec.FoldersOf(stack), svc.Name, task) {
 		for _, row := range v.Copies(api.VolumeID(svc.Stack, d.Name)) {
 			if !row.InTrash() {

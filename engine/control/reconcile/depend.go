@@ -90,7 +90,7 @@ type taskNeed struct {
 func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need taskNeed) *api.Phrase {
 	want := int(state.Replicas(other))
 	if other.Spec.Mode == api.ModeGlobal {
-		want = s.view.Declared(other.Id) // the number of its regular slots
+		want = s.view.CountRegular(other.Id) // the number of its regular slots
 		// A new global service has no slots until it is first planned, and must not pass for one that is scaled to 0.
 		// Restarts and rollbacks don't wait for those slots, and a cluster without nodes can't have any.
 		if nodes, _ := s.view.Size(); want == 0 && need.all && nodes > 0 {
@@ -173,7 +173,7 @@ func completedSlots(v state.View, svc *api.Service) (ids []string) {
 		return nil
 	}
 	for slot, tasks := range v.SlotTasks(svc.Id) {
-		if state.Declared(slot) && hasCompleted(slot, state.Latest(tasks)) {
+		if state.IsRegular(slot) && hasCompleted(slot, state.Latest(tasks)) {
 			ids = append(ids, slot.Id)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 var Pairs = pairs
 
 // AllSlots is like Service, but leaves no slot out.
-func AllSlots(v state.View, svc *api.Service, followed state.Followed, now time.Time) *Plan {
+func AllSlots(v state.View, svc *api.Service, followed state.NodeProgress, now time.Time) *Plan {
 	s := newService(v, svc, followed, now)
 	s.load(s.fullScope())
 	return s.plan()

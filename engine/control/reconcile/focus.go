@@ -45,7 +45,7 @@ func (f *Focus) Touch(slot string) {
 func (f *Focus) invalidate() { *f = Focus{} }
 
 // isValid reports whether the slots that a Focus leaves out can still be skipped, and are in rotation. f may be nil.
-func (f *Focus) isValid(svc *api.Service, r *api.Rollout, followed state.Followed) bool {
+func (f *Focus) isValid(svc *api.Service, r *api.Rollout, followed state.NodeProgress) bool {
 	if f == nil {
 		return false
 	}
@@ -58,7 +58,7 @@ func ChangesReplicas(before, after *api.Slot) bool { return isReplica(before) !=
 
 // isReplica reports whether a slot counts as one of a service's replicas.
 func isReplica(slot *api.Slot) bool {
-	if !state.Declared(slot) {
+	if !state.IsRegular(slot) {
 		return false
 	}
 	_, err := strconv.Atoi(slot.Key)

@@ -47,7 +47,7 @@ func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*
 // otherwise sets its wait.
 func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
 	// The slot was created after an operation on its data began, so halt doesn't see it. Apply would refuse the start.
-	if row := s.view.Halting(t); row != nil {
+	if row := s.view.HaltingVolume(t); row != nil {
 		s.setWaitOnce(t, s.commitWait(row))
 		return false
 	}

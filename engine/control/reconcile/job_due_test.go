@@ -51,7 +51,7 @@ func TestARestoredStackWaitsForItsData(t *testing.T) {
 		}
 	}
 	starts := func() bool {
-		plan := reconcile.Service(s.View(), s.View().Service("s/bill"), state.Followed{}, now, nil)
+		plan := reconcile.Service(s.View(), s.View().Service("s/bill"), state.NodeProgress{}, now, nil)
 		return len(plan.Changes.Services) > 0
 	}
 	apply(volume.Restored(s.View(), now)...)

@@ -51,7 +51,7 @@ func (s *service) smallestScope(focus *Focus) *scope {
 		return s.fullScope()
 	}
 	if s.isGlobal() {
-		return s.newScanner(focus, s.view.Declared(s.svc.Id)).globalScope()
+		return s.newScanner(focus, s.view.CountRegular(s.svc.Id)).globalScope()
 	}
 	return s.newScanner(focus, int(state.Replicas(s.svc))).replicatedScope()
 }

@@ -18,7 +18,7 @@ func (sc *scanner) globalScope() *scope {
 	}
 	result.skipped.count = sc.replicas
 	for _, loaded := range result.slots {
-		if state.Declared(loaded.slot) {
+		if state.IsRegular(loaded.slot) {
 			result.skipped.count--
 		}
 	}
@@ -54,7 +54,7 @@ func (sc *scanner) includeSlots(nodeName string, slots []slotWithTasks) {
 
 // canSkipOn is like canSkip for the only slot that is in use on a node.
 func (sc *scanner) canSkipOn(node *api.Node, only slotWithTasks) bool {
-	if !state.Declared(only.slot) || !sc.canSkip(only.slot, only.tasks) {
+	if !state.IsRegular(only.slot) || !sc.canSkip(only.slot, only.tasks) {
 		return false
 	}
 	return last(only.tasks).NodeId == node.Id // otherwise it is on an earlier node that had the same name

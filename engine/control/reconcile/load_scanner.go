@@ -102,5 +102,5 @@ func (sc *scanner) isDataAtRest(t *api.Task) bool {
 	if place.Blocked(sc.view, sc.svc, t) != nil {
 		return false
 	}
-	return !sc.view.LastOperationRow(t.SlotId).Busy() && sc.view.Mismatch(t) == ""
+	return !sc.view.LastOperationRow(t.SlotId).Busy() && sc.view.MismatchedVolume(t) == ""
 }

@@ -29,7 +29,7 @@ func TestQuietSlotsChangeNoPlan(t *testing.T) {
 					clear(focus)
 				}
 			}
-			followed := state.Followed{Applied: v.Index() - rapid.Uint64Range(0, v.Index()).Draw(t, "lag")}
+			followed := state.NodeProgress{Applied: v.Index() - rapid.Uint64Range(0, v.Index()).Draw(t, "lag")}
 			for _, svc := range v.Services() {
 				got := reconcile.Service(v, svc, followed, w.Now, focus[svc.Id])
 				require.Equal(t, text(reconcile.AllSlots(v, svc, followed, w.Now)), text(got))
@@ -92,7 +92,7 @@ func TestQuietSlotInANewMode(t *testing.T) {
 	require.NoError(t, w.NodeUp(&api.Node{Id: "b"}))
 	apply(api.ModeGlobal, 0, "node.hostname == a")
 	w.Committed = func(v state.View, _ []state.Delta) error {
-		svc, lagging := v.Service("app/db"), state.Followed{}
+		svc, lagging := v.Service("app/db"), state.NodeProgress{}
 		require.Equal(t, reconcile.AllSlots(v, svc, lagging, w.Now).Changes.String(),
 			reconcile.Service(v, svc, lagging, w.Now, nil).Changes.String())
 		return nil

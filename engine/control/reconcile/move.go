@@ -153,7 +153,7 @@ func (s *service) whyMisplaced(t *api.Task) *api.Phrase {
 func (s *service) whyUnfit(n *api.Node) *api.Phrase {
 	why, known := s.unfit[n.Id]
 	if !known {
-		if text := spec.Fails(s.svc.Spec, n); text != "" {
+		if text := spec.FailedConstraint(s.svc.Spec, n); text != "" {
 			why = phrase.NodeFails(n.Name, text)
 		} else if s.isGlobalNear() && !s.hostsAnchor(n) {
 			why = phrase.NodeLacksAnchor(n.Name, s.svc.Spec.Placement.Near)

@@ -55,7 +55,7 @@ func regularKeys(v state.View, service string) (keys []string) {
 	slots := v.SlotsOf(service)
 	state.SortSlots(slots)
 	for _, slot := range slots {
-		if state.Declared(slot) {
+		if state.IsRegular(slot) {
 			keys = append(keys, slot.Key)
 		}
 	}
@@ -66,7 +66,7 @@ func regularKeys(v state.View, service string) (keys []string) {
 // such slots (groupByNode).
 func (s *service) isUnpaired(key string) bool {
 	near := s.svc.Spec.GetPlacement().GetNear()
-	return near != "" && !state.Declared(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
+	return near != "" && !state.IsRegular(s.view.Slot(state.SlotID(spec.ServiceID(s.svc.Stack, near), key)))
 }
 
 // pairs maps the key of each follower to the key of an anchor. Each anchor gets a follower if there are enough, and

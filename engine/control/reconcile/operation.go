@@ -165,7 +165,7 @@ func (s *service) stopOnOutdatedData(slot string) (found bool) {
 			continue
 		}
 		// Nobody can stop a task whose node was removed, so noteNodes marks it as lost.
-		if id := s.view.Mismatch(t); id != "" && !s.isLostForGood(t) {
+		if id := s.view.MismatchedVolume(t); id != "" && !s.isLostForGood(t) {
 			s.stop(t, phrase.DataReplaced(id))
 			found = true
 		}

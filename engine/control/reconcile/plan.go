@@ -52,7 +52,7 @@ func (p *Plan) change(c *api.TaskChange) { p.Changes.Change = append(p.Changes.C
 
 // Service returns the plan for svc in the state v at now. focus may be nil; it only saves time. followed is what the
 // leader knows beyond the state: how far the nodes have applied the endpoint table, and what they have reported.
-func Service(v state.View, svc *api.Service, followed state.Followed, now time.Time, focus *Focus) *Plan {
+func Service(v state.View, svc *api.Service, followed state.NodeProgress, now time.Time, focus *Focus) *Plan {
 	s := newService(v, svc, followed, now)
 	s.load(s.smallestScope(focus))
 	return s.plan()
@@ -87,7 +87,7 @@ type service struct {
 	*Plan
 	view     state.View
 	svc      *api.Service
-	followed state.Followed
+	followed state.NodeProgress
 	now      time.Time
 	node     func(id string) *api.Node
 
@@ -128,7 +128,7 @@ func (l *lazy[T]) get(compute func() T) T {
 	return l.value
 }
 
-func newService(v state.View, svc *api.Service, followed state.Followed, now time.Time) *service {
+func newService(v state.View, svc *api.Service, followed state.NodeProgress, now time.Time) *service {
 	return &service{
 		Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now,
 		slot: map[string]*api.Slot{}, tasks: map[string][]*api.Task{},

@@ -136,5 +136,5 @@ func (s *service) wantedKeys() []string {
 
 // isWaking reports whether autoscale wants one task of a service that has no slots.
 func (s *service) isWaking() bool {
-	return s.svc.Spec.Autoscale != nil && state.Replicas(s.svc) == 1 && s.view.Declared(s.svc.Id) == 0
+	return s.svc.Spec.Autoscale != nil && state.Replicas(s.svc) == 1 && s.view.CountRegular(s.svc.Id) == 0
 }

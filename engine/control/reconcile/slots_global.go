@@ -30,7 +30,7 @@ func (s *service) getsNewSlot(n *api.Node) bool {
 // key, and keeps it when it is adopted.
 func (s *service) keyOn(n *api.Node) string {
 	other := state.OtherKey(n.Name)
-	if slot := s.slot[state.SlotID(s.svc.Id, other)]; state.Declared(slot) {
+	if slot := s.slot[state.SlotID(s.svc.Id, other)]; state.IsRegular(slot) {
 		return other
 	}
 	return n.Name

@@ -26,7 +26,7 @@ func (s *service) slotOfTwin(twin *api.Slot) *api.Slot {
 
 // isAdopted reports whether a twin was adopted, and the service still wants the slot that it is to hand over to.
 func (s *service) isAdopted(twin *api.Slot) bool {
-	return state.SlotRoleOf(twin) == state.SlotStandingIn && state.Declared(s.slotOfTwin(twin))
+	return state.SlotRoleOf(twin) == state.SlotStandingIn && state.IsRegular(s.slotOfTwin(twin))
 }
 
 // standsIn reports whether an adopted twin serves, and has to go on because its slot hasn't taken over yet.
@@ -69,10 +69,10 @@ func (s *service) mustReleaseData(twin *api.Slot) bool {
 		if !state.Live(t) {
 			continue
 		}
-		if t.Version != slot.Version && spec.Exclusive(next) != "" {
+		if t.Version != slot.Version && spec.WhyExclusive(next) != "" {
 			return true // the slot has got a version that doesn't share its data
 		}
-		if s.view.Halting(t) != nil || s.view.Mismatch(t) != "" {
+		if s.view.HaltingVolume(t) != nil || s.view.MismatchedVolume(t) != "" {
 			return true // an operation needs the data to itself, or has replaced it
 		}
 	}

@@ -79,7 +79,7 @@ func (s *step) adoptTwins(op *api.Op, twins []*api.Slot) {
 	}
 	for _, twin := range twins {
 		twin = markedRemoved(twin)
-		if slot := s.view.Slot(state.OtherKey(twin.Id)); state.Declared(slot) {
+		if slot := s.view.Slot(state.OtherKey(twin.Id)); state.IsRegular(slot) {
 			s.setTarget(slot, api.OrderStopFirst)
 			op.Slots = append(op.Slots, slot.Id)
 			// On a removed twin, this order is the mark of state.SlotStandingIn: it serves until the slot's new task

@@ -58,7 +58,7 @@ func (s *step) hasFallback() bool {
 // hasData reports whether ToVersion has an exclusive resource, such as a volume, or writes to a shared mount.
 func (s *step) hasData() bool {
 	task := s.rollout.To.GetTask()
-	return spec.Exclusive(task) != "" ||
+	return spec.WhyExclusive(task) != "" ||
 		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })
 }
 

@@ -36,7 +36,7 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 	}
 	// A task that only autoscaling wants, and that never had room, fails no rollout. Otherwise a full cluster under
 	// load would roll back the fix for that load.
-	if s.svc.Spec.Autoscale != nil && state.Declared(slot) && s.view.IsExcess(s.svc, s.view.TasksIn(id)) {
+	if s.svc.Spec.Autoscale != nil && state.IsRegular(slot) && s.view.IsExcess(s.svc, s.view.TasksIn(id)) {
 		return slotHealth{verdict: slotDone}
 	}
 	if why := s.failure(slot, failuresSince); why != "" {

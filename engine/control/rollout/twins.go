@@ -62,10 +62,10 @@ func (s *step) whyResourcesForbidSurge() string {
 	// With an exclusive resource, the default order is stop-first, so start-first means that tasks may overlap on it.
 	// That is enough for a device or a folder with a single copy, but data that belongs to slots has to be shared.
 	acceptsOverlap := !hasData && s.rollout.Policy.GetOrder() == api.OrderStartFirst
-	if exclusive := spec.Exclusive(task); exclusive != "" && !acceptsOverlap {
+	if exclusive := spec.WhyExclusive(task); exclusive != "" && !acceptsOverlap {
 		advice := useOtherStrategy
 		// Asking about the mounts alone tells whether sharing them could help.
-		if hasExclusiveMount := spec.Exclusive(&api.TaskSpec{Mounts: task.Mounts}) != ""; hasExclusiveMount {
+		if hasExclusiveMount := spec.WhyExclusive(&api.TaskSpec{Mounts: task.Mounts}) != ""; hasExclusiveMount {
 			advice = "set shared = True on the volume or bind if several tasks may write to it at once, mount it " +
 				"with read_only = True, or " + useOtherStrategy
 		}

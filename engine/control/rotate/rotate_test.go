@@ -121,7 +121,7 @@ func (c *cluster) step() {
 			isNew := state.Live(t) && t.Version != svc.StableVersion
 			for _, ref := range c.view().Version(svc.Id, t.Version).GetTask().GetSecrets() {
 				if isNew && c.breaks[svc.Stack+" "+c.names[ref.Digest]] {
-					c.End(t.Id, "wrong password")
+					c.EndTask(t.Id, "wrong password")
 				}
 			}
 		}

@@ -52,7 +52,7 @@ func (a *asker) wish(in *api.ScaleInput) Wish {
 	}
 	w := a.call(in, measuredLoad)
 	// The policy by_requests only looks at requests, so it wants no task without them.
-	mayKeepAwake := a.sit.Sleeps() && a.sit.Spec.Policy != spec.ByRequests
+	mayKeepAwake := a.sit.CanSleep() && a.sit.Spec.Policy != spec.ByRequests
 	if w.Failed || !mayKeepAwake {
 		return w
 	}

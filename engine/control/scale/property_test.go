@@ -30,9 +30,9 @@ func disturb(d *driver, r *rand.Rand) {
 	text := map[bool]string{true: "because"}[is]
 	switch r.IntN(30) {
 	case 0:
-		d.at.NotDown = text
+		d.at.WhyNotDown = text
 	case 1:
-		d.at.NotUp = text
+		d.at.WhyNotUp = text
 	case 2:
 		d.reading.SilentNode = text
 	case 3:
@@ -86,11 +86,11 @@ func TestNoPolicyBreaksTheRules(t *testing.T) {
 			check(c.Kind == api.ScaleSleep || !d.wish.Failed, "the policy has failed")
 			if c.To > c.From {
 				seen["up"]++
-				check(at.NotUp == "", "up while held")
+				check(at.WhyNotUp == "", "up while held")
 				continue
 			}
 			seen[c.Kind]++
-			check(at.NotDown == "" && d.reading.SilentNode == "" && now.Sub(elected) >= 10*time.Second,
+			check(at.WhyNotDown == "" && d.reading.SilentNode == "" && now.Sub(elected) >= 10*time.Second,
 				"down while held")
 			check(c.To > 0 || d.unready == 0, "it hides a fault")
 			if c.Kind == api.ScaleSleep {

@@ -97,7 +97,7 @@ func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 		s.keptAwakeAt = now
 	}
 	// A service that sleeps or is pinned at 0 doesn't follow wishes. At most, it is woken.
-	if sit.Count == 0 && (sit.Sleeps() || sit.IsPinned) {
+	if sit.Count == 0 && (sit.CanSleep() || sit.IsPinned) {
 		// Both delays start over when it gets tasks again.
 		s.sleepTimerStart = now
 		s.wishes = recentWishes{}
@@ -141,8 +141,8 @@ func (s *Scaler) followWish(sit Situation, want int32, now time.Time) nextCount 
 		return nextCount{count: want}
 	case sit.IsPinned:
 		return stay(whyHeld)
-	case want > sit.Count && sit.NotUp != "": // more tasks would only wait for room, too
-		return stay(sit.NotUp)
+	case want > sit.Count && sit.WhyNotUp != "": // more tasks would only wait for room, too
+		return stay(sit.WhyNotUp)
 	case want > sit.Count:
 		return nextCount{count: want}
 
@@ -162,7 +162,7 @@ func (s *Scaler) followWish(sit Situation, want int32, now time.Time) nextCount 
 
 // isUnused reports whether the service will go to sleep if everything stays as it is now.
 func (s *Scaler) isUnused(sit Situation, w Wish, now time.Time) bool {
-	if !sit.Sleeps() || sit.mustKeepATask() || s.whyHeld(sit, now) != "" {
+	if !sit.CanSleep() || sit.mustKeepATask() || s.whyHeld(sit, now) != "" {
 		return false
 	}
 	// If a policy with a probe has failed, nobody knows whether there is work, such as in a queue.
@@ -180,7 +180,7 @@ func boundedCount(sit Situation, w Wish) int32 {
 	}
 	lowest := sit.Spec.Min
 	// A service that sleeps only loses its last task by going to sleep, and one without a policy has no wish for 0.
-	if sit.Sleeps() || sit.Spec.Policy == "" || sit.mustKeepATask() {
+	if sit.CanSleep() || sit.Spec.Policy == "" || sit.mustKeepATask() {
 		lowest = max(lowest, 1)
 	}
 	return min(max(w.Count, lowest), sit.Spec.Max)
@@ -191,8 +191,8 @@ func (s *Scaler) whyHeld(sit Situation, now time.Time) string {
 	switch {
 	case sit.IsPinned:
 		return "an operator has pinned the count"
-	case sit.NotDown != "":
-		return sit.NotDown
+	case sit.WhyNotDown != "":
+		return sit.WhyNotDown
 	case now.Sub(s.started) < settleTime:
 		return "the leader has only just started to measure the load"
 	}

@@ -87,8 +87,8 @@ func TestRules(t *testing.T) {
 		database  = all(worker, func(d *driver) { d.at.IsDependency, d.at.Spec.Policy, d.at.Count = true, "", 1 })
 		fails     = func(d *driver) { d.wish = scale.Wish{Failed: true, Reason: "oops"} }
 		demands   = func(d *driver) { d.wish = scale.Wish{Count: 5, KeepsAwake: true} }
-		releasing = func(d *driver) { d.at.NotDown = "a rollout" }
-		released  = func(d *driver) { d.at.NotDown = "" }
+		releasing = func(d *driver) { d.at.WhyNotDown = "a rollout" }
+		released  = func(d *driver) { d.at.WhyNotDown = "" }
 		pinned    = func(d *driver) { d.at.IsPinned = true }
 		sick      = func(d *driver) { d.unready = 1 }
 		slow      = func(d *driver) { d.isSlow = true }
@@ -123,10 +123,10 @@ func TestRules(t *testing.T) {
 		},
 		"silence pauses down_after": {script{100: wish(2), 150: silent, 350: quiet}, []string{"6m0s policy 2"}, ""},
 		"not up while tasks wait for room": {
-			script{0: all(wish(8), func(d *driver) { d.at.NotUp = "no room" })}, nil, "no room",
+			script{0: all(wish(8), func(d *driver) { d.at.WhyNotUp = "no room" })}, nil, "no room",
 		},
 		"down while tasks wait for room": {
-			script{100: all(wish(2), func(d *driver) { d.at.NotUp = "no room" })}, []string{"2m40s policy 2"}, "",
+			script{100: all(wish(2), func(d *driver) { d.at.WhyNotUp = "no room" })}, []string{"2m40s policy 2"}, "",
 		},
 		"a pin holds": {
 			script{0: all(pinned, sleeper, wish(8)), 100: wish(1)}, nil, "an operator has pinned the count",

@@ -32,8 +32,8 @@ type Situation struct {
 	IsNeeded     bool // one of them has tasks, or is to have some
 	IsFailing    bool // a task keeps failing or has no node, even if an older one serves in its place
 	HasAlert     bool // api.PolicyAlert is raised
-	// NotDown and NotUp say why the count may not fall or rise now; "": it may.
-	NotDown, NotUp string
+	// WhyNotDown and WhyNotUp say why the count may not fall or rise now; "": it may.
+	WhyNotDown, WhyNotUp string
 
 	// The state doesn't have the rest, so the caller of SituationOf adds it.
 	HasTunnel bool   // an operator has a tunnel to one of its tasks, or is opening one
@@ -44,7 +44,7 @@ type Situation struct {
 func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 	sit := Situation{
 		Service: svc.Id, Spec: svc.Spec.Autoscale, Count: state.Replicas(svc), IsPinned: state.IsPinned(svc),
-		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.WhyAwake(svc) != nil, NotDown: whyNotDown(v, svc, now),
+		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.WhyAwake(svc) != nil, WhyNotDown: whyNotDown(v, svc, now),
 		HasAlert: slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
 	}
 	sit.IsDependency = len(v.Needing(svc.Id)) > 0
@@ -56,7 +56,7 @@ func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 		}
 		sit.IsFailing = sit.IsFailing || slices.ContainsFunc(tasks, isFailing)
 		if slices.ContainsFunc(tasks, waitsForRoom) {
-			sit.NotUp = "tasks are waiting for a node with room"
+			sit.WhyNotUp = "tasks are waiting for a node with room"
 		}
 	}
 	return sit
@@ -148,9 +148,9 @@ func ReportingNodes(v state.View) []*api.Node {
 	})
 }
 
-// Sleeps reports whether the service goes to sleep when it is unused, to be woken by a request or a dependent.
+// CanSleep reports whether the service goes to sleep when it is unused, to be woken by a request or a dependent.
 // A service with a min of 0 that nothing could wake never sleeps: its count is 0 only when its policy wishes for that.
-func (sit Situation) Sleeps() bool {
+func (sit Situation) CanSleep() bool {
 	return sit.Spec.Min == 0 && (sit.GetsRequests || sit.IsDependency)
 }
 
@@ -168,7 +168,7 @@ func (sit Situation) AsksPolicy() bool {
 }
 
 // IsAsleep reports whether the service can sleep, and has no tasks now.
-func (sit Situation) IsAsleep() bool { return sit.Count == 0 && sit.Sleeps() }
+func (sit Situation) IsAsleep() bool { return sit.Count == 0 && sit.CanSleep() }
 
 // mustKeepATask reports whether the count may not fall to 0. For a service that isn't healthy, that would hide the
 // fault.

@@ -73,35 +73,35 @@ func (s shop) addOldNode() {
 
 func TestWhatHoldsACount(t *testing.T) {
 	s := newShop(t)
-	require.Empty(t, s.situate("s/web").NotDown+s.situate("s/web").NotUp)
+	require.Empty(t, s.situate("s/web").WhyNotDown+s.situate("s/web").WhyNotUp)
 
 	s.set("s/web", api.ScalePolicy, 4)
 	require.NoError(t, s.Settle())
 	require.EqualValues(t, 3, s.situate("s/web").Ready)
-	require.Equal(t, "tasks are waiting for a node with room", s.situate("s/web").NotUp)
+	require.Equal(t, "tasks are waiting for a node with room", s.situate("s/web").WhyNotUp)
 	require.NoError(t, s.NodeUp(&api.Node{Id: "b"}))
 	require.NoError(t, s.Settle())
-	require.Empty(t, s.situate("s/web").NotUp)
+	require.Empty(t, s.situate("s/web").WhyNotUp)
 
 	_, err := s.Apply(shopSpec("web:2"), "run")
 	require.NoError(t, err)
-	require.Equal(t, "a release or a rollout hasn't finished", s.situate("s/web").NotDown)
+	require.Equal(t, "a release or a rollout hasn't finished", s.situate("s/web").WhyNotDown)
 	require.NoError(t, s.Advance(time.Hour))
-	require.Empty(t, s.situate("s/web").NotDown)
+	require.Empty(t, s.situate("s/web").WhyNotDown)
 
 	require.NoError(t, s.NodeDown("b"))
-	require.Equal(t, "node b is down, and may still get requests", s.situate("s/web").NotDown)
+	require.Equal(t, "node b is down, and may still get requests", s.situate("s/web").WhyNotDown)
 	require.NoError(t, s.Advance(10*time.Minute))
-	require.Empty(t, s.situate("s/web").NotDown)
+	require.Empty(t, s.situate("s/web").WhyNotDown)
 
 	s.addOldNode()
-	require.Equal(t, "node old runs a version of orch that doesn't report load", s.situate("s/web").NotDown)
+	require.Equal(t, "node old runs a version of orch that doesn't report load", s.situate("s/web").WhyNotDown)
 	require.Equal(t, []*api.Node{s.State.View().Node("a")}, scale.ReportingNodes(s.State.View()))
 }
 
 func TestADependencySleepsLastAndWakesWithItsDependent(t *testing.T) {
 	s := newShop(t)
-	require.True(t, s.situate("s/db").Sleeps())
+	require.True(t, s.situate("s/db").CanSleep())
 	s.set("s/web", api.ScaleSleep, 0)
 	require.True(t, s.situate("s/db").IsNeeded, "the task of web still runs")
 	require.NoError(t, s.Advance(time.Minute))

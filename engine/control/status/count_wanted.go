@@ -20,7 +20,7 @@ func (s *summary) countWanted(slots []slotWithTasks) int32 {
 		// Neither number is enough alone: a paused node keeps its slot, and a new node has none yet.
 		var regular int32
 		for _, each := range slots {
-			if state.Declared(each.slot) && !s.isFromEarlierPlacement(each.slot) {
+			if state.IsRegular(each.slot) && !s.isFromEarlierPlacement(each.slot) {
 				regular++
 			}
 		}

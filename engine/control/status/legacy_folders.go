@@ -17,7 +17,7 @@ import (
 func (s *summary) undeliveredEdits() (notes []*api.ServiceProblem) {
 	svc := s.svc.Spec
 	// Only services from Compose files have this label, once a version newer than 0.1.0 has translated them.
-	if svc.Labels[spec.CorrectedLabel] == "" {
+	if svc.Labels[spec.ComposeSemanticsLabel] == "" {
 		return nil
 	}
 	stack := s.view.ReleaseInForce(s.svc.Stack).GetSpec() // the newest release, unless that was rolled back

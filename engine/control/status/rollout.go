@@ -28,7 +28,7 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 	// Known corrects a task's last report: on a node that is down, it is shown as unreachable and not ready.
 	tasks := map[string][]*api.Task{}
 	for _, t := range v.TasksOf(svc.Id) {
-		tasks[t.SlotId] = append(tasks[t.SlotId], Known(t, v.Node(t.NodeId)))
+		tasks[t.SlotId] = append(tasks[t.SlotId], TaskAsShown(t, v.Node(t.NodeId)))
 	}
 	slots := v.SlotsOf(svc.Id)
 	state.SortSlots(slots)

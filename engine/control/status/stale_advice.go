@@ -20,7 +20,7 @@ func (s *summary) describeStale(t *api.Task, m *api.Mount, f *api.StaleFiles) st
 			m.Target, f.Problem, s.svc.Id)
 	// The files are from the image, not from a project's folder.
 	case spec.ProjectVolume(stack, s.svc.Spec, m) == nil:
-		advice := spec.WithoutImageVolumes(s.svc.Spec) // such as "set keep_image_volumes = False"
+		advice := spec.ImageVolumesOptOut(s.svc.Spec) // such as "set keep_image_volumes = False"
 		// That setting doesn't remove a mount that the playbook declares itself.
 		if !m.FromImage {
 			advice = "remove the mount and " + advice

@@ -273,7 +273,7 @@ func TestOutageInAReleaseThatNeverEnds(t *testing.T) {
 func TestOutageOfAnAddedTaskThatIsNeverReady(t *testing.T) {
 	w := simtest.New()
 	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
-	w.Fate = func(t *api.Task) simulate.Fate { return simulate.Fate{Never: t.SlotId == "app/web.2"} }
+	w.Fate = func(t *api.Task) simulate.Fate { return simulate.Fate{NeverReady: t.SlotId == "app/web.2"} }
 	_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web(2)}}, "run")
 	require.NoError(t, err)
 	outageAfter := func(d time.Duration) string {
@@ -282,7 +282,7 @@ func TestOutageOfAnAddedTaskThatIsNeverReady(t *testing.T) {
 		return status.Outage(stack, stack.Services[0], w.Now)
 	}
 	require.Empty(t, outageAfter(4*time.Minute))
-	require.True(t, w.End("app/web.2#1", "it was not ready in time"))
+	require.True(t, w.EndTask("app/web.2#1", "it was not ready in time"))
 	require.Contains(t, outageAfter(2*time.Minute), "only 1 of its 2 tasks are ready")
 }
 

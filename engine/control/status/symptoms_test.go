@@ -91,7 +91,7 @@ func TestATaskThatServesButKeepsFailing(t *testing.T) {
 	w := running(t)
 	for i := range 3 {
 		require.Empty(t, said(t, w))
-		require.True(t, w.End(fmt.Sprint("app/web.1#", i+1), "killed: out of memory"))
+		require.True(t, w.EndTask(fmt.Sprint("app/web.1#", i+1), "killed: out of memory"))
 		require.NoError(t, w.Advance(time.Minute))
 	}
 	require.Regexp(t, "^note: web.1 has failed at least 3 times in 10m.*killed: out of memory", said(t, w))

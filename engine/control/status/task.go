@@ -8,9 +8,9 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Known returns a task as operators should see it, given its node; either may be nil. While the node is down, the task
+// TaskAsShown returns a task as operators should see it, given its node; either may be nil. While the node is down, the task
 // is unreachable and not ready, whatever its agent last reported. It then holds no roles either.
-func Known(t *api.Task, n *api.Node) *api.Task {
+func TaskAsShown(t *api.Task, n *api.Node) *api.Task {
 	t = withHeldRoles(t, n)
 	if t.GetUnreachable() && !state.Live(t) { // its row keeps the mark, but its end is known
 		t = proto.CloneOf(t)

@@ -33,7 +33,7 @@ func TestACheckThatNeverPassesIsExplainedForCompose(t *testing.T) {
 		deploy("v1")
 		expect(time.Second, 0)
 		expect(2*time.Minute, times)
-		w.Release("app/web")
+		w.EndHold("app/web")
 		expect(time.Minute, 0)
 
 		w.Hold("app/web", api.TaskState_TASK_STATE_RUNNING)

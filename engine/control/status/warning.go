@@ -125,7 +125,7 @@ func (s *summary) missingPlatformWarning() string {
 // different nodes, which happens to images that are in no registry.
 func (s *summary) mixedImagesWarning() string {
 	image := s.svc.Spec.GetTask().GetImage()
-	if image != spec.Tag(image) || len(s.svc.Spec.GetTask().GetImages()) > 0 { // the release names exact content
+	if image != spec.WithoutDigest(image) || len(s.svc.Spec.GetTask().GetImages()) > 0 { // the release names exact content
 		return ""
 	}
 	nodesByImage := map[string][]string{}

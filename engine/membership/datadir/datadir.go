@@ -173,7 +173,7 @@ func (f *Folder) Leave() error {
 // Clock is the file in which an engine records when it last ran: a fitness.Timeline.
 const Clock = "clock.json"
 
-// RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. Unlike ForgetLog, it
+// RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. Unlike RemoveLogAndLayers, it
 // keeps the layers. A restore calls it to start over after an interruption.
 func (f *Folder) RemoveLog() error {
 	for _, name := range []string{"raft.db", "snapshots", Clock} {
@@ -184,8 +184,8 @@ func (f *Folder) RemoveLog() error {
 	return f.UpdateKeys(func(k *Keys) { *k = Keys{Node: k.Node, Disk: k.Disk} })
 }
 
-// ForgetLog deletes an engine's log and layers, because the node is no longer an engine.
-func (f *Folder) ForgetLog() error {
+// RemoveLogAndLayers deletes an engine's log and layers, because the node is no longer an engine.
+func (f *Folder) RemoveLogAndLayers() error {
 	if err := f.RemoveLog(); err != nil {
 		return err
 	}

@@ -41,9 +41,9 @@ func newRig(t *testing.T) *rig {
 	r := &rig{T: t}
 	r.Server = &enroll.Server{
 		Store: store{state.New()}, Key: seal.NewKey(),
-		Announced: func(a *api.AnnounceRequest) { r.announced = append(r.announced, a) },
-		MayLeave:  func(string) error { return nil },
-		Gone:      func(context.Context, string) error { return nil },
+		Announced:      func(a *api.AnnounceRequest) { r.announced = append(r.announced, a) },
+		PrepareToLeave: func(string) error { return nil },
+		Gone:           func(context.Context, string) error { return nil },
 	}
 	authority, err := ca.New()
 	r.check(err)
@@ -259,7 +259,7 @@ func TestLeave(t *testing.T) {
 	_, csr := r.request()
 	_, err := r.join(r.token(time.Hour), "a", csr)
 	r.check(err)
-	r.MayLeave = func(string) error { return errors.New("no quorum") }
+	r.PrepareToLeave = func(string) error { return errors.New("no quorum") }
 	leave := func() error {
 		_, err := r.Leave(r.as("a"), connect.NewRequest(&api.LeaveRequest{}))
 		return err
@@ -267,7 +267,7 @@ func TestLeave(t *testing.T) {
 	if err := leave(); connect.CodeOf(err) != connect.CodeFailedPrecondition || r.Store.View().Node("a") == nil {
 		t.Errorf("a needed node: %v", err)
 	}
-	r.MayLeave = func(string) error { return nil }
+	r.PrepareToLeave = func(string) error { return nil }
 	if err := leave(); err != nil || r.Store.View().Node("a") != nil {
 		t.Errorf("got %v", err)
 	}

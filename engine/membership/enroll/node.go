@@ -172,7 +172,7 @@ func (s *Server) Leave(
 	ctx context.Context, r *connect.Request[api.LeaveRequest],
 ) (*connect.Response[api.LeaveResponse], error) {
 	id := ca.From(ctx).ID
-	if err := HoldsVolumes(s.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
+	if err := CheckNoVolumes(s.Store.View(), id); err != nil && !r.Msg.AbandonVolumes {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	// --abandon-volumes doesn't override the next two checks.
@@ -196,7 +196,7 @@ func (s *Server) Leave(
 func (s *Server) remove(ctx context.Context, r *api.RemoveNode) error {
 	s.Departing.Lock() // held until the commit, so that the check of the next engine counts this departure
 	defer s.Departing.Unlock()
-	if err := s.MayLeave(r.Id); err != nil {
+	if err := s.PrepareToLeave(r.Id); err != nil {
 		return Refusal(fmt.Errorf("this node can't leave: %w", err))
 	}
 	if r.AbandonVolumes {

@@ -12,7 +12,7 @@ import (
 // a volume that its service can refill from its other tasks, as a replicated database does.
 func checkOtherReplicas(v state.View, node string) error {
 	for _, row := range v.VolumesAt(node) {
-		if row.NodeId != node || !row.Exists || !v.IsReplica(row) {
+		if row.NodeId != node || !row.Exists || !v.IsReplicaVolume(row) {
 			continue
 		}
 		for _, slot := range v.VolumeUsers(row) {
@@ -31,7 +31,7 @@ func checkOtherReplicas(v state.View, node string) error {
 // replicas must serve, or all the others if there are fewer. At least one must in any case.
 func hasEnoughOtherReplicas(v state.View, service string, row *api.Volume) bool {
 	serving, notServing := v.Peers(service, row.Slots)
-	minAvailable := v.MinAvailable(v.Service(service), v.Declared(service))
+	minAvailable := v.MinAvailable(v.Service(service), v.CountRegular(service))
 	needed := min(minAvailable, len(serving)+len(notServing))
 	return len(serving) >= max(needed, 1)
 }

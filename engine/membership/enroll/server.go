@@ -31,8 +31,8 @@ type Server struct {
 	Key   seal.Key // of the cluster's data
 	// Announced is called with the announcements of engines.
 	Announced func(*api.AnnounceRequest)
-	// MayLeave returns an error if the engines would have no quorum without a node.
-	MayLeave func(node string) error
+	// PrepareToLeave returns an error if the engines would have no quorum without a node.
+	PrepareToLeave func(node string) error
 	// Gone returns once a removed node has no vote any more.
 	Gone func(ctx context.Context, node string) error
 	// Departing is held from the check that an engine may leave or be demoted until that is committed, so that the

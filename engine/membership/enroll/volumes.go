@@ -9,8 +9,8 @@ import (
 	"orch/engine/state"
 )
 
-// HoldsVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
-func HoldsVolumes(v state.View, node string) error {
+// CheckNoVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
+func CheckNoVolumes(v state.View, node string) error {
 	n := v.Node(node)
 	if !v.Cluster().GetVolumesRecorded() {
 		return legacyHoldsVolumes(v, node)
@@ -39,7 +39,7 @@ func dataOn(v state.View, node string) nodeData {
 	isDown := v.Node(node).GetStatus() != api.NodeUp
 	// VolumesAt includes the rows that a move is only bringing to the node. Their data is still elsewhere.
 	for _, row := range v.VolumesAt(node) {
-		if row.NodeId != node || !v.HoldsData(row) {
+		if row.NodeId != node || !v.IsLostWithNode(row) {
 			continue
 		}
 		if isDown && row.PerNode && hasOwnBackup(v, row) {

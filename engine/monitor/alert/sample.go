@@ -35,7 +35,7 @@ func Sample(
 	}
 	// The function is run like the strategy of a rollout. Each call replays the results in the journal, and then
 	// returns the next probe that it needs, or its verdict. It gets the serving tasks where a strategy gets its slots.
-	begin := &api.Op{Kind: api.OpBegin, Slots: serving, Replicas: int32(v.Declared(svc.Id))}
+	begin := &api.Op{Kind: api.OpBegin, Slots: serving, Replicas: int32(v.CountRegular(svc.Id))}
 	release := v.FunctionsOf(svc)
 	q := rollout.Question{
 		Alert: true, Rollout: &api.Rollout{ServiceId: svc.Id, Policy: &api.RolloutPolicy{Strategy: a.When}},

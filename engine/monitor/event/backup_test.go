@@ -70,7 +70,7 @@ func TestEventsOfBackups(t *testing.T) {
 	verify := &api.RunBackupRequest{Subject: "s/data", Kind: api.RunVerify}
 	require.NoError(t, w.RunBackup(verify))
 	after(time.Minute, "verified")
-	w.Damage(backup.Usable(w.State.View(), "s/data")[0].Id)
+	w.Damage(backup.Unexpired(w.State.View(), "s/data")[0].Id)
 	require.NoError(t, w.RunBackup(verify))
 	after(time.Minute, "refuted! late!")
 }

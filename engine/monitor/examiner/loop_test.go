@@ -113,8 +113,8 @@ func (m engines) Unfit() map[string]string {
 	return m.engine.unfit
 }
 
-func (engines) MayLeave(string) error { return nil }
-func (engines) Failed(error) bool     { return false }
+func (engines) PrepareToLeave(string) error { return nil }
+func (engines) Failed(error) bool           { return false }
 
 func TestAnIdleClusterWritesNothingAndIsSeldomExamined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -61,7 +61,7 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	p.Tasks = map[string][]*api.Task{}
 	for _, task := range v.Tasks() {
 		if state.Wanted(task) {
-			known := phrase.Worded(status.Known(task, v.Node(task.NodeId)))
+			known := phrase.Worded(status.TaskAsShown(task, v.Node(task.NodeId)))
 			p.Tasks[task.ServiceId] = append(p.Tasks[task.ServiceId], known)
 		}
 	}
@@ -101,7 +101,7 @@ func TestADeadNodeHidesNoOtherFault(t *testing.T) {
 		{about: "service shop/log", before: func(w *simulate.World) { w.SetReady("shop/log.a#1", false) }},
 		{about: "service shop/db", before: func(w *simulate.World) {
 			w.Break("db", "no config", -1, -1)
-			w.End("shop/db.1#1", "no config")
+			w.EndTask("shop/db.1#1", "no config")
 		}},
 		{about: "service shop/web", after: func(p *Evidence) { // the replacement can't start
 			p.Tasks["shop/web"] = append(p.Tasks["shop/web"], &api.Task{NodeId: "a", Failures: 1})

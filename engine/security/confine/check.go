@@ -13,8 +13,8 @@ import (
 // listedReaches is how many reaches a refusal describes.
 const listedReaches = 20
 
-// Refuse returns an error with a line for each reach that grants don't allow, and the command that allows it; or nil.
-func Refuse(holder string, grants []string, reaches []*api.Reach) error {
+// CheckReaches returns an error with a line for each reach that grants don't allow, and the command that allows it; or nil.
+func CheckReaches(holder string, grants []string, reaches []*api.Reach) error {
 	var lines []string
 	for _, r := range reaches {
 		if AllowsReach(grants, r) {

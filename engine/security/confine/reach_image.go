@@ -34,7 +34,7 @@ var (
 
 // RegistryOf returns the host that nodes contact for a task's image, or "" if there is none or it needs no grant.
 func RegistryOf(t *api.TaskSpec) string {
-	named, err := reference.ParseNormalizedNamed(spec.Tag(t.GetImage()))
+	named, err := reference.ParseNormalizedNamed(spec.WithoutDigest(t.GetImage()))
 	// Nodes parse a name in the same way before they pull, so an invalid name reaches no registry.
 	if err != nil || t.Build != nil || t.Pull == api.PullNever {
 		return ""

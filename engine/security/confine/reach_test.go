@@ -116,12 +116,12 @@ func TestReaches(t *testing.T) {
 func TestARefusalHasThePlaceAndACommandThatIsSafeToPaste(t *testing.T) {
 	s := stack(t, service(`origin: "a.star:1:1" task {privileged: true secrets {name: "s"}
 		mounts {type: "bind" source: "/x;'y" origin: "a.star:2:1"}}`)+`secrets {name: "s" external: true}`)
-	require.EqualError(t, confine.Refuse("group:a*", []string{"privileged"}, confine.Reaches(s)),
+	require.EqualError(t, confine.CheckReaches("group:a*", []string{"privileged"}, confine.Reaches(s)),
 		`a.star:2:1: service "web" mounts the node's "/x;'y": an admin can allow it with `+
 			"`orch operator allow 'group:a*' 'bind:/x;'\\''y'`\n"+
 			`a.star:1:1: service "web" reads the cluster's secret "s": an admin can allow it with `+
 			"`orch operator allow 'group:a*' secret:s`")
-	require.NoError(t, confine.Refuse("ci", confine.Grants(confine.Reaches(s)), confine.Reaches(s)))
+	require.NoError(t, confine.CheckReaches("ci", confine.Grants(confine.Reaches(s)), confine.Reaches(s)))
 }
 
 func TestAnImageNeedsAGrantForItsRegistry(t *testing.T) {
@@ -155,9 +155,9 @@ func TestAReadOnlyGrantOnlyCreatesItsOwnPath(t *testing.T) {
 	for _, mounts := range []string{mount + `create: true}`, mount + `} ` + mount + `create: true}`} {
 		reaches := confine.Reaches(stack(t, task(mounts)))
 		for _, grant := range []string{"bind-ro:/etc/localtime", "bind:/etc/localtime", "bind:/etc/*"} {
-			require.NoError(t, confine.Refuse("ci", []string{grant}, reaches))
+			require.NoError(t, confine.CheckReaches("ci", []string{grant}, reaches))
 		}
-		require.ErrorContains(t, confine.Refuse("ci", []string{"bind-ro:/etc"}, reaches),
+		require.ErrorContains(t, confine.CheckReaches("ci", []string{"bind-ro:/etc"}, reaches),
 			"`orch operator allow ci bind-ro:/etc/localtime`")
 	}
 }

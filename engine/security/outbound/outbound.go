@@ -138,7 +138,7 @@ func checkGrants(v state.View, key seal.Key, holders []string, reach *api.Reach)
 			continue
 		}
 		granted := grants.Upgrade{Key: key}.Allowance(v, holder).GetGrants()
-		if err := confine.Refuse(holder, granted, []*api.Reach{reach}); err != nil {
+		if err := confine.CheckReaches(holder, granted, []*api.Reach{reach}); err != nil {
 			return fmt.Errorf("not allowed: %w", err)
 		}
 	}

@@ -27,9 +27,9 @@ func Runs(v state.View, node, stack string) bool {
 	})
 }
 
-// MayDeploy reports whether a caller may deploy a stack. Such a caller could send its tasks, and so its logins, to any
+// CanDeploy reports whether a caller may deploy a stack. Such a caller could send its tasks, and so its logins, to any
 // node anyway. Other callers must not get a login sent to a node of their choice, although they may plan the stack.
-func MayDeploy(v state.View, id ca.Identity, stack string) bool {
+func CanDeploy(v state.View, id ca.Identity, stack string) bool {
 	if id.Role == ca.Operator && !id.Local {
 		if role := v.Operator(id.ID).GetRole(); role != api.RoleAdmin && role != api.RoleDeploy {
 			return false

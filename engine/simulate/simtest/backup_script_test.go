@@ -34,7 +34,7 @@ func (s *session) backupCommand(t *testing.T, d *datadriven.TestData, arg func(i
 		return volumeID(arg(0))
 	}
 	v := s.State.View()
-	nth := func() string { return backup.Usable(v, subject())[int(number(t, cmp.Or(option("nth"), "1")))-1].Id }
+	nth := func() string { return backup.Unexpired(v, subject())[int(number(t, cmp.Or(option("nth"), "1")))-1].Id }
 	switch d.Cmd {
 	case "target": // NAME every=
 		return s.AddTarget(arg(0), duration(t, cmp.Or(option("every"), "1h")))

@@ -69,7 +69,7 @@ func TestBoundsHoldAgainstAnyScript(t *testing.T) {
 				check(w.KillLeader())
 			case 1:
 				if tasks := w.State.View().Tasks(); len(tasks) > 0 {
-					w.End(rapid.SampledFrom(tasks).Draw(t, "task").Id, "broke")
+					w.EndTask(rapid.SampledFrom(tasks).Draw(t, "task").Id, "broke")
 				}
 			case 2:
 				_ = w.Signal("app/web",

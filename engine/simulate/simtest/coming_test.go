@@ -32,7 +32,7 @@ func TestPreviewsComeTrue(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := simulate.New()
-			w.Strategy, w.Prober = strategies, simulate.Good{}
+			w.Strategy, w.Prober = strategies, simulate.PassingProber{}
 			require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
 			deploy := func(image string) {
 				_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{{

@@ -169,19 +169,19 @@ func RandomEvent(t *rapid.T, w *simulate.World) error {
 		_, err := w.Apply(drawUpdate(t, w), "run")
 		return err
 	case nodeUpOrDown:
-		if known, down := w.Has(id); !known || down {
+		if known, down := w.NodeState(id); !known || down {
 			return w.NodeUp(&api.Node{Id: id})
 		}
 		return w.NodeDown(id)
 	case nodeChange:
-		if known, _ := w.Has(id); known {
+		if known, _ := w.NodeState(id); known {
 			return w.NodeSet(id, &api.SetNode{
 				Availability: rapid.SampledFrom([]string{"", "active", "drain", "pause"}).Draw(t, "availability"),
 				Labels:       map[string]string{"disk": rapid.SampledFrom([]string{"", "ssd"}).Draw(t, "disk")},
 			})
 		}
 	case nodeRemoval:
-		if known, _ := w.Has(id); known && rapid.IntRange(0, 2).Draw(t, "remove") == 0 {
+		if known, _ := w.NodeState(id); known && rapid.IntRange(0, 2).Draw(t, "remove") == 0 {
 			return w.NodeRemove(id)
 		}
 	case rebalance:
@@ -193,7 +193,7 @@ func RandomEvent(t *rapid.T, w *simulate.World) error {
 		}
 	case taskEnd:
 		if tasks := v.Tasks(); len(tasks) > 0 {
-			w.End(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
+			w.EndTask(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
 		}
 	case rolloutSignal:
 		if all := v.Services(); len(all) > 0 {

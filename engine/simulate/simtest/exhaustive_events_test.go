@@ -103,7 +103,7 @@ func remounting(m *api.Mount) worldChange {
 
 func togglingPower(host string) worldChange {
 	return func(c *chance) bool {
-		if _, isDown := c.Has(host); isDown {
+		if _, isDown := c.NodeState(host); isDown {
 			c.tell("node-up %s", host)
 			c.check(c.NodeUp(&api.Node{Id: host}))
 		} else {

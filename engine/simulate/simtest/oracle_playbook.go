@@ -47,7 +47,7 @@ func (o *Oracle) serviceOf(slot string) *api.Service {
 // isDeclared reports whether the stack still wants a slot.
 func (o *Oracle) isDeclared(slot string) bool {
 	v := o.world.State.View()
-	return state.Declared(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
+	return state.IsRegular(v.Slot(slot)) && !v.Service(v.Slot(slot).ServiceId).GetRemoved()
 }
 
 // playbookOf returns the newest playbook with a task's version, or nil. Releases that haven't reached its service yet

@@ -24,7 +24,7 @@ func (s *session) outage(command string, args []datadriven.CmdArg) error {
 		for _, a := range args {
 			f.Unreported[a.Key] = nil
 		}
-		s.Followed = func() state.Followed { return f }
+		s.Followed = func() state.NodeProgress { return f }
 		return nil
 	}
 	changes := map[string]func(string) error{"stops": s.DockerStops, "hangs": s.DockerHangs, "returns": s.DockerReturns}
@@ -49,7 +49,7 @@ func TestDockerOutagesAmongOtherFaults(t *testing.T) {
 			require.NoError(t, simtest.RandomEvent(t, w))
 			require.NoError(t, w.Settle())
 			node := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "host")
-			if known, down := w.Has(node); known && !down {
+			if known, down := w.NodeState(node); known && !down {
 				require.NoError(t, faults[rapid.IntRange(0, 2).Draw(t, "docker")](node))
 			}
 			require.NoError(t, w.Advance(time.Duration(rapid.IntRange(0, 5).Draw(t, "seconds"))*time.Second))

@@ -112,7 +112,7 @@ func (r *trial) checkRestored() bool {
 		}
 		return false
 	}
-	saved, _ := r.ResticSnapshot(backup.Usable(r.State.View(), row.Id)[0].Id)
+	saved, _ := r.ResticSnapshot(backup.Unexpired(r.State.View(), row.Id)[0].Id)
 	isOld := func(w simulate.Write) bool { return strings.HasSuffix(w.By, "#1") }
 	if n := len(saved); n == 0 || len(writes) <= n || !slices.Equal(writes[:n], saved) ||
 		slices.ContainsFunc(writes[n:], isOld) {
@@ -177,7 +177,7 @@ func TestStopForBackupSurvivesAnyFault(t *testing.T) {
 		return r
 	}, func(r *trial, fault string) {
 		row, writes := r.current()
-		backups := backup.Usable(r.State.View(), row.Id)
+		backups := backup.Unexpired(r.State.View(), row.Id)
 		if fault == "leader" && backups[0].By == "" || row.Generation != 0 {
 			r.check(errors.New("the backup has failed, or has made a generation"))
 		}

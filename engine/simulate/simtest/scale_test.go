@@ -79,7 +79,7 @@ func TestCountsAreCarriedOut(t *testing.T) {
 			v := w.State.View()
 			for _, svc := range v.AutoscaledServices() {
 				if !svc.Removed && !v.Stack(svc.Stack).Stopped {
-					require.EqualValues(t, state.Replicas(svc), v.Declared(svc.Id), w.Show())
+					require.EqualValues(t, state.Replicas(svc), v.CountRegular(svc.Id), w.Show())
 					require.False(t, state.IsAsleep(svc) && v.WhyAwake(svc) != nil, w.Show())
 				}
 			}

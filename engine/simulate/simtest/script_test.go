@@ -93,7 +93,7 @@ type session struct {
 	asking bool            // the entries are the answer to an operator's command about copies
 	probes []string
 	// followed is how far nodes that lag have come.
-	followed state.Followed
+	followed state.NodeProgress
 	lags     bool
 	bundle   *api.Bundle
 	asked    map[string]*api.Sample
@@ -300,8 +300,8 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 		return nil
 	case "lag": // nodes stop applying the endpoint table, until "off"
 		if s.Followed == nil {
-			s.followed = state.Followed{InFlight: map[string]uint32{}}
-			s.Followed = func() state.Followed {
+			s.followed = state.NodeProgress{InFlight: map[string]uint32{}}
+			s.Followed = func() state.NodeProgress {
 				f := s.followed
 				if !s.lags {
 					f.Applied = s.State.View().Index()
@@ -324,7 +324,7 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 		s.Hold(id(0), api.TaskState(api.TaskState_value["TASK_STATE_"+strings.ToUpper(before)]))
 		return nil
 	case "let":
-		s.World.Release(id(0))
+		s.World.EndHold(id(0))
 	case "break":
 		message, after, n := "exited with code 1", "-1s", -1
 		d.MaybeScanArgs(t, "message", &message)
@@ -348,7 +348,7 @@ func (s *session) run(t *testing.T, d *datadriven.TestData) error {
 			d.MaybeScanArgs(t, "message", &message)
 		}
 		for i := range d.CmdArgs {
-			if arg(i) != "message" && !s.End(s.newest(id(i)), message) {
+			if arg(i) != "message" && !s.EndTask(s.newest(id(i)), message) {
 				return fmt.Errorf("%s isn't running", id(i))
 			}
 		}

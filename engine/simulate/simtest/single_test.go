@@ -59,7 +59,7 @@ func TestNeverTwoAtOnce(t *testing.T) {
 			}
 		}
 
-		w.Release("app/")
+		w.EndHold("app/")
 		for _, id := range singleNodes {
 			check(w.NodeUp(&api.Node{Id: id}))
 			check(w.NodeSet(id, &api.SetNode{Availability: api.NodeActive}))
@@ -99,7 +99,7 @@ func drawSingles(t *rapid.T) *api.StackSpec {
 // disturbSingles causes one random event. It changes stack along with the releases that it makes.
 func disturbSingles(t *rapid.T, w *simulate.World, stack *api.StackSpec) error {
 	id := rapid.SampledFrom(singleNodes).Draw(t, "node")
-	known, down := w.Has(id)
+	known, down := w.NodeState(id)
 	switch event := rapid.IntRange(0, 14).Draw(t, "event"); {
 	case event <= 2 && known && !down:
 		return w.NodeDown(id)
@@ -120,7 +120,7 @@ func disturbSingles(t *rapid.T, w *simulate.World, stack *api.StackSpec) error {
 		return w.SetStack("app", rapid.SampledFrom([]string{"start", "stop", "start", "remove"}).Draw(t, "action"))
 	case event == 8:
 		if tasks := w.State.View().Tasks(); len(tasks) > 0 {
-			w.End(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
+			w.EndTask(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
 		}
 	case event == 9: // refused while a run is in progress
 		_, _ = w.Propose(&api.Command{Kind: &api.Command_StartRun{StartRun: &api.StartRun{ServiceId: "app/once"}}})
@@ -129,7 +129,7 @@ func disturbSingles(t *rapid.T, w *simulate.World, stack *api.StackSpec) error {
 	case event == 11 && rapid.Bool().Draw(t, "slow to stop"):
 		w.Hold("app/", api.TaskState_TASK_STATE_STOPPED)
 	case event == 11:
-		w.Release("app/")
+		w.EndHold("app/")
 	case event == 12:
 		_, err := w.Rebalance()
 		return err

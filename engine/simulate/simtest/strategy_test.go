@@ -51,7 +51,7 @@ func TestStrategiesSurviveAnyLeader(t *testing.T) {
 					}
 					run := func(killAt int, fromTop bool) (end string, boundaries int) {
 						w := simulate.New()
-						w.Strategy, w.Prober = strategies, simulate.Good{}
+						w.Strategy, w.Prober = strategies, simulate.PassingProber{}
 						step := func(err error) {
 							t.Helper()
 							if errors.Is(err, errKilled) {

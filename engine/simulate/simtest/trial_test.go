@@ -110,7 +110,7 @@ func (r *trial) heal() {
 	r.tell("all faults end")
 	r.Mend("bad")
 	for _, host := range hosts {
-		if known, down := r.Has(host); !known || down {
+		if known, down := r.NodeState(host); !known || down {
 			r.check(r.NodeUp(&api.Node{Id: host}))
 		}
 		r.check(r.NodeSet(host, &api.SetNode{Availability: api.NodeActive}))
@@ -128,7 +128,7 @@ func (r *trial) idle() map[string]string {
 	v, running, all := r.State.View(), r.Running(), map[string]string{}
 	for _, svc := range v.Services() {
 		for _, slot := range v.SlotsOf(svc.Id) {
-			if !state.Declared(slot) || running[slot.Id] > 0 || svc.Removed || v.Stack(svc.Stack).GetStopped() {
+			if !state.IsRegular(slot) || running[slot.Id] > 0 || svc.Removed || v.Stack(svc.Stack).GetStopped() {
 				continue
 			}
 			tasks := slices.DeleteFunc(v.TasksIn(slot.Id), func(t *api.Task) bool { return !state.Live(t) })

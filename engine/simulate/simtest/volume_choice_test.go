@@ -53,7 +53,7 @@ func TestUndeleteBeforeTheTargetHearsOfTheMove(t *testing.T) {
 	for r.State.View().CopyOn(volumeID("data"), "c") == nil {
 		r.run(time.Minute, 1)
 	}
-	r.Cut("c")
+	r.Disconnect("c")
 	r.run(time.Hour, 0)
 
 	r.ask(func() error { return r.Act(volumeActions["undelete"], &api.VolumeRequest{Volume: volumeID("data")}) })

@@ -118,7 +118,7 @@ func (c *chance) deploy(s *api.StackSpec) {
 				}
 			}
 		}
-		if svc.Update.Order = api.OrderStartFirst; spec.Exclusive(svc.Task) != "" { // as playbooks decide
+		if svc.Update.Order = api.OrderStartFirst; spec.WhyExclusive(svc.Task) != "" { // as playbooks decide
 			svc.Update.Order = api.OrderStopFirst
 		}
 		lines = append(lines, strings.TrimSpace(line+" "+svc.Update.Strategy))
@@ -152,7 +152,7 @@ func (c *chance) edit(change func(*api.ServiceSpec)) {
 // host draws a node that is in the cluster, and does something with it.
 func (c *chance) host(what string, do func(host string) error) {
 	host := pick(c, "host", hosts...)
-	if known, _ := c.Has(host); known {
+	if known, _ := c.NodeState(host); known {
 		c.tell("%s %s", what, host)
 		c.try(do(host))
 	}
@@ -200,10 +200,10 @@ var harmless = events{
 		c.host(is, func(host string) error { return c.NodeSet(host, &api.SetNode{Availability: is}) })
 	},
 	"down": func(c *chance) { c.host("node-down", c.NodeDown) },
-	"cut":  func(c *chance) { c.host("cut", func(host string) error { c.Cut(host); return nil }) },
+	"cut":  func(c *chance) { c.host("cut", func(host string) error { c.Disconnect(host); return nil }) },
 	"up": func(c *chance) {
 		for _, host := range hosts {
-			if known, down := c.Has(host); (!known || down) && pick(c, "up", true, false) {
+			if known, down := c.NodeState(host); (!known || down) && pick(c, "up", true, false) {
 				c.tell("node-up %s", host)
 				c.check(c.NodeUp(&api.Node{Id: host}))
 			}

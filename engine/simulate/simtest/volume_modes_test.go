@@ -91,7 +91,7 @@ func changeMode(t *testing.T, from, to, copies string, s copyState) {
 	step(s.after)
 	r.Hold("app/db.", api.TaskState_TASK_STATE_STOPPED)
 	apply(to, "v2")
-	r.World.Release("app/db.")
+	r.World.EndHold("app/db.")
 	r.run(10*time.Second, 0)
 
 	v := r.State.View()

@@ -79,13 +79,13 @@ func (s *session) volumeCommand(t *testing.T, d *datadriven.TestData, arg func(i
 	case "reboot":
 		s.Reboot(arg(0))
 	case "cut": // the leader doesn't notice until node-down
-		s.Cut(arg(0))
+		s.Disconnect(arg(0))
 	case "cut-at-commit": // NODE; it doesn't hear of the next commit of an operation
 		describe, node := s.Committed, arg(0)
 		s.Committed = func(v state.View, deltas []state.Delta) error {
 			for _, d := range deltas {
 				if row, _ := d.After.(*api.Volume); row.GetOperation().Committed() {
-					s.Cut(node)
+					s.Disconnect(node)
 					s.Committed = describe
 				}
 			}

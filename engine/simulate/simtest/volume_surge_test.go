@@ -183,7 +183,7 @@ func TestAnAdoptionDoesNotWaitForBrokenSlots(t *testing.T) {
 			r.deploy("v1")
 			r.Break("v1", "it broke", -1, -1)
 			for _, slot := range broken {
-				require.True(t, r.End(slot+"#1", "it broke"))
+				require.True(t, r.EndTask(slot+"#1", "it broke"))
 			}
 			r.deploy("v2")
 			r.keepAtLeast(1)
@@ -192,7 +192,7 @@ func TestAnAdoptionDoesNotWaitForBrokenSlots(t *testing.T) {
 			r.run(time.Minute, 0)
 			require.Equal(t, 1, r.Running()["app/web.1"])
 			require.Zero(t, r.Running()["app/web.1+"], "the twin keeps room that web.2 may need")
-			r.World.Release("app/web.2")
+			r.World.EndHold("app/web.2")
 			r.finish(t, api.OutcomeSucceeded, "v2")
 		})
 	}
@@ -206,8 +206,8 @@ func TestAnAdoptionKeepsMinAvailable(t *testing.T) {
 		r.web.Update.MinAvailable = "2"
 		r.deploy("v1")
 		r.Break("v1", "it broke", -1, -1)
-		r.End("app/web.2#1", "it broke")
-		r.End("app/web.3#1", "it broke")
+		r.EndTask("app/web.2#1", "it broke")
+		r.EndTask("app/web.3#1", "it broke")
 		r.deploy("v2")
 		r.keepAtLeast(1)
 		r.check(r.Signal("app/web", "promote"))
@@ -229,7 +229,7 @@ func TestTwinsHandOverWithinMinAvailable(t *testing.T) {
 	r.web.Update.MinAvailable, r.web.Update.ParamsJson = "3", `{"bake": "1s", "promote": true, "count": 2}`
 	r.deploy("v1")
 	r.Break("v1", "it broke", -1, -1)
-	r.End("app/web.3#1", "it broke")
+	r.EndTask("app/web.3#1", "it broke")
 	r.deploy("v2")
 	require.Len(t, r.Mounted(), 4)
 	r.keepAtLeast(2)
@@ -272,7 +272,7 @@ func TestAnExclusiveWriterWaitsForASurge(t *testing.T) {
 	r.web.Task.Mounts[0].Shared = false
 	r.deploy("v3")
 	require.Zero(t, r.Running()["app/web.1"])
-	r.World.Release("app/web.1+")
+	r.World.EndHold("app/web.1+")
 	r.finish(t, api.OutcomeSucceeded, "v3")
 }
 

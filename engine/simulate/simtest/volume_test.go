@@ -286,7 +286,7 @@ func TestMoveSurvivesAnyFault(t *testing.T) {
 		"slow stop": func(r *trial) {
 			r.Hold(stack, api.TaskState_TASK_STATE_STOPPED)
 			r.run(8*time.Second, 0)
-			r.World.Release(stack)
+			r.World.EndHold(stack)
 		},
 		"cancel":           func(r *trial) { _ = r.Cancel(volumeID("data")) }, // refused after the commit
 		"target disk full": func(r *trial) { r.SetFree("b", 0) },
@@ -296,7 +296,7 @@ func TestMoveSurvivesAnyFault(t *testing.T) {
 		faults[role+" reboots"] = func(r *trial) { r.Reboot(host) }
 		faults[role+" reports late"] = func(r *trial) { r.DelayReports(host, true) }
 		faults[role+" partitioned"] = func(r *trial) {
-			r.Cut(host)
+			r.Disconnect(host)
 			r.run(5*time.Second, 0)
 			r.check(r.NodeDown(host))
 		}

@@ -32,7 +32,7 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 	if op.GetKind() != api.OperationMove || op.Forced {
 		return nil
 	}
-	movesReplica := slices.ContainsFunc(rows, v.IsReplica)
+	movesReplica := slices.ContainsFunc(rows, v.IsReplicaVolume)
 	for _, id := range interruptedServices(v, op, movesReplica) {
 		svc := v.Service(id)
 		serving, notServing := v.Peers(id, op.Slots)
@@ -43,7 +43,7 @@ func shortages(v state.View, rows []*api.Volume, stopping []string) (all []short
 			}
 		}
 		available := peers - len(notServing)
-		replicas := v.Declared(id)
+		replicas := v.CountRegular(id)
 		required := min(v.MinAvailable(svc, replicas), peers)
 		if available < required {
 			all = append(all, shortage{

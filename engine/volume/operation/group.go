@@ -123,5 +123,5 @@ func mayBeNear(v state.View, u, anchor *user) bool {
 	// The anchor of web.2 is db.2. If there is no such slot, it may be any of db's.
 	key := strings.TrimPrefix(u.task.SlotId, u.svc.Id+".")
 	sameNumber := state.SlotID(anchor.svc.Id, key)
-	return sameNumber == anchor.task.SlotId || !state.Declared(v.Slot(sameNumber))
+	return sameNumber == anchor.task.SlotId || !state.IsRegular(v.Slot(sameNumber))
 }

@@ -116,7 +116,7 @@ func (c *cluster) importAfterStop(stack string) {
 	_, err := c.askImport(stack+"/data", "")
 	expectError(c.t, err, "`orch stack stop "+stack+"`")
 	c.must(c.SetStack(stack, api.StackStop))
-	c.Release(stack + "/db")
+	c.EndHold(stack + "/db")
 	c.must(c.Advance(time.Hour))
 	c.must(c.Import(stack+"/data", ""))
 	c.must(c.Advance(time.Hour))

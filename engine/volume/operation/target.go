@@ -137,10 +137,10 @@ func checkTasksFit(v state.View, g group, n *api.Node) error {
 		}
 		requests = append(requests, schedule.Request{
 			Task: t, Service: u.svc, Pin: n.Id,
-			Spec:      cmp.Or(v.Version(t.ServiceId, t.Version).GetTask(), u.svc.Spec.Task),
-			Stack:     v.Release(u.svc.Stack, u.svc.Release).GetSpec(),
-			Networked: len(v.AttachedTo(t.ServiceId, t.Version)) > 0,
-			External:  v.ExternalNetworks(t.ServiceId, t.Version),
+			Spec:             cmp.Or(v.Version(t.ServiceId, t.Version).GetTask(), u.svc.Spec.Task),
+			Stack:            v.Release(u.svc.Stack, u.svc.Release).GetSpec(),
+			Networked:        len(v.AttachedTo(t.ServiceId, t.Version)) > 0,
+			ExternalNetworks: v.ExternalNetworks(t.ServiceId, t.Version),
 		})
 	}
 	for i, d := range schedule.Place(v, requests) {

@@ -185,7 +185,7 @@ func (r *runner) stillUsesData(t *api.Task) bool {
 		return false
 	}
 	// Halting returns a row that the task mounts, and whose operation has its tasks stopped.
-	if mounted := r.view.Halting(t); mounted.GetOperation().GetId() != r.op.Id {
+	if mounted := r.view.HaltingVolume(t); mounted.GetOperation().GetId() != r.op.Id {
 		return false // it mounts none of the operation's rows
 	}
 	if r.isBackup() {

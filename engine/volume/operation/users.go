@@ -38,7 +38,7 @@ func usersOn(v state.View, stack, node string) map[string]*user {
 			continue
 		}
 		for _, slot := range row.Slots {
-			if users[slot] == nil && !state.Declared(v.Slot(slot)) {
+			if users[slot] == nil && !state.IsRegular(v.Slot(slot)) {
 				users[slot] = &user{}
 			}
 			// Declared slots have got their volumes from their mounts, above.
@@ -94,7 +94,7 @@ func sampleTasks(v state.View, svc *api.Service, node string) (tasks []*api.Task
 		return tasks
 	}
 	for _, slot := range v.SlotsOf(svc.Id) {
-		if state.SlotRoleOf(slot).IsRemoved() && !v.IsSleeping(slot) { // a sleeping slot may wake at any time
+		if state.SlotRoleOf(slot).IsRemoved() && !v.IsSlotAsleep(slot) { // a sleeping slot may wake at any time
 			continue
 		}
 		if svc.Spec.Mode == api.ModeGlobal && state.SlotNode(slot) != lastKnownName(v, node) {

@@ -59,7 +59,7 @@ func (g *Groups) belongsToNodes(name string) bool {
 // MayStaySpread reports whether data that should have one copy may also have several. That holds if it allows several
 // writers, and the stack hasn't chosen its copies. If several are in use already, another service joins any of them.
 func (g *Groups) MayStaySpread(name string) bool {
-	return g.copies[name] == "" && g.IsShared(name) && g.allowsSeveralWriters(name)
+	return g.copies[name] == "" && g.TiesToOneNode(name) && g.allowsSeveralWriters(name)
 }
 
 // forcePerNode gives the data that may stay spread a copy on each node, if its slots can't run on one node. Each

@@ -18,9 +18,9 @@ func (l *Ledger) dataIn(row *api.Volume) evidence {
 	switch {
 	case isFaulty(row):
 		return confirmedData // so that its tasks wait for an operator, instead of starting empty elsewhere
-	case HoldsData(row) && row.Written: // a report that finds files clears Written
+	case HasAssumedData(row) && row.Written: // a report that finds files clears Written
 		return assumedData
-	case HoldsData(row):
+	case HasAssumedData(row):
 		return confirmedData
 	case !row.Exists:
 		return noData
@@ -35,9 +35,9 @@ func (l *Ledger) hasAtLeast(least evidence) func(*api.Volume) bool {
 	return func(row *api.Volume) bool { return l.dataIn(row) >= least }
 }
 
-// HoldsData reports whether data in a row is assumed or confirmed. A busy row is in an operation, such as an import,
+// HasAssumedData reports whether data in a row is assumed or confirmed. A busy row is in an operation, such as an import,
 // which may be about to fill it.
-func HoldsData(row *api.Volume) bool {
+func HasAssumedData(row *api.Volume) bool {
 	if isFaulty(row) || row.Busy() {
 		return true
 	}
@@ -45,4 +45,4 @@ func HoldsData(row *api.Volume) bool {
 }
 
 // isUntouched reports whether a row had no data when its node last looked, and no writer has run on it since.
-func isUntouched(row *api.Volume) bool { return !HoldsData(row) && !row.Written }
+func isUntouched(row *api.Volume) bool { return !HasAssumedData(row) && !row.Written }

@@ -68,7 +68,7 @@ func (g *Groups) collectGroup(first Member) *Group {
 // sharedData returns the names of the shared data that a slot mounts.
 func (g *Groups) sharedData(m Member) (names []string) {
 	for _, d := range g.Data(m) {
-		if g.IsShared(d.Name) {
+		if g.TiesToOneNode(d.Name) {
 			names = append(names, d.Name)
 		}
 	}

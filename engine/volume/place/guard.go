@@ -45,7 +45,7 @@ func (s *search) checkChosenCopy(vol *taskVolume, chosen *api.Volume) *api.Phras
 		}
 		// While a writer runs, Written stays set however often the node finds the copy empty, so it is no sign of data.
 		// Once the writer has ended, the node's next report settles the matter.
-		return s.dataIn(row) >= assumedData || (row.Written && !s.view.HasWriter(row))
+		return s.dataIn(row) >= assumedData || (row.Written && !s.view.HasStartedWriter(row))
 	})
 	if len(others) == 0 {
 		return nil

@@ -18,19 +18,19 @@ import (
 //   - Wait is set: the task can't be placed, as when a is down. This takes precedence over Node.
 //   - Nothing is set: no data exists for the task, so the scheduler is free.
 type Home struct {
-	Node  string      // id; empty: any node
-	Row   *api.Volume // the row on Node that sends the task there
-	Own   bool        // Row is one of the task's own volumes, and not just one of its group's
-	Loose bool        // Row holds no data, so another node will do if Node can't run the task
-	Wait  *api.Phrase // why the task can't be placed
+	Node           string      // id; empty: any node
+	Row            *api.Volume // the row on Node that sends the task there
+	Own            bool        // Row is one of the task's own volumes, and not just one of its group's
+	NodeIsOptional bool        // Row holds no data, so another node will do if Node can't run the task
+	Wait           *api.Phrase // why the task can't be placed
 
 	task      *task
 	boundRows []*api.Volume // for each of task.volumes, the row on Node that the task is bound to, or nil
 
 	// The rest is nil for a task that has no choice of nodes, because it stays with its data or is global.
-	Group  *Group             // also nil if the slot is in none
-	Beside []*api.ServiceSpec // the global services that mount one of its volumes; their nodes are preferred
-	search *search
+	Group   *Group             // also nil if the slot is in none
+	Globals []*api.ServiceSpec // the global services that mount one of its volumes; their nodes are preferred
+	search  *search
 }
 
 // task is what placement needs to know about a task.
@@ -49,7 +49,7 @@ func (h *Home) IsFixed() bool {
 	if h == nil {
 		return false
 	}
-	return h.Wait != nil || (h.Node != "" && !h.Loose)
+	return h.Wait != nil || (h.Node != "" && !h.NodeIsOptional)
 }
 
 // isListedInAllRows reports whether the task is bound to a row of each of its volumes, and all of them list a slot.

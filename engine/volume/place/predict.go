@@ -13,7 +13,7 @@ func (l *Ledger) PredictCopies(g *Groups, stack string, m Member, d spec.Data) (
 	s := l.survey(g, stack, d)
 	// A copy that a slot has or shares counts even if it is empty. HoldsData adds rows whose data has to be assumed, as
 	// during an import. A copy that the slot would take over only counts if it may have data.
-	exists := func(row *api.Volume) bool { return row.Exists || HoldsData(row) }
+	exists := func(row *api.Volume) bool { return row.Exists || HasAssumedData(row) }
 	slot := state.SlotID(spec.ServiceID(stack, m.Service.Name), m.Key)
 	own = filter(s.bySlot[slot], exists)
 
@@ -21,7 +21,7 @@ func (l *Ledger) PredictCopies(g *Groups, stack string, m Member, d spec.Data) (
 	if g.belongsToNodes(d.Name) {
 		return own, nil // it gets the copy of whichever node it runs on
 	}
-	if g.IsShared(d.Name) { // all slots must use the same copy
+	if g.TiesToOneNode(d.Name) { // all slots must use the same copy
 		if used := filter(s.used, exists); len(used) > 0 {
 			return own, used
 		}

@@ -16,10 +16,10 @@ import (
 
 // Placed is what follows from a task's node.
 type Placed struct {
-	Generations map[string]uint64 // as in api.Task
-	Keys        []string          // of the rows that have to be stored before or with the placement; see Ledger.Take
-	Found       bool              // the slot got data that no slot used
-	Left        []state.Writing   // tasks that must not start any more, as their slots have left their rows
+	Generations  map[string]uint64 // as in api.Task
+	Keys         []string          // of the rows that have to be stored before or with the placement; see Ledger.Take
+	TookOverCopy bool              // the slot got data that no slot used
+	Left         []state.Writing   // tasks that must not start any more, as their slots have left their rows
 }
 
 // addRow notes that the task runs on a row.
@@ -75,7 +75,7 @@ func (s *search) record(node string) (placed Placed) {
 			s.updateDeclaration(row, vol.Data, s.task.svc) // last, as it derives PerNode from the slots
 		}
 		if c.takesOver {
-			placed.Found = true
+			placed.TookOverCopy = true
 			s.leaveOlderCopies(c, node, &placed)
 		}
 		s.leaveEmptyRows(c, row, &placed)

@@ -39,7 +39,7 @@ func (l *Ledger) newSearch(t *task) *search {
 	for _, d := range t.volumes {
 		s.volumes = append(s.volumes, &taskVolume{
 			Data:    d,
-			oneCopy: s.taskGroups.IsShared(d.Name) || s.targetGroups.IsShared(d.Name),
+			oneCopy: s.taskGroups.TiesToOneNode(d.Name) || s.targetGroups.TiesToOneNode(d.Name),
 			survey:  l.survey(s.taskGroups, t.svc.Stack, d),
 		})
 	}
@@ -61,7 +61,7 @@ func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
 // findHome returns the node of the task's data, or else the node of its group, or else one with an empty copy.
 func (s *search) findHome() *Home {
 	home := &Home{
-		Group: s.group, Beside: s.globalNeighbors(),
+		Group: s.group, Globals: s.globalNeighbors(),
 		task: s.task, search: s, boundRows: make([]*api.Volume, len(s.volumes)),
 	}
 	if withData := s.candidatesWithData(); len(withData) > 0 {
@@ -86,7 +86,7 @@ func (s *search) findHome() *Home {
 
 	if row := s.rowOfGroup(); row != nil {
 		home.Node, home.Row = row.NodeId, row
-		home.Loose = !s.isBinding(row, allListedSlots)
+		home.NodeIsOptional = !s.isBinding(row, allListedSlots)
 		return home
 	}
 	for _, c := range s.candidates {
@@ -94,7 +94,7 @@ func (s *search) findHome() *Home {
 			row := c.preferred[0]
 			home.Node, home.Row = row.NodeId, row
 			home.Own = true
-			home.Loose = true
+			home.NodeIsOptional = true
 			s.reserve(row)
 			return home
 		}

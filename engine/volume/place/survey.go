@@ -115,7 +115,7 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	if slot == nil {
 		slot = l.view.Slot(id)
 	}
-	if state.Declared(slot) {
+	if state.IsRegular(slot) {
 		return true // it is one of the service's regular replicas
 	}
 	if !isWithinCount(svc, key) {
@@ -130,7 +130,7 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	// pass will create it. But a service with two replicas may have web.1 and web.3 after a canary, and then web.2
 	// won't come.
 	serviceID, _, _ := strings.Cut(id, ".")
-	return slot == nil && l.view.Declared(serviceID) < Slots(svc) // Declared counts the regular slots
+	return slot == nil && l.view.CountRegular(serviceID) < Slots(svc) // Declared counts the regular slots
 }
 
 // addUser notes that one more slot of a service uses a row, which may be new.

@@ -14,7 +14,7 @@ import (
 
 // obstacle returns why a task can't be placed at its home now, or nil.
 func (l *Ledger) obstacle(h *Home) *api.Phrase {
-	if h.Node == "" || h.Loose {
+	if h.Node == "" || h.NodeIsOptional {
 		return nil // the scheduler may choose another node
 	}
 	rows := []*api.Volume{h.Row}

@@ -50,7 +50,7 @@ func (g *Groups) Warnings(rows []*api.Volume) (all []Warning) {
 // isSpreadByDefault reports whether tasks write to some data that gets a copy on each of their nodes, although
 // nothing in the stack asks for that.
 func (g *Groups) isSpreadByDefault(name string) bool {
-	if g.copies[name] != "" || g.IsShared(name) {
+	if g.copies[name] != "" || g.TiesToOneNode(name) {
 		return false // the stack has chosen, or the data ties its users to one node
 	}
 	if api.PerTask(name) || len(g.globalsUsing[name]) > 0 {

@@ -162,7 +162,7 @@ func isNeeded(v state.View, snap *api.Volume, run *api.BackupRun) bool {
 func mayRestartOldTask(v state.View, r *api.Rollout, row *api.Volume) bool {
 	return slices.ContainsFunc(row.Slots, func(id string) bool {
 		slot := v.Slot(id)
-		return state.Declared(slot) && slot.ServiceId == r.ServiceId && slot.Version != r.ToVersion
+		return state.IsRegular(slot) && slot.ServiceId == r.ServiceId && slot.Version != r.ToVersion
 	})
 }
 

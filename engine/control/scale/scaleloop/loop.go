@@ -137,8 +137,8 @@ func (l *Loop) lookUp(svc *api.Service) *service {
 	return nil
 }
 
-// NoteEntered counts an operator's request for a tunnel as use of a service. Nodes report the tunnels that stay open.
-func (l *Loop) NoteEntered(service string) {
+// NoteTunnel counts an operator's request for a tunnel as use of a service. Nodes report the tunnels that stay open.
+func (l *Loop) NoteTunnel(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.services[service]; s != nil {

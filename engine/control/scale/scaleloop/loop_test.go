@@ -230,7 +230,7 @@ func TestTunnelsCountAsUse(t *testing.T) {
 		r.deploy("s")
 		for range 3 { // too short for a node to report them
 			r.pass(4 * time.Minute)
-			r.loop.NoteEntered(web)
+			r.loop.NoteTunnel(web)
 		}
 		r.with(func() { r.entered = []string{web} })
 		r.stop()
