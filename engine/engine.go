@@ -120,7 +120,7 @@ func (e *Engine) followState(ctx context.Context) {
 	w := e.store.Watch()
 	defer w.Stop()
 	e.Member.RecordFormat() // keeps an older orch off this data folder; the loop repeats it when the cluster changes
-	clusterChanged := false // stays set until the log has been replayed
+	clusterChanged := false // stays set until the state is recent enough
 	for {
 		select {
 		case <-ctx.Done():
@@ -133,9 +133,9 @@ func (e *Engine) followState(ctx context.Context) {
 			}
 			clusterChanged = clusterChanged || missed || hasChanged[*api.Cluster](changes)
 			if clusterChanged && e.store.Replayed() {
-				e.Member.Relock()
+				isDone := e.Member.Relock()
 				e.Member.RecordFormat()
-				clusterChanged = false
+				clusterChanged = !isDone
 			}
 		}
 	}

@@ -17,12 +17,16 @@ import (
 
 // Relock locks or unlocks this host's keys as the cluster requires. The engine calls it when the cluster's row has
 // changed. With autolock, the keys on the disk are encrypted with the cluster's unlock key.
-func (m *Member) Relock() {
+// If the state is still too old for that, Relock returns false, and has to be called again after the next change.
+func (m *Member) Relock() (isDone bool) {
+	// A new engine receives the cluster's history, in which autolock was off at first. Until it has caught up, the
+	// unlock key from FetchKeys is the newer one.
+	if m.Store.Joining() {
+		return false
+	}
 	v := m.Store.View()
-	// A new engine receives the cluster's history, in which autolock was off at first. Until that history includes the
-	// engine itself, the unlock key from FetchKeys is the newer one.
-	if v.Cluster() == nil || v.Node(m.ID).GetRole() != api.RoleEngine {
-		return
+	if v.Cluster() == nil {
+		return false
 	}
 	key, err := m.Enroll.UnlockKey(v)
 	if err == nil {
@@ -31,6 +35,7 @@ func (m *Member) Relock() {
 	if err != nil {
 		m.Logger.Error("cannot apply the cluster's autolock to this engine's keys", "error", err)
 	}
+	return true
 }
 
 // RecordFormat records the cluster's format in the data folder, so that an older orch refuses to start on it.

@@ -60,3 +60,12 @@ func (j *joining) isReached(last uint64) bool {
 	target := j.target.Load()
 	return target != 0 && last >= target
 }
+
+// Joining reports whether the log began empty, and View may still lack commands that the leader had at their first
+// contact. Until then, View shows the cluster's past.
+func (s *Store) Joining() bool {
+	if s.join == nil {
+		return false
+	}
+	return !s.join.isReached(s.raft.LastIndex()) || !s.hasAppliedUpTo(s.join.target.Load())
+}

@@ -40,8 +40,10 @@ func TestJoiningEngineDoesNotStand(t *testing.T) {
 		require.Greater(t, s.ElectionTimeout().Hours(), 1000.0)
 		require.False(t, s.Leads())
 		require.False(t, s.Rejoining(), "its log was not damaged")
+		require.True(t, s.Joining())
 		require.True(t, s.Receive(t, all[0], all[1:]))
 		eventually(t, s.Leads)
+		eventually(t, func() bool { return !s.Joining() })
 	})
 	t.Run("until it is recovered", func(t *testing.T) {
 		dir := t.TempDir()

@@ -110,6 +110,7 @@ func newStore(c Config, f files, found logStatus) *Store {
 		MaxRPCsInFlight: 1,
 	})
 	s.trans = newTransport(network, c.Address, s.resignation, newPacer(c.Timing.Heartbeat), s.disk)
+	s.join, _ = found.catchUp.(*joining)
 	_, isRejoining := found.catchUp.(rejoining)
 	s.rejoining.Store(isRejoining)
 	return s

@@ -57,22 +57,22 @@ func (s *Store) Replayed() bool {
 	if s.replayed.Load() {
 		return true
 	}
-	applied := s.state.View().Index()
-	if applied >= s.lastCommandBeforeRemoval && s.coversLogAtOpen(applied) {
+	if s.View().Index() >= s.lastCommandBeforeRemoval && s.hasAppliedUpTo(s.lastCommandAtOpen) {
 		s.replayed.Store(true)
 	}
 	return s.replayed.Load()
 }
 
-// coversLogAtOpen reports whether a state with this index has all that is left of the log with which the store opened.
-func (s *Store) coversLogAtOpen(applied uint64) bool {
-	if applied >= s.lastCommandAtOpen {
+// hasAppliedUpTo reports whether View contains all commands that the log has up to an index.
+func (s *Store) hasAppliedUpTo(index uint64) bool {
+	applied := s.View().Index()
+	if applied >= index {
 		return true
 	}
 	if s.Committed() == 0 {
 		return false // no leader has confirmed any of the log yet
 	}
-	// A new leader drops the entries that were never committed, so the log may end earlier now.
+	// That entry may not be a command, or a new leader may have dropped it because it was never committed.
 	last, err := lastCommand(s.files.logs)
 	return err == nil && applied >= last
 }

@@ -61,8 +61,9 @@ type Store struct {
 	leading       chan bool   // see Leading
 	leaderChanged wake.Signal // see NewLeader
 
-	lastCommandAtOpen        uint64 // index of the last command that was in the log when it was opened
-	lastCommandBeforeRemoval uint64 // Removal.StateIndex if this log replaces a damaged one, or else 0
+	lastCommandAtOpen        uint64   // index of the last command that was in the log when it was opened
+	lastCommandBeforeRemoval uint64   // Removal.StateIndex if this log replaces a damaged one, or else 0
+	join                     *joining // nil unless the engine was joining when it was opened
 
 	trans        *transport
 	files        files
