@@ -38,7 +38,7 @@ func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
 // example, an operator restores Monday's backup because Tuesday's data is bad. If the node is then lost, a recovery
 // must not bring Tuesday's back. op.RunSubject and op.TakenAt are the volume and the time of the restored backup.
 func isUndoneByRestore(v state.View, b *api.Backup, row *api.Volume) bool {
-	if restore := restoreBeforeMove(v, row); restore != nil {
+	if restore := earlierRestore(v, row); restore != nil {
 		return b.Generation < restore.Generation && takenAt(b).After(takenAt(restore.Backup))
 	}
 	op := row.Operation
@@ -49,11 +49,16 @@ func isUndoneByRestore(v state.View, b *api.Backup, row *api.Volume) bool {
 	return b.Generation != row.Generation && takenAt(b).After(op.TakenAt.AsTime())
 }
 
-// restoreBeforeMove returns the run that restored the data which a row's last operation has moved, or nil. A row only
-// records its last operation, but a move leaves the generation that it has copied in the trash.
-func restoreBeforeMove(v state.View, row *api.Volume) *api.BackupRun {
-	if op := row.GetOperation(); op.GetKind() != api.OperationMove || op.Generation != row.Generation {
+// earlierRestore returns the run that restored a row's data before the row's last operation, or nil. A row only records
+// that last operation, so a move or a backup that stops tasks would otherwise hide the restore.
+func earlierRestore(v state.View, row *api.Volume) *api.BackupRun {
+	op := row.Operation
+	if op == nil {
 		return nil
+	}
+	hasMadeGeneration := op.Generation == row.Generation && op.Kind != api.OperationBackup
+	if hasMadeGeneration && op.Kind != api.OperationMove {
+		return nil // the data comes from that operation itself, such as an import
 	}
 	restore := first(v.BackupRunsOf(row.Id), func(run *api.BackupRun) bool {
 		return run.Kind == api.RunRestore && run.VolumeKey == row.Key() && run.Outcome == api.OutcomeSucceeded
@@ -61,13 +66,20 @@ func restoreBeforeMove(v state.View, row *api.Volume) *api.BackupRun {
 	if restore == nil || restore.EndedAt.AsTime().Before(row.CreatedAt.AsTime()) { // of a removed volume with that key
 		return nil
 	}
-	for _, old := range v.Copies(row.Id) {
-		wasMoved := old.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
-		if wasMoved && old.Generation == restore.Generation {
-			return restore
-		}
+	if hasMadeGeneration && wasMoved(v, row.Id, restore.Generation) {
+		return restore
+	}
+	if !hasMadeGeneration && restore.Generation == row.Generation { // as after a move that has failed
+		return restore
 	}
 	return nil
+}
+
+// wasMoved reports whether a move has copied a generation of a volume, which it then leaves in the trash.
+func wasMoved(v state.View, volume string, generation uint64) bool {
+	return slices.ContainsFunc(v.Copies(volume), func(old *api.Volume) bool {
+		return old.Generation == generation && old.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
+	})
 }
 
 // withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
@@ -113,15 +125,18 @@ func originOfData(v state.View, row *api.Volume, backups []*api.Backup) *api.Bac
 		return nil
 	}
 	op := row.Operation
-	restore := restoreBeforeMove(v, row)
+	restore := earlierRestore(v, row)
 	return first(backups, func(b *api.Backup) bool {
 		switch {
 		case b.Generation == row.Generation:
 			return true
+		case restore != nil:
+			// A restore has filled generation 2, and a move has made that 3. The origin is a backup of generation 2,
+			// or else the one that was restored.
+			isSinceRestore := restore.Generation <= b.Generation && b.Generation < row.Generation
+			return isSinceRestore || b.Id == restore.Backup.GetId()
 		case op.GetGeneration() != row.Generation:
 			return false // the data doesn't come from the row's last operation
-		case restore != nil:
-			return b.Generation >= restore.Generation || b.Id == restore.Backup.GetId()
 		case op.GetKind() == api.OperationMove:
 			return true // it has changed the generation, but not the data
 		}

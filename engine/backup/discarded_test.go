@@ -114,3 +114,14 @@ func TestAMoveDoesNotHideARestore(t *testing.T) {
 		require.Equal(t, map[string]string{data: first[data].Id, uploads: first[uploads].Id}, w.recovered())
 	})
 }
+
+func TestAnUnfinishedMoveDoesNotHideARestore(t *testing.T) {
+	w, first, _ := withOldData(t)
+	status := backup.Statuses(w.view(), w.Now, "app")[1]
+	w.must(w.Move(simulate.Move{Volume: uploads, To: map[string]string{"a": "b", "b": "a"}[status.Node]}))
+	w.must(w.NodeUp(&api.Node{Id: "c"}))
+	w.must(w.NodeDown(status.Node))
+	w.pass(5 * time.Minute)
+	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: uploads, Recover: true})
+	require.Equal(t, first[uploads].Id, chosen[uploads].Id)
+}

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,8 +23,12 @@ func TestARepeatedRecoveryOfARemovedVolumeFollowsTheFirst(t *testing.T) {
 	first, err := w.Restore(request)
 	require.NoError(t, err)
 
-	again, err := backup.Restore(w.view(), request, "second", "ann", w.Now)
-	require.NoError(t, err)
-	require.Nil(t, again.Changes())
-	require.Equal(t, first.Operation.Id, again.Operation.Id)
+	require.True(t, w.view().Volume(first.Rows[0].Key()).Busy())
+	for w.view().Volume(first.Rows[0].Key()).Busy() {
+		again, err := backup.Restore(w.view(), request, "second", "ann", w.Now)
+		require.NoError(t, err)
+		require.Nil(t, again.Changes())
+		require.Equal(t, first.Operation.Id, again.Operation.Id)
+		w.must(w.Advance(100 * time.Millisecond))
+	}
 }
