@@ -87,13 +87,13 @@ func (t *track) servicesOfCheck(b *api.Backup, declaration *api.BackupSpec) []*a
 //  1. another node without runs
 //  2. another node that has runs
 //  3. the volume's own node
-//  4. the node on which the last check failed without refuting its backup, so that the node may be at fault
+//  4. another node on which the last check failed without refuting its backup, so that the node may be at fault
 //
 // If none fits, it returns the volume's own node, which is nil if it was removed. lastCheck may be nil.
 func (t *track) nodeForCheck(
 	v state.View, b *api.Backup, services []*api.ServiceSpec, lastCheck *api.BackupRun,
 ) *api.Node {
-	own := v.NodeNamed(cmp.Or(t.row.GetNodeName(), b.NodeName))
+	own := v.NodeNamed(cmp.Or(t.row.GetNodeName(), b.NodeName)) // the copy may have moved since b, or be gone
 	fits := func(n *api.Node) bool { return canRunRestic(n) && whyUnsuitable(n, b, services) == "" }
 	var busy *api.Node   // the first one that fits, but has other runs
 	var failed *api.Node // it fits, but the last check couldn't run there

@@ -45,13 +45,11 @@ func (p *pass) scheduleLoad(t *track) {
 // loadDue returns when an unproven track's next attempt to load a dump is due; zero: at once.
 func (t *track) loadDue(v state.View) time.Time {
 	last := t.lastRun(api.RunVerify)
-	// A load has no interval of its own that could limit the pause, so a day stands in for it.
-	due := t.retryAt(v, last, day)
-	if !due.IsZero() { // the last attempt didn't succeed
-		// A load that an operator has cancelled isn't repeated soon either.
-		if attemptOf(last) >= quickLoads || last.Outcome == api.OutcomeCancelled {
-			due = last.EndedAt.AsTime().Add(day)
-		}
+	due := t.retryAt(v, last, day) // a load has no interval of its own that could limit the pause
+	isPausing := !due.IsZero()
+	// A load that keeps failing, or that an operator has cancelled, isn't repeated soon.
+	if isPausing && (attemptOf(last) >= quickLoads || last.Outcome == api.OutcomeCancelled) {
+		due = last.EndedAt.AsTime().Add(day)
 	}
 	// A release may have been the repair, even if it came while that run was in progress. Its services may only have
 	// changed by its end.

@@ -77,7 +77,7 @@ func (t *track) dumpLateAt(v state.View, overdue time.Time) time.Time {
 		return time.Time{}
 	}
 	if runningSince.After(overdue) {
-		return runningSince.Add(shortestGrace)
+		return runningSince.Add(shortestGrace) // no task ran at overdue, so there was no chance of a dump
 	}
 	return overdue
 }

@@ -16,16 +16,19 @@ import (
 func declaredBackup(r *api.Release, id string) *api.BackupSpec {
 	_, name, _ := strings.Cut(id, "/")
 	vol := state.VolumeSpecOf(r.GetSpec(), name)
-	if vol.GetReplica() && !spec.MayName(inFirstSlot.Fill(vol.Name), name) {
+	if vol.GetReplica() && !isOfFirstSlot(name, vol.Name) {
 		return nil
 	}
 	return vol.GetBackup()
 }
 
-// inFirstSlot fills in the slot of a volume's name, and keeps the other placeholders.
-var inFirstSlot = api.TaskNames{
-	Slot: "1", Node: api.TaskPlaceholder("node"), ID: api.TaskPlaceholder("id"),
-	Service: api.TaskPlaceholder("service"), Stack: api.TaskPlaceholder("stack"),
+// isOfFirstSlot reports whether a declared name with placeholders can yield this name in slot 1, as with "data-1".
+func isOfFirstSlot(name, declared string) bool {
+	onlySlot := api.TaskNames{ // the other placeholders stay, and match anything
+		Slot: "1", Node: api.TaskPlaceholder("node"), ID: api.TaskPlaceholder("id"),
+		Service: api.TaskPlaceholder("service"), Stack: api.TaskPlaceholder("stack"),
+	}
+	return spec.MayName(onlySlot.Fill(declared), name)
 }
 
 // stacksOf returns the names of all stacks, with those that are gone but have backups or runs, sorted.
@@ -84,7 +87,7 @@ func isManagedOutsideTrash(row *api.Volume) bool {
 	return row.Kind == api.VolumeManaged && !row.InTrash()
 }
 
-// loadSubject reads a subject.
+// loadSubject reads a subject without the rest of its stack, so its tracks don't know their sets.
 func loadSubject(v state.View, id string) *subject {
 	s := &subject{id: id, backups: v.BackupsOf(id)}
 	for _, run := range v.BackupRunsOf(id) {
@@ -174,5 +177,5 @@ func loadInStack(v state.View, id string) *subject {
 			return s
 		}
 	}
-	return loadSubject(v, id)
+	return loadSubject(v, id) // it has no declaration, backups or runs
 }

@@ -38,7 +38,7 @@ type parts []*part
 // allowedBackups returns the backups that a request may give to a track, newest first.
 func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api.Backup {
 	backups := t.unexpired
-	if t.row != nil {
+	if t.row != nil { // its copy may have had other names, so the row can have backups that the track lacks
 		backups = withoutDiscarded(v, backupsOfRow(v, t.row), t.row, r)
 	}
 	return filter(backups, func(b *api.Backup) bool { return fitsRequestedTime(b, r) })
@@ -67,11 +67,15 @@ func (t *track) partInRecovery(v state.View, r *api.RestoreVolumeRequest, c choi
 	if t.needsRecovery(v) {
 		p.candidates = t.allowedBackups(v, r)
 	}
-	if t.row.Key() != c.row.Key() {
-		// c.row was intact when c.backup was taken, so a recovery from before then was about another loss.
+	switch {
+	case t.row.Key() != c.row.Key():
+		// An earlier command may have recovered this volume from the same loss, which fixes its backup. c.row was
+		// intact when c.backup was taken, so a recovery from before then was about another loss.
 		p.chosen = t.backupOfRecoverySince(takenAt(c.backup))
-	} else if r.Backup != "" || len(p.candidates) == 0 {
-		p.chosen = c.backup
+	case r.Backup != "":
+		p.chosen = c.backup // the operator has named it, and the others have to match it
+	case len(p.candidates) == 0:
+		p.chosen = c.backup // there is nothing to match, as for a replica that could also be refilled
 	}
 	return p
 }
@@ -151,7 +155,7 @@ func (p *part) isMatchFor(r *api.RestoreVolumeRequest, b *api.Backup, files *par
 
 // matchAsFiles returns a part's newest good backup for which all earlier parts have a match, or nil.
 func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Backup {
-	complete := first(p.candidates, func(b *api.Backup) bool { return isGood(b) && p.completesSet(b, earlier) })
+	complete := first(p.candidates, func(b *api.Backup) bool { return isGood(b) && p.hasMatchInAll(b, earlier) })
 	if complete == nil || p.isTooOldToRecover(r, complete) {
 		return nil
 	}
@@ -159,8 +163,8 @@ func (p *part) matchAsFiles(r *api.RestoreVolumeRequest, earlier parts) *api.Bac
 }
 
 // isTooOldToRecover reports whether a recovery would lose too much of a part's data by going back to a set. The set
-// is too old if the next one, by this part's schedule, was already overdue when the part's newest
-// backup was taken.
+// is too old if the next one, by this part's schedule, was already overdue when the part's newest backup was taken.
+// lastOfSet dates the set: it is the files' backup, or the database's if the files get none.
 //
 // For example, the backups of the uploads have failed for three days, while the database's went on. A recovery can't be
 // reversed, so it must not give up three days of rows. It takes the newest backup instead.
@@ -168,8 +172,8 @@ func (p *part) isTooOldToRecover(r *api.RestoreVolumeRequest, lastOfSet *api.Bac
 	return r.Recover && takenAt(preferGood(p.candidates)).After(overdueAt(lastOfSet, p.spec))
 }
 
-// completesSet reports whether a part's backup follows a good backup of each earlier part of its set that is restored.
-func (p *part) completesSet(b *api.Backup, earlier parts) bool {
+// hasMatchInAll reports whether b follows a good backup of each earlier part of its set that is restored.
+func (p *part) hasMatchInAll(b *api.Backup, earlier parts) bool {
 	isFollowed := func(other *api.Backup) bool { return isGood(other) && follows(b, other) }
 	for _, db := range earlier {
 		if len(db.candidates) > 0 && p.comesAfter(db) && !slices.ContainsFunc(db.candidates, isFollowed) {

@@ -38,7 +38,7 @@ func (p *pass) areTasksRestarting(run *api.BackupRun) bool {
 func (p *pass) downtime(run *api.BackupRun) *durationpb.Duration {
 	// A row only has its newest operation, and another one may have begun during the upload.
 	if run.Operation == "" || p.v.Volume(run.VolumeKey).Operation.GetId() != run.Operation {
-		return run.Work.Paused
+		return run.Work.Paused // as the node has measured it
 	}
 	stopped, _ := operation.Pause(p.v, run)
 	return durationpb.New(stopped)

@@ -70,7 +70,8 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	if t.foundDamageSince(t.repairedUntil(run), run.Target) {
 		return readAllData // this run is the repair
 	}
-	// Frequent backups would spend most of their time on checks, so one in an hour is enough.
+	// Frequent backups would spend most of their time on checks, so one in an hour is enough. That includes the
+	// search for corrupt files below, which may stay for days.
 	if scheduled && attempt == 1 && isSamePeriod(t.startOf(previous), run.CreatedAt.AsTime(), time.Hour) {
 		return noCheck
 	}
@@ -90,6 +91,7 @@ func skipsData(run *api.BackupRun) bool {
 }
 
 // repairedUntil returns the time before which all damage that was found has been repaired, as seen by a new run.
+// Every successful backup repairs the damage that was known at its start, unless it skipsData.
 func (t *track) repairedUntil(next *api.BackupRun) time.Time {
 	for _, run := range t.endedRuns {
 		isOwnBackup := run.Kind == api.RunBackup && t.owns(run) && run.Target == next.Target
@@ -97,9 +99,10 @@ func (t *track) repairedUntil(next *api.BackupRun) time.Time {
 			return run.CreatedAt.AsTime()
 		}
 	}
-	// Only failures and their retries are left. Older damage is left to the daily parts, or a repair that can never
-	// finish would delay every backup for good.
-	return t.startOf(t.newestOnTarget()).Add(-next.Spec.GetEvery().AsDuration() - day)
+	// Only the last few runs are kept, and none of them could repair anything. So recent damage counts as unrepaired.
+	// Older damage is left to the daily parts, or a repair that can never finish would delay every backup for good.
+	keepTryingFor := day + next.Spec.GetEvery().AsDuration() // the interval gives even weekly backups a second try
+	return t.startOf(t.newestOnTarget()).Add(-keepTryingFor)
 }
 
 // foundDamageSince reports whether a read has met a damaged repository at or after a time. It counts the verifications

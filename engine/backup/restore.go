@@ -100,7 +100,7 @@ func sameOperationInProgress(v state.View, r *api.RestoreVolumeRequest, c choice
 	isRecovery := op.Kind == api.OperationRecover
 	createsRow := !isRecovery && !c.row.Exists // then both commands start the same restore; see startRestore
 	isSameCommand := isRecovery == r.Recover || createsRow
-	if !isSameCommand || op.RunSubject != r.Volume {
+	if !isSameCommand || op.RunSubject != r.Volume { // RunSubject is the volume whose backup it reads
 		return nil
 	}
 	if c.node != nil && c.node.Id != op.Target {

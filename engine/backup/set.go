@@ -47,7 +47,7 @@ func follows(later setMember, earlier *api.Backup) bool {
 // backupToFollow returns the backup of an earlier track that this one's next backup follows, or nil.
 func (t *track) backupToFollow(earlier *track) *api.Backup {
 	newest := first(earlier.unexpired, func(b *api.Backup) bool { return b.Target == earlier.spec.Target && isGood(b) })
-	// A track's first backup follows the newest one, wherever its data has come from.
+	// A track without backups can't have gone back to one of them, so its first one follows the newest.
 	if newest == nil || len(t.unexpired) == 0 {
 		return newest
 	}
@@ -86,17 +86,19 @@ func triggerOf(queued *api.BackupRun) trigger {
 func (t *track) placeInSet(cause trigger) *api.BackupSet {
 	set := t.set
 	if cause == byStackRequest {
-		set = t.stack
+		set = t.stack // all of its volumes, whatever their targets and intervals
 	}
 	if len(set) < 2 {
 		return nil
 	}
-	// A request for one volume must not make others due, as their backups may stop tasks. So it begins no set.
-	completesSet := t.rank > set[0].rank && t.rank == set[len(set)-1].rank
-	if cause == byVolumeRequest && !completesSet {
+	// A request for one volume must not make others due, as their backups may stop tasks. So it begins no set. But
+	// files may complete the set of their database, because no track comes after them.
+	hasEarlier := set[0].rank < t.rank
+	hasLater := set[len(set)-1].rank > t.rank
+	if cause == byVolumeRequest && (!hasEarlier || hasLater) {
 		return nil
 	}
-	place := &api.BackupSet{}
+	place := &api.BackupSet{} // it stays empty for the first rank, whose backup begins the set
 	for _, earlier := range rankedBefore(t.rank, set) {
 		if b := t.backupToFollow(earlier); b != nil {
 			place.Follows = append(place.Follows, b.ShortID())

@@ -30,7 +30,7 @@ func (t *track) isOutOfStepWith(other *track) bool {
 	run := other.openOrLastRun(api.RunBackup)
 	isRegular := isInSet(run) && !isRequested(run) && attemptOf(run) == 1
 	if !isRegular {
-		return false
+		return false // or each retry of a failing database would cause a backup of all the others
 	}
 	// The margin keeps a track that has started just before the other one from running twice.
 	margin := t.spec.Every.AsDuration() / 10
@@ -69,7 +69,9 @@ func (t *track) scheduledWait(now time.Time) *setWait {
 			continue
 		}
 		if t.hasSetToComplete(earlier) {
-			continue // they follow the database's previous backup instead
+			// They have yet to follow the database's previous backup. If its backups run back to back, waiting for
+			// the next one would hold them up until their deadline each time.
+			continue
 		}
 		if deadline := t.waitDeadline(running); now.Before(deadline) {
 			return &setWait{earlier.id, deadline}
@@ -89,7 +91,7 @@ func (s *subject) hasRequestedBackup() bool {
 // of its grace period at most, so that a database that hangs can't make its files late.
 func (t *track) waitDeadline(awaited *api.BackupRun) time.Time {
 	every := t.spec.Every.AsDuration()
-	due := awaited.CreatedAt.AsTime()
+	due := awaited.CreatedAt.AsTime() // a first backup has no schedule to count from
 	if newest := t.newestOnTarget(); newest != nil {
 		due = takenAt(newest).Add(every)
 	}

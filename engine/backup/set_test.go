@@ -95,7 +95,8 @@ func TestRecoveriesMatch(t *testing.T) {
 		for round := range 3 {
 			w.pass(time.Duration(rapid.IntRange(0, 240).Draw(rt, "seconds")) * time.Second)
 			if rapid.Bool().Draw(rt, "just after the database") {
-				for newest := backup.Unexpired(w.view(), data)[0]; backup.Unexpired(w.view(), data)[0].Id == newest.Id; {
+				newest := backup.Unexpired(w.view(), data)[0]
+				for backup.Unexpired(w.view(), data)[0].Id == newest.Id {
 					w.must(w.Advance(every / 100))
 				}
 			}

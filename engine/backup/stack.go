@@ -57,7 +57,8 @@ func requestStack(
 		// files that has already started would be older than the database's backup. The files then need a new run too.
 		open := first(t.openRuns, func(other *api.BackupRun) bool {
 			isTooEarly := len(queued) > 0 && !IsQueued(other)
-			return isSameRequest(other, run) && other.Set != nil && !isTooEarly
+			isAlone := !isInSet(other) // it was requested for this volume only, and would leave the set incomplete
+			return isSameRequest(other, run) && !isAlone && !isTooEarly
 		})
 		if open != nil {
 			runs = append(runs, open)

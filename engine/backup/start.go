@@ -32,7 +32,7 @@ const (
 func (p *pass) startQueued(s *subject) {
 	for _, run := range slices.Backward(filter(s.openRuns, IsQueued)) {
 		if s.blockingRun(run) != nil || p.awaitsEarlierInSet(s, run) {
-			continue
+			continue // other runs have their own deadlines, so queueTimeout doesn't apply
 		}
 		o := p.start(s, run)
 		if o == nil {
@@ -52,13 +52,13 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 	run := proto.CloneOf(queued)
 	run.Step = api.BackupRunning
 	if run.Kind == api.RunBackup {
-		s.trackOf(run).prepareBackup(run)
+		s.trackOf(run).prepareBackup(run, triggerOf(queued))
 	} else if !s.isCluster() {
 		run.NodeId = p.v.NodeNamed(run.NodeName).Id // obstacleOf has checked that the node exists
 	}
 	change := &api.ChangeBackups{PutRuns: []*api.BackupRun{run}}
 	if stopsTasks(run) {
-		stop, err := operation.StopForBackup(p.v, run, p.now)
+		stop, err := operation.StopForBackup(p.v, run, p.now) // also gives the run its operation and another step
 		if err != nil {
 			var refusal *state.Refusal
 			isInUse := errors.As(err, &refusal) && refusal.Kind == state.InUse
@@ -74,14 +74,14 @@ func (p *pass) start(s *subject, queued *api.BackupRun) *obstacle {
 }
 
 // prepareBackup fills in the fields of a backup's run that may have changed while it was queued.
-func (t *track) prepareBackup(run *api.BackupRun) {
+func (t *track) prepareBackup(run *api.BackupRun, cause trigger) {
 	run.Backup = t.newestOnTarget()
 	if t.row != nil {
 		run.NodeId, run.NodeName = t.row.NodeId, t.row.NodeName
 		run.VolumeKey, run.Generation = t.row.Key(), t.row.Generation
 	}
 	run.RepositoryCheck = t.repositoryCheck(run)
-	run.Set = t.placeInSet(triggerOf(run))
+	run.Set = t.placeInSet(cause)
 }
 
 // startScheduled starts a run of the schedule if nothing is in its way.
@@ -89,7 +89,8 @@ func (p *pass) startScheduled(s *subject, run *api.BackupRun) {
 	if s.blockingRun(run) != nil || p.v.IsRehearsal() || p.awaitsEarlierInSet(s, run) {
 		return
 	}
-	// A sleeping service only wakes for a dump that is queued, so that run isn't dropped.
+	// A sleeping service only wakes for a dump that is queued, so that run isn't dropped. start meets the same
+	// obstacle, and the run is queued below.
 	if o := s.obstacleOf(p.v, run); o != nil && !o.wakesService {
 		return
 	}

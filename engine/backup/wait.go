@@ -10,9 +10,8 @@ import (
 	"orch/engine/state"
 )
 
-// A release holds up a backup while it replaces the tasks that the backup would pause, stop or
-// run a dump in. But a rollout may rest for hours, as when a canary waits for approval, and backups must go on
-// meanwhile.
+// A release holds up a backup while it replaces the tasks that the backup would pause, stop or run a dump in. But a
+// rollout may rest for hours, as when a canary waits for approval, and backups must go on meanwhile.
 
 // shortestRest is how long an op of a rollout must wait for backups to start meanwhile.
 const shortestRest = time.Minute
