@@ -93,11 +93,12 @@ func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (found checkR
 		}
 	}
 
-	needed := indexRange{usable.index + 1, last}
-	if c.Replicated && first > 0 { // other engines may need the entries that the snapshot contains, too
-		needed.first = min(needed.first, first)
+	toRead := indexRange{usable.index + 1, last}
+	hasEntries := first > 0
+	if c.Replicated && hasEntries { // other engines may need the entries that the snapshot contains, too
+		toRead.first = min(toRead.first, first)
 	}
-	term, err := checkEntries(logs, path, needed, usable)
+	term, err := checkEntries(logs, path, toRead, usable)
 	if err != nil {
 		return found, err
 	}
@@ -106,7 +107,9 @@ func (f *files) checkContent(c Config, bolt *raftboltdb.BoltStore) (found checkR
 	if c.Replicated && storedTerm < term {
 		return found, corrupt(path, fmt.Sprintf("its term is %d, but it has entries of term %d", storedTerm, term))
 	}
-	return checkResult{entries: indexRange{max(first, usable.index+1), last}, dispensable: dispensable}, nil
+	// Only these are sure to have no gap, so only these count as lost if the guard misses one later.
+	afterSnapshot := indexRange{max(first, usable.index+1), last}
+	return checkResult{entries: afterSnapshot, dispensable: dispensable}, nil
 }
 
 func hasEntry(logs raft.LogStore, index, term uint64) bool {

@@ -74,6 +74,7 @@ func (g *guard) GetLog(index uint64, to *raft.Log) error {
 		err = readEntry(g.logs, g.path, index, &l)
 		_, deletionsAfter := g.expects(index)
 		// Raft also asks for entries that it has deleted, even during this read. Only others that are missing are lost.
+		// Checking the range again would not do, as a new leader may already have replaced the deleted entry.
 		if errors.Is(err, raft.ErrLogNotFound) && expected && deletionsAfter == deletionsBefore {
 			err = corrupt(g.path, fmt.Sprintf("entry %d is gone", index))
 		}
@@ -100,8 +101,9 @@ func (g *guard) StoreLogs(all []*raft.Log) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// The range starts over in an empty log, or after the gap that a leader's snapshot leaves.
-	if all[0].Index != g.mustExist.last+1 || g.mustExist.last == 0 {
+	wasEmpty := g.mustExist.last == 0
+	followsGap := all[0].Index != g.mustExist.last+1 // a leader's snapshot has replaced the entries in between
+	if wasEmpty || followsGap {
 		g.mustExist.first = all[0].Index
 	}
 	g.mustExist.last = all[len(all)-1].Index

@@ -27,7 +27,7 @@ const repeatAfter = time.Minute
 type lines struct {
 	to     *slog.Logger
 	mu     sync.Mutex
-	logged map[string]time.Time
+	logged map[string]time.Time // by topicOf
 }
 
 // topicOf returns what similar lines have in common: the message of "raft: MESSAGE: KEY=VALUE ...", and the engine that
@@ -37,7 +37,7 @@ func topicOf(line []byte) string {
 	if len(rest) > 0 { // the first part was only the logger's name
 		message, _, _ = bytes.Cut(rest, []byte(": "))
 	}
-	return string(message) + " " + string(subject.Find(line))
+	return string(message) + " " + string(engineField.Find(line))
 }
 
 // note records a line, unless a similar one was logged less than repeatAfter ago.
@@ -53,9 +53,10 @@ func (l *lines) note(text []byte) (isRepeated bool) {
 	return known
 }
 
-// subject matches the engine that a line is about.
-var subject = regexp.MustCompile(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
+// engineField matches the engine that a line is about.
+var engineField = regexp.MustCompile(`(peer|target|from|candidate)=("[^"]*"|\{[^}]*\}|\S+)`)
 
+// Write logs one line, such as "[WARN]  raft: failed to contact: server-id=b", without its level in brackets.
 func (l *lines) Write(p []byte) (int, error) {
 	text := bytes.TrimSpace(p)
 	level := slog.LevelWarn

@@ -71,7 +71,7 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 }
 
 // Leads reports whether this engine leads, as far as it knows.
-func (s *Store) Leads() bool { return s.raft.State() == raft.Leader && !s.resignation.isActive.Load() }
+func (s *Store) Leads() bool { return s.raft.State() == raft.Leader && !s.trans.hasResigned.Load() }
 
 // LeaderContact returns when this engine last heard from a leader: now if it leads, zero if never.
 func (s *Store) LeaderContact() time.Time {

@@ -76,7 +76,7 @@ func (f *files) inspect(c Config) (found logStatus, err error) {
 	if found.removal, err = f.removal(); err != nil {
 		return found, err
 	}
-	isRejoining, err := f.endsBefore(found.removal)
+	isRejoining, err := f.isRejoining()
 	switch {
 	case err != nil:
 		return found, err
@@ -100,16 +100,16 @@ func newStore(c Config, f files, found logStatus) *Store {
 		lastCommandBeforeRemoval: found.removal.StateIndex,
 		files:                    f,
 		disk:                     newRetryLog(f, c.Dir, c.Logger),
-		resignation:              &resignation{},
 		raftLeads:                make(chan bool, 16),
 		stopped:                  make(chan struct{}),
 	}
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: newPatientLayer(c.Layer), MaxPool: maxPool, Timeout: stallTimeout, Logger: raftLogger(c.Logger),
 		// In raft 1.7, a pipeline can deadlock after its follower rejects a request, and it has no measurable benefit.
+		// Without pipelines, all entries pass transport.AppendEntries.
 		MaxRPCsInFlight: 1,
 	})
-	s.trans = newTransport(network, c.Address, s.resignation, newPacer(c.Timing.Heartbeat), s.disk)
+	s.trans = newTransport(network, c.Address, newPacer(c.Timing.Heartbeat), s.disk)
 	s.join, _ = found.catchUp.(*joining)
 	_, isRejoining := found.catchUp.(rejoining)
 	s.rejoining.Store(isRejoining)

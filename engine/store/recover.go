@@ -50,12 +50,7 @@ func (f *files) checkRecoverable(dir string) error {
 	if err != nil || isEmpty {
 		return errors.Join(fmt.Errorf("there is nothing in %s to recover", dir), err)
 	}
-	isIncomplete := false
-	removal, err := f.removal()
-	if err == nil {
-		isIncomplete, err = f.endsBefore(removal)
-	}
-	if err != nil || isIncomplete {
+	if isIncomplete, err := f.isRejoining(); err != nil || isIncomplete {
 		return errors.Join(fmt.Errorf("the log in %s replaces a damaged one and is still incomplete: "+
 			"recover on another engine, or restore a backup", dir), err)
 	}

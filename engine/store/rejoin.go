@@ -18,7 +18,8 @@ import (
 // not simply continue as a voter with an empty log. Package engine/membership takes these steps:
 //  1. The leader removes the engine from raft's configuration (Expel).
 //  2. The engine sets its files aside, and creates an empty log that records this removal (Reset).
-//  3. The leader adds it again. It stays out of elections until its log has reached the removal (Rejoining).
+//  3. The leader adds it again. It stays out of elections until its log has reached the removal (Rejoining). By then
+//     it has all committed entries that it had forgotten.
 
 // Removal is the place in the log where an engine was removed from the voters.
 type Removal struct {
@@ -88,10 +89,11 @@ func (f *files) removal() (at Removal, err error) {
 	return at, nil
 }
 
-// endsBefore reports whether the log has yet to reach a removal, which may be the zero value.
-func (f *files) endsBefore(removal Removal) (bool, error) {
-	if removal == (Removal{}) {
-		return false, nil
+// isRejoining reports whether the log replaces a damaged one, and has yet to reach the engine's removal.
+func (f *files) isRejoining() (bool, error) {
+	removal, err := f.removal()
+	if err != nil || removal == (Removal{}) {
+		return false, err
 	}
 	last, err := f.lastIndex()
 	return !removal.isReached(last), err

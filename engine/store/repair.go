@@ -29,7 +29,8 @@ const repairPause = 5 * time.Second
 // startSnapshotRepair replaces the newest snapshot whenever another engine needs it and it is damaged. Raft would try
 // to send it forever, although the state in memory is intact.
 func (s *Store) startSnapshotRepair(dir string, snaps *watchedSnapshots) {
-	<-snaps.listed.C() // raft has listed them at its start, just after they were checked
+	// NewRaft always lists them, so this doesn't block. That signal is dropped, as they have only just been checked.
+	<-snaps.listed.C()
 	s.background.Go(func() {
 		for s.await(snaps.listed.C()) {
 			if err := s.repairSnapshot(dir); err != nil {

@@ -2,27 +2,17 @@ package store
 
 import (
 	"cmp"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
+// A leader whose disk takes no writes resigns. Raft itself blocks on the disk: it can neither transfer leadership nor
+// step down, while its heartbeats keep the others from electing a new leader. So this engine stops sending to them,
+// and counts as a follower of the leader that they elect.
+
 // resignAfter is how long a leader's disk may take no writes.
 const resignAfter = time.Second
-
-// resignation ends the leadership of an engine whose disk takes no writes. Raft itself blocks on the
-// disk: it can neither transfer leadership nor step down, while its heartbeats keep the others from
-// electing a new leader. So this engine stops sending to them and counts as a follower of the leader
-// that they elect.
-type resignation struct {
-	isActive atomic.Bool // this engine has resigned, and sends no entries or heartbeats
-
-	mu         sync.Mutex
-	lastLeader Member    // the other engine that last sent entries or heartbeats; a resignation clears it
-	heardAt    time.Time // when that has last sent anything; it means nothing while lastLeader is empty
-}
 
 // Trouble returns why the disk takes no writes or won't keep them, or nil. It won't keep them if the log's file was
 // deleted or replaced. Raft still works then, so that is no reason to resign.
@@ -60,9 +50,9 @@ func (s *Store) watchLeadership() {
 		if raftLeads && err != nil && s.hasFailedTooLong(failingSince) {
 			s.resignIfReplaceable()
 		} else {
-			s.resignation.isActive.Store(false) // a resignation ends when the disk recovers, or raft has stepped down
+			s.trans.hasResigned.Store(false) // a resignation ends when the disk recovers, or raft has stepped down
 		}
-		if leads := raftLeads && !s.resignation.isActive.Load(); leads != announced {
+		if leads := raftLeads && !s.trans.hasResigned.Load(); leads != announced {
 			select {
 			case s.leading <- leads: // this channel and raftLeads are buffered, and the receiver must keep up
 				announced = leads
@@ -90,18 +80,16 @@ func (s *Store) hasFailedTooLong(since time.Time) bool {
 // resignIfReplaceable makes this engine stop sending, if the others can elect a new leader. Otherwise it keeps leading,
 // as a resignation would leave the cluster without any leader.
 func (s *Store) resignIfReplaceable() {
-	if s.resignation.isActive.Load() {
+	if s.trans.hasResigned.Load() {
 		return
 	}
 	anyEngine := func(Member) bool { return true }
 	if !s.canOthersElect(anyEngine) {
 		return
 	}
-	s.resignation.mu.Lock()
-	s.resignation.lastLeader = Member{} // naming the previous leader would send agents in circles
-	s.resignation.mu.Unlock()
+	s.trans.lastLeader.forget() // Leader would name the previous one, which would send agents in circles
 	s.log.Error("this engine no longer leads: its disk takes no writes")
-	s.resignation.isActive.Store(true)
+	s.trans.hasResigned.Store(true)
 }
 
 // canOthersElect reports whether the other voters that answer and are fit can elect a leader without this engine.
@@ -115,28 +103,4 @@ func (s *Store) canOthersElect(isFit func(Member) bool) bool {
 		}
 	}
 	return available > len(voters)/2
-}
-
-// noteLeader remembers the sender of entries and heartbeats. Raft doesn't learn it while it blocks
-// on the disk.
-func (r *resignation) noteLeader(rpc raft.RPC) {
-	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.lastLeader, r.heardAt = Member{ID: string(req.ID), Address: string(req.Addr)}, time.Now()
-	}
-}
-
-// leader returns the leader after this engine's resignation, as far as it knows.
-func (r *resignation) leader() (id, address string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.lastLeader.ID, r.lastLeader.Address
-}
-
-// Predecessor returns the id of the last other engine that this one has followed, or "", and when it was last heard.
-func (s *Store) Predecessor() (id string, heard time.Time) {
-	s.resignation.mu.Lock()
-	defer s.resignation.mu.Unlock()
-	return s.resignation.lastLeader.ID, s.resignation.heardAt
 }

@@ -59,7 +59,7 @@ func (r *retryLog) write(what string, do func() error) error {
 	r.setError(fmt.Errorf(
 		"cannot write the raft log: %w; nothing is lost, and the engine continues once writes succeed", err))
 	r.log.Error("cannot write "+what+"; retrying", "error", err)
-	defer r.setError(nil)
+	defer r.setError(nil) // by then, the write has succeeded or the store is closing
 	t := time.NewTicker(retryWriteEvery)
 	defer t.Stop()
 	for {

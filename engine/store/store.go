@@ -67,8 +67,7 @@ type Store struct {
 
 	trans        *transport
 	files        files
-	disk         *retryLog // the log in files, as raft uses it
-	resignation  *resignation
+	disk         *retryLog     // the log in files, as raft uses it
 	growth       growth        // of the log, which triggers snapshots
 	commits      commitWatch   // see Stalled
 	verifiedTerm atomic.Uint64 // term in which all entries of earlier terms are applied here
@@ -96,8 +95,9 @@ func (s *Store) Leading() <-chan bool { return s.leading }
 
 // Leader returns the leader's node id and address, or "" if none is known.
 func (s *Store) Leader() (id, address string) {
-	if s.resignation.isActive.Load() { // raft still believes that it leads
-		return s.resignation.leader()
+	if s.trans.hasResigned.Load() { // raft still believes that it leads
+		successor, _ := s.trans.lastLeader.get()
+		return successor.ID, successor.Address
 	}
 	a, n := s.raft.LeaderWithID()
 	return string(n), string(a)

@@ -30,7 +30,8 @@ const (
 type transport struct {
 	*raft.NetworkTransport
 	address     raft.ServerAddress
-	resignation *resignation
+	hasResigned atomic.Bool // set by Store.watchLeadership
+	lastLeader  lastLeader
 	pace        *pacer
 	rpcs        chan raft.RPC // has room for one, so that a busy main loop finds a heartbeat afterward
 	end         chan struct{} // closed by Close
@@ -43,9 +44,9 @@ type transport struct {
 	peers map[raft.ServerID]*peer
 }
 
-func newTransport(t *raft.NetworkTransport, address string, r *resignation, p *pacer, disk *retryLog) *transport {
+func newTransport(t *raft.NetworkTransport, address string, p *pacer, disk *retryLog) *transport {
 	tr := &transport{
-		NetworkTransport: t, address: raft.ServerAddress(address), resignation: r, pace: p,
+		NetworkTransport: t, address: raft.ServerAddress(address), pace: p,
 		rpcs: make(chan raft.RPC, 1), end: make(chan struct{}), peers: map[raft.ServerID]*peer{},
 	}
 	if address == "" {
@@ -65,7 +66,7 @@ func (t *transport) receive(disk *retryLog) {
 				continue
 			}
 			t.noteAddress(rpc)
-			t.resignation.noteLeader(rpc)
+			t.lastLeader.note(rpc)
 			t.deliver(rpc)
 		case <-t.end:
 			return
@@ -112,7 +113,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
 // of the current term are answered here.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.resignation.noteLeader(rpc)
+		t.lastLeader.note(rpc)
 		req := rpc.Command.(*raft.AppendEntriesRequest)
 		if r := t.raft.Load(); r == nil || req.Term != r.CurrentTerm() {
 			t.deliver(rpc) // only the main loop may adopt a newer term, or reject an older one
@@ -144,7 +145,7 @@ func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	t.pace.await(id, req)
-	if t.resignation.isActive.Load() { // it may have resigned during that wait
+	if t.hasResigned.Load() { // it may have resigned during that wait
 		return errResigned
 	}
 	if !isHeartbeat(req) {
@@ -173,11 +174,6 @@ var (
 	errAway     = errors.New("the engine does not answer")
 	errResigned = errors.New("this engine has resigned: its disk takes no writes")
 )
-
-// AppendEntriesPipeline always fails, because newStore turns pipelines off. So all entries pass AppendEntries.
-func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	return t.NetworkTransport.AppendEntriesPipeline(id, t.currentAddress(id, to))
-}
 
 func (t *transport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,

@@ -31,7 +31,7 @@ func listen(t *testing.T, address string) *transport {
 	return newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: plainLayer{l}, MaxPool: maxPool, Timeout: stallTimeout,
 		Logger: raftLogger(slog.New(slog.DiscardHandler)),
-	}), "", &resignation{}, newPacer(defaultTiming.Heartbeat), nil)
+	}), "", newPacer(defaultTiming.Heartbeat), nil)
 }
 
 // grant grants every vote until the transport is closed. It waits until the given number of requests is
