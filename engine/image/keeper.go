@@ -88,7 +88,8 @@ func (k *keeper) pass(ctx context.Context, now time.Time) error {
 	return sweepErr
 }
 
-// sweep deletes the layers that no row names, and that no push in progress needs.
+// sweep deletes the layers that no row names, and that no push in progress needs. A push pins its layers until
+// its row exists. sweep then unpins them, so that removing the image frees their space at once.
 func (k *keeper) sweep(images []*api.Image, now time.Time) error {
 	lastPush := map[string]time.Time{} // of each layer that a row names, by diff id
 	for _, image := range images {

@@ -21,10 +21,12 @@ func (k *keeper) requestSupplies(ctx context.Context, images []*api.Image, lost 
 		plan.wanted[l.DiffId] = true
 	}
 	// First count what earlier passes have asked for and is still on its way, so that it isn't requested twice.
-	for _, r := range k.lastSupply {
-		isUnderway := now.Sub(r.at) < supplyTimeout || slices.ContainsFunc(r.layers, k.Files.IsReceiving)
-		if isUnderway && len(plan.wantedAmong(r.layers)) > 0 {
-			plan.expect(r.layers)
+	// A node that is still silent after supplyTimeout has failed, so its layers stay wanted.
+	for _, attempt := range k.lastSupply {
+		isUnderway := now.Sub(attempt.at) < supplyTimeout || slices.ContainsFunc(attempt.layers, k.Files.IsReceiving)
+		hasLayersLeft := len(plan.wantedAmong(attempt.layers)) > 0
+		if isUnderway && hasLayersLeft {
+			plan.expect(attempt.layers)
 		}
 	}
 	for _, image := range slices.SortedFunc(slices.Values(images), k.compareUrgency) {

@@ -145,7 +145,8 @@ func TestADemotedEngineIsNoHolder(t *testing.T) {
 func TestTheOnlyHolderStays(t *testing.T) {
 	c := newCluster(t)
 	c.store(newLayer(1), c.b)
-	if err := c.a.PrepareToLeave(t.Context(), "b"); err == nil || !strings.Contains(err.Error(), "too few other engines") {
+	err := c.a.PrepareToLeave(t.Context(), "b")
+	if err == nil || !strings.Contains(err.Error(), "too few other engines") {
 		t.Errorf("the only holder may leave: %v", err)
 	}
 	c.must(c.a.PrepareToLeave(t.Context(), "c"))

@@ -64,8 +64,8 @@ func (s *Service) syncMajority(ctx context.Context, layers []*api.Layer, progres
 	for _, e := range engines {
 		work.Go(func() { outcomes <- outcome{e.ID, s.syncAt(ctx, e, layers)} })
 	}
-	ended := map[string]error{} // by engine id
-	code := connect.CodeUnavailable
+	ended := map[string]error{}     // by engine id
+	code := connect.CodeUnavailable // of a failure, unless any voter reports a full disk
 	for range engines {
 		o := <-outcomes
 		ended[o.id] = o.err

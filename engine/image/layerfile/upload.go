@@ -176,9 +176,10 @@ func (w *Writer) Append(frame []byte) (err error) {
 	case w.offset < u.size: // another writer has appended this chunk already
 		w.offset = min(w.offset+layerchunk.Size, u.size)
 		return nil
-	case u.phase == stored:
+	case u.phase == stored: // the layer was complete without this chunk, as when Begin has found it on the disk
 		return nil
 	case u.size%layerchunk.Size != 0:
+		// The short chunk is already in the file. An invalid frame, as below, isn't, so the file can stay.
 		return w.discardWrongContent(
 			"only the last chunk of layer %s may be shorter than %d bytes", u.id, layerchunk.Size)
 	case len(frame) > frameLimit:
