@@ -113,6 +113,6 @@ func (e *Engine) openTunnel(ctx context.Context, r *api.OpenTunnelRequest) (*api
 func (e *Engine) enrollThrough(store enroll.Store) *enroll.Server {
 	return &enroll.Server{
 		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, PrepareToLeave: e.mayLeaveWithImages,
-		Gone: e.Member.AwaitRemoval,
+		AwaitRemoval: e.Member.AwaitRemoval,
 	}
 }

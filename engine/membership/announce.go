@@ -87,7 +87,7 @@ func (m *Member) announce(ctx context.Context) {
 type announcer struct {
 	member     *Member
 	others     apiconnect.NodeServiceClient
-	clockAhead time.Duration // of the leader's, as measured from its last response
+	clockAhead time.Duration // how far this host's clock was ahead of the leader's at the last response
 }
 
 // send sends one announcement, and returns this host's membership, or nil if that isn't known.
@@ -96,7 +96,8 @@ func (a *announcer) send(ctx context.Context) (*api.Membership, error) {
 	// The leader sends nothing. The loop Lead records its announcement, and its own state has the membership.
 	if m.Store.Leads() {
 		m.Wallet.SetLeaderTime(time.Now()) // it no longer goes by a former leader's clock
-		if !m.isLoaded() {                 // an old state may have this host as a worker, which would delete its log
+		if !m.isLoaded() {
+			// The state may be from before this host's promotion. Told that it is a worker, it would delete its log.
 			return nil, nil
 		}
 		return enroll.Membership(m.Store.View(), m.ID), nil

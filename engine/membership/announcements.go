@@ -82,8 +82,8 @@ func (h *announcements) forQuorum() map[string]quorum.Announcement {
 
 // NoteAnnouncement stores an engine's announcement.
 func (m *Member) NoteAnnouncement(a *api.AnnounceRequest) {
-	m.damages.noteRunning(a.NodeId)
-	if a.Repaired != "" { // it describes damage that the engine has recently repaired by itself
+	m.damages.noteRunning(a.NodeId) // an engine announces nothing while its log is damaged
+	if a.Repaired != "" {           // it describes damage that the engine has recently repaired by itself
 		m.noteEngine("engine.repaired", a.NodeId, dropRepeats, a.Repaired) // several announcements report it
 	}
 	m.announcements.mu.Lock()

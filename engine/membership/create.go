@@ -101,7 +101,8 @@ func (m *Member) CreateCluster(ctx context.Context) error {
 	return m.Folder.UpdateKeys(func(k *datadir.Keys) { k.Authority, k.Certificate = nil, nil })
 }
 
-// removeLostEngines removes the other engines of a cluster that was recovered from this one.
+// removeLostEngines removes the other engines of a cluster that was recovered from this one. The recovery has
+// only removed them from raft's servers. With their rows, they would be added again, with logs that may contradict it.
 func (m *Member) removeLostEngines(ctx context.Context) error {
 	settings, err := m.Folder.Settings()
 	if err != nil || !settings.Alone { // Alone is only set by a recovery

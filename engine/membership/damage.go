@@ -51,7 +51,7 @@ func (d *damages) report(id, what string, now time.Time) bool {
 		d.all = map[string]*damage{}
 	}
 	old := d.all[id]
-	d.all[id] = &damage{what: what, at: now}
+	d.all[id] = &damage{what: what, at: now} // it still has the damaged log, so all steps start over
 	isRepeated := old != nil && old.isCurrent(now) && old.what == what
 	return !isRepeated
 }

@@ -83,7 +83,7 @@ func FetchKeys(ctx context.Context, f *datadir.Folder, wallet *ca.Wallet, logger
 
 // storeKeys locks the file first, so that with autolock the data key is never on the disk in plain text.
 func storeKeys(f *datadir.Folder, keys *api.KeysResponse) error {
-	var unlockKey datadir.UnlockKey
+	var unlockKey datadir.UnlockKey // only nil turns autolock off, and an empty key would not
 	if len(keys.UnlockKey) > 0 {
 		unlockKey = keys.UnlockKey
 	}

@@ -33,12 +33,12 @@ func (errHandingOver) Error() string {
 // Again tells enroll.Refusal that nothing was changed, so that the client retries.
 func (errHandingOver) Again() bool { return true }
 
-// goneTimeout is the time limit for removing an engine from raft's servers.
-const goneTimeout = 10 * time.Second
+// removalTimeout is the time limit for removing an engine from raft's servers.
+const removalTimeout = 10 * time.Second
 
 // AwaitRemoval returns once an engine is no longer one of raft's servers.
 func (m *Member) AwaitRemoval(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, goneTimeout)
+	ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
 	return pollUntil(ctx, func() bool { return !m.isServer(node) })
 }

@@ -35,8 +35,8 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 			return nil
 		}
 		m.NoteAnnouncement(m.announcement()) // the leader sends none, but counts like any other engine
-		if !m.Serving() {                    // a leader only serves requests a little after its election
-			continue
+		if !m.Serving() {
+			continue // a leader only serves requests a little after its election
 		}
 		v := m.Store.View()
 		if err := m.changeMembers(ctx, v); err != nil {
@@ -52,8 +52,8 @@ func (m *Member) Lead(ctx context.Context, r *loop.Run) error {
 // changeMembers takes the next step toward the wanted engines, if there is one.
 func (m *Member) changeMembers(ctx context.Context, v state.View) error {
 	announced := m.announcedWithImages(ctx) // before the lock, because it waits for other engines
-	// If Rejoin expels an engine just before the lock is taken, its outdated announcement can only add it without a
-	// vote.
+	// Rejoin may expel an engine just before the lock is taken. Its outdated announcement does no harm: the engine is
+	// no server any more, so this step can only add it without a vote, and the next one reads the announcements again.
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	step := quorum.Next(v.Engines(), m.servers(), announced, m.Store.Applied(), time.Now())

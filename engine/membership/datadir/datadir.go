@@ -173,8 +173,8 @@ func (f *Folder) Leave() error {
 // Clock is the file in which an engine records when it last ran: a fitness.Timeline.
 const Clock = "clock.json"
 
-// RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. Unlike RemoveLogAndLayers, it
-// keeps the layers. A restore calls it to start over after an interruption.
+// RemoveLog deletes an engine's log, and all keys except the two that belong to the host itself. A restore calls it to
+// start over after an interruption.
 func (f *Folder) RemoveLog() error {
 	for _, name := range []string{"raft.db", "snapshots", Clock} {
 		if err := os.RemoveAll(f.path(name)); err != nil {

@@ -43,7 +43,7 @@ func newRig(t *testing.T) *rig {
 		Store: store{state.New()}, Key: seal.NewKey(),
 		Announced:      func(a *api.AnnounceRequest) { r.announced = append(r.announced, a) },
 		PrepareToLeave: func(string) error { return nil },
-		Gone:           func(context.Context, string) error { return nil },
+		AwaitRemoval:   func(context.Context, string) error { return nil },
 	}
 	authority, err := ca.New()
 	r.check(err)

@@ -8,8 +8,8 @@ import (
 	"orch/engine/state"
 )
 
-// legacyHoldsVolumes is HoldsVolumes by the mounts of the node's slots.
-func legacyHoldsVolumes(v state.View, node string) error {
+// legacyCheckNoVolumes is CheckNoVolumes by the mounts of the node's slots.
+func legacyCheckNoVolumes(v state.View, node string) error {
 	var all []string
 	for _, held := range v.HeldVolumesOn(node) {
 		all = append(all, fmt.Sprintf("%q of %s", held.Volume, held.Slot))

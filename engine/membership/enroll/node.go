@@ -185,7 +185,7 @@ func (s *Server) Leave(
 	if err := s.remove(ctx, &api.RemoveNode{Id: id, AbandonVolumes: r.Msg.AbandonVolumes}); err != nil {
 		return nil, err
 	}
-	if err := s.Gone(ctx, id); err != nil {
+	if err := s.AwaitRemoval(ctx, id); err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable,
 			fmt.Errorf("this node was removed, but its engine still has a vote: %w", err))
 	}

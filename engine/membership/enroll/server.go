@@ -33,8 +33,8 @@ type Server struct {
 	Announced func(*api.AnnounceRequest)
 	// PrepareToLeave returns an error if the engines would have no quorum without a node.
 	PrepareToLeave func(node string) error
-	// Gone returns once a removed node has no vote any more.
-	Gone func(ctx context.Context, node string) error
+	// AwaitRemoval returns once a removed node has no vote any more.
+	AwaitRemoval func(ctx context.Context, node string) error
 	// Departing is held from the check that an engine may leave or be demoted until that is committed, so that the
 	// check of the next one counts it.
 	Departing sync.Mutex

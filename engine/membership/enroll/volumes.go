@@ -13,7 +13,7 @@ import (
 func CheckNoVolumes(v state.View, node string) error {
 	n := v.Node(node)
 	if !v.Cluster().GetVolumesRecorded() {
-		return legacyHoldsVolumes(v, node)
+		return legacyCheckNoVolumes(v, node)
 	}
 	data := dataOn(v, node)
 	if n.GetStatus() != api.NodeUp {
