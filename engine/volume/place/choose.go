@@ -55,10 +55,10 @@ func (l *Ledger) isUsableNow(row *api.Volume) bool {
 	return l.whyUnusable(row) == nil && l.view.Node(row.NodeId).GetAvailability() == api.NodeActive
 }
 
-// slotsLeftToTakeCopies returns an upper bound for how many slots may still take an unused copy: the slots of all
-// services that mount the volume, less the replicas of the task's service that have or have reserved a copy.
+// slotsLeftToTakeCopies returns how many slots may still take an unused copy. If several services have a copy on each
+// node, all slots of the other services count, as those copies belong to their nodes and not to any slot.
 func (s *search) slotsLeftToTakeCopies(vol *taskVolume) int {
-	slots := len(s.taskGroups.Users(vol.Name))
+	slots := s.taskGroups.countSlotsChoosingNodes(vol.Name)
 	haveCopy := vol.survey.userCount[s.task.svc.Name]
 	haveReserved := len(filter(vol.survey.unused, s.isReserved))
 	return slots - haveCopy - haveReserved

@@ -35,8 +35,8 @@ func (l *Ledger) hasAtLeast(least evidence) func(*api.Volume) bool {
 	return func(row *api.Volume) bool { return l.dataIn(row) >= least }
 }
 
-// HasAssumedData reports whether data in a row is assumed or confirmed. A busy row is in an operation, such as an import,
-// which may be about to fill it.
+// HasAssumedData reports whether data in a row is assumed or confirmed. A busy row is in an operation, such as an
+// import, which may be about to fill it.
 func HasAssumedData(row *api.Volume) bool {
 	if isFaulty(row) || row.Busy() {
 		return true

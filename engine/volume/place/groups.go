@@ -130,8 +130,8 @@ func (g *Groups) UsersOf(row *api.Volume) (all []*api.ServiceSpec) {
 // Data returns the data of a slot, with its key filled in.
 func (g *Groups) Data(m Member) []spec.Data { return namedForSlot(g.data[m.Service.Name], m.Key) }
 
-// TiesToOneNode reports whether data ties all of its slots to one node. Without a choice of copies, it does if it is used by
-// several services that aren't global, and that choose their nodes themselves.
+// TiesToOneNode reports whether data ties all of its slots to one node. Without a choice of copies, it does if it is
+// used by several services that aren't global, and that choose their nodes themselves.
 func (g *Groups) TiesToOneNode(name string) bool {
 	if shared, known := g.isShared[name]; known {
 		return shared
@@ -144,10 +144,21 @@ func (g *Groups) TiesToOneNode(name string) bool {
 	return shared
 }
 
-// HasOneCopy reports whether all tasks that mount a volume are to use the same copy. Unlike IsShared, it also holds for
-// a volume with a single slot, and never if a global service mounts the volume.
+// HasOneCopy reports whether all tasks that mount a volume are to use the same copy. Unlike TiesToOneNode, it also
+// holds for a single slot and the services near it, and never if a global service mounts the volume.
 func (g *Groups) HasOneCopy(name string) bool {
-	return len(g.globalsUsing[name]) == 0 && (g.TiesToOneNode(name) || len(g.slotsUsing[name]) == 1)
+	return len(g.globalsUsing[name]) == 0 && (g.TiesToOneNode(name) || g.countSlotsChoosingNodes(name) == 1)
+}
+
+// countSlotsChoosingNodes counts the slots that mount some data, aren't global, and don't follow an anchor to it.
+func (g *Groups) countSlotsChoosingNodes(name string) (count int) {
+	services := g.servicesChoosingNodes(name)
+	for _, slot := range g.slotsUsing[name] {
+		if slices.Contains(services, slot.Service) {
+			count++
+		}
+	}
+	return count
 }
 
 // servicesChoosingNodes returns the services that mount some data, aren't global, and don't follow an anchor to it.
