@@ -51,3 +51,25 @@ func TestANearServiceTakesNoCopyOfItsOwn(t *testing.T) {
 		r.serves("b", "b")
 	})
 }
+
+// Each copy of files gets a replica, but only one copy of data can be used.
+func TestEachVolumeOfATaskMayNeedAChoice(t *testing.T) {
+	for _, files := range []string{"assets", "files"} { // before and after data
+		t.Run(files, func(t *testing.T) {
+			r := newRig(t, "a", "b")
+			r.putUnused(files)
+			r.putUnused("data")
+			s := stack(service("web", 2, min(files, "data"), max(files, "data")))
+			for _, vol := range s.Volumes {
+				if vol.Name == "data" {
+					vol.Copies = api.CopiesOne
+				}
+			}
+			_, err := r.Apply(s, "run")
+			r.must(err)
+			r.pass(time.Minute)
+			r.serves()
+			r.waits(phrase.VolumeAmbiguous(data, "a, b"))
+		})
+	}
+}

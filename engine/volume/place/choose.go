@@ -17,37 +17,55 @@ func (s *search) candidatesWithData() (withData []candidates) {
 }
 
 // chooseRow picks a node that has a binding row of each of some volumes, and returns the first volume's row there. It
-// returns a wait instead if there is no such node, or if an operator has to choose among the first volume's rows.
-//
-// orch doesn't guess between different data. If a single new replica finds unused copies on the nodes a and b, it waits
-// until a constraint or `orch volume adopt` decides.
+// returns a wait instead if there is no such node, or if an operator has to choose.
 func (s *search) chooseRow(volumes []candidates) (chosen *api.Volume, wait *api.Phrase) {
 	first := volumes[0]
 	rows := first.binding
 	for _, other := range volumes[1:] {
-		common := filter(rows, func(row *api.Volume) bool { return rowOn(other.binding, row.NodeId) != nil })
+		common := onSameNodes(rows, other.binding)
 		if len(common) == 0 {
 			return nil, s.awaitSameNode(rows[0], other.binding[0])
 		}
 		rows = common
 	}
-	rows = prefer(rows, s.meetsConstraints)
-	best := prefer(rows, s.hasAtLeast(confirmedData))
-
-	switch {
-	case len(rows) == 1:
+	rows = prefer(rows, s.meetsConstraints) // a constraint is one way for an operator to choose
+	if len(rows) == 1 {
 		return rows[0], nil
-	case first.mayPickAny:
-		return prefer(best, s.isUsableNow)[0], nil
-	case !first.takesOver:
-		return nil, s.awaitChoice(rows, phrase.VolumeSpread)
-	case !first.volume.oneCopy && len(rows) <= s.slotsLeftToTakeCopies(first.volume):
-		// Say three new replicas find three copies. Each copy gets a slot, whichever this one takes. For the same
-		// reason, it is no use to avoid a copy whose node is down.
-		return best[0], nil
-	default:
-		return nil, s.awaitChoice(rows, phrase.VolumeAmbiguous)
 	}
+
+	if !first.mayPickAny && !first.takesOver {
+		// For example, an older release has left web and worker on two copies, and a third service is to join them.
+		return nil, s.awaitChoice(rows, phrase.VolumeSpread)
+	}
+	for _, c := range volumes {
+		if wait := s.checkNoCopyIsLeftOver(c, rows); wait != nil {
+			return nil, wait
+		}
+	}
+	rows = prefer(rows, s.hasAtLeast(confirmedData))
+	if first.mayPickAny { // otherwise each copy gets a slot, so it is no use to avoid one whose node is down
+		rows = prefer(rows, s.isUsableNow)
+	}
+	return rows[0], nil
+}
+
+// checkNoCopyIsLeftOver returns a wait if a pick among the nodes of some rows would leave a copy of a volume unused.
+//
+// orch doesn't guess between different data. If a single new replica finds unused copies on the nodes a and b, it waits
+// until a constraint or `orch volume adopt` decides. Two new replicas just take one copy each.
+func (s *search) checkNoCopyIsLeftOver(c candidates, options []*api.Volume) *api.Phrase {
+	if c.mayPickAny || !c.takesOver {
+		return nil
+	}
+	if !c.volume.oneCopy && len(options) <= s.slotsLeftToTakeCopies(c.volume) {
+		return nil
+	}
+	return s.awaitChoice(onSameNodes(c.binding, options), phrase.VolumeAmbiguous)
+}
+
+// onSameNodes returns the rows whose nodes also have one of the other rows.
+func onSameNodes(rows, others []*api.Volume) []*api.Volume {
+	return filter(rows, func(row *api.Volume) bool { return rowOn(others, row.NodeId) != nil })
 }
 
 // isUsableNow reports whether a new task could start on a row without waiting.
