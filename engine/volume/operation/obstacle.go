@@ -63,9 +63,9 @@ func (r *runner) changedStack() *api.Phrase {
 	case stack.GetStopped() && !r.op.StackStopped:
 		return phrase.StackStopped
 	case !stack.GetStopped() && r.op.StackStopped:
-		// A row is unfilled if a restore has created it and has yet to give it data. No task starts on such a row, so
-		// the stack may be started meanwhile. Only the first row is checked, even if there are several.
-		if state.IsUnfilled(r.rows[0]) {
+		// No task starts on a row that a restore has created and is still filling. So if all rows are like that, the
+		// stack may be started early. On any other row, tasks would write to data that is about to be replaced.
+		if len(filter(r.rows, state.IsUnfilled)) == len(r.rows) {
 			return nil
 		}
 		return phrase.StackStarted

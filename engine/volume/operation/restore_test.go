@@ -259,3 +259,26 @@ func (c *cluster) down(node string) {
 	c.Now = c.Now.Add(time.Hour)
 	c.lead()
 }
+
+func TestRestoreOfAStackOnlySurvivesItsStartIfAllRowsAreNew(t *testing.T) {
+	for outcome, volumes := range map[string][]string{
+		api.OutcomeSucceeded: {"shop/assets", "shop/wal"},
+		api.OutcomeFailed:    {"shop/assets", "shop/data"},
+	} {
+		t.Run(outcome, func(t *testing.T) {
+			c := newCluster(t).withBackups()
+			c.must(c.SetStack("shop", api.StackStop))
+			c.must(c.Advance(time.Minute))
+			var requests []operation.RestoreRequest
+			for _, id := range volumes {
+				requests = append(requests, operation.RestoreRequest{
+					ID: "op", Volume: id, Row: c.view().CopyOn(id, "n1"), Backup: c.backupOf(&api.Volume{Id: id}),
+				})
+			}
+			c.start(operation.RestoreStack(c.view(), requests, c.Now))
+			c.must(c.SetStack("shop", api.StackStart))
+			c.until("")
+			c.expectOutcome(outcome, "")
+		})
+	}
+}
