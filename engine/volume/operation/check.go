@@ -67,18 +67,23 @@ func checkNoRelease(v state.View, g group) error {
 	if v.Stack(stack).GetRemoved() {
 		return fmt.Errorf("stack %q is being removed; try again when it is gone", stack)
 	}
-	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation. Nor
-	// does it count in a stopped stack, where it replaces no tasks.
+	if v.Stack(stack).GetStopped() {
+		return nil // its releases and rollouts replace no tasks
+	}
+	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation.
 	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
 		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
 	})
 	for _, r := range v.Releases(stack) {
-		if placed && r.Outcome == "" && !v.Stack(stack).GetStopped() {
+		if placed && r.Outcome == "" {
 			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
 				r.Number, stack, adviceIfStuck(v, stack))
 		}
 	}
-	return checkNoHaltedRollout(v, g)
+	if err := checkNoHaltedRollout(v, g); err != nil {
+		return fmt.Errorf("%w (%s)", err, adviceIfStuck(v, stack))
+	}
+	return nil
 }
 
 // adviceIfStuck says how to get past a release that doesn't end. An abort only works for a rollout that can go back to

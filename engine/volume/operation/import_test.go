@@ -126,3 +126,17 @@ func (c *cluster) importAfterStop(stack string) {
 		c.t.Errorf("db doesn't serve on the imported data:\n%s%s", c.Show(), c.ShowVolumes())
 	}
 }
+
+// Damaged data makes both versions fail, so the rollout can't end before the import.
+func TestImportAfterAFailedRollback(t *testing.T) {
+	c := newCluster(t)
+	c.Break("v1", "damaged", -1, -1)
+	c.Break("v2", "damaged", -1, -1)
+	c.stack.Services[0].Task.Image = "v2"
+	c.release()
+	c.must(c.Advance(time.Hour))
+	_, err := c.askImport("shop/data", "")
+	expectError(t, err, "waits for an operator")
+	c.Mend("v1")
+	c.importAfterStop("shop")
+}
