@@ -15,6 +15,7 @@ const (
 	allListedSlots
 )
 
+// partners returns who must stay together. Replicas that may each have a copy only share a row by chance.
 func (vol *taskVolume) partners() partners {
 	if vol.oneCopy {
 		return allListedSlots
@@ -31,6 +32,7 @@ func (s *search) isBinding(row *api.Volume, who partners) bool {
 	hasPartner := s.hasPartnerOn(row, who)
 	if row.Exists {
 		// The task stays even with an empty copy, unless that host has kept tasks of this version from starting.
+		// Even then it stays with a partner, as the two need the same copy.
 		_, hostFaults := s.view.FailuresByNode(s.task.svc.Id, s.task.version)
 		return hasPartner || hostFaults[row.NodeId] == 0
 	}

@@ -12,12 +12,16 @@ import (
 // For example, db.1 and db.2 have copies on the nodes a and b. A new db.3 has no candidates, as other replicas claim
 // both copies, so it starts empty. If the service is renamed to pg, pg.2 is bound to the copy of db.2.
 type candidates struct {
-	volume    *taskVolume
-	binding   []*api.Volume // they have data, or are about to; if there are any, the task must run on one of them
-	preferred []*api.Volume // they have no data, so the task may also go elsewhere
+	volume  *taskVolume
+	binding []*api.Volume // they have data, or are about to; if there are any, the task must run on one of them
+	empty   []*api.Volume // they have no data, so the task prefers their nodes, but may go elsewhere
 
-	takesOver  bool // the slot would take a binding row over, rather than keep its own or join other slots
-	mayPickAny bool // orch may pick among the binding rows without asking an operator
+	// takesOver says that the slot would become the new owner of a binding row, as pg.2 does. It is false if the slot
+	// keeps its own row, or joins slots that go on using theirs.
+	takesOver bool
+	// mayPickAny says that no operator has to choose among several binding rows, as with the copies of a service that
+	// was global until now.
+	mayPickAny bool
 }
 
 // findCandidates returns the rows that the task could get for a volume. It stops at the first of these that has a
@@ -28,8 +32,8 @@ func (s *search) findCandidates(vol *taskVolume) candidates {
 		for _, row := range rows {
 			if s.isBinding(row, vol.partners()) {
 				c.binding = append(c.binding, row)
-			} else if !slices.Contains(c.preferred, row) {
-				c.preferred = append(c.preferred, row)
+			} else if !slices.Contains(c.empty, row) {
+				c.empty = append(c.empty, row)
 			}
 		}
 	}
@@ -53,7 +57,7 @@ func (s *search) findCandidates(vol *taskVolume) candidates {
 		}
 	}
 	unclaimed := s.candidatesForFirstCopy(vol)
-	unclaimed.preferred = append(c.preferred, unclaimed.preferred...)
+	unclaimed.empty = append(c.empty, unclaimed.empty...)
 	return unclaimed
 }
 
@@ -71,6 +75,7 @@ func (s *search) candidatesForFirstCopy(vol *taskVolume) candidates {
 		// There is no data under this name. A folder may have some under its previous path.
 		c.binding = s.overlappingFolders(vol)
 	case vol.oneCopy:
+		// The slot joins a copy that is in use, preferably by its own service.
 		c.binding = prefer(prefer(withData, vol.survey.isUsed), isUsedByOwnService)
 	default:
 		// Each replica has its own copy. If the service was renamed, each gets the one that its number had.
@@ -79,7 +84,7 @@ func (s *search) candidatesForFirstCopy(vol *taskVolume) candidates {
 	c.takesOver = slices.ContainsFunc(c.binding, wouldTakeOver)
 
 	switch {
-	case slices.ContainsFunc(c.binding, s.isGlobalCopy):
+	case slices.ContainsFunc(c.binding, s.isGlobalCopy): // this release makes the service replicated
 		c.binding = s.globalCopiesToContinueOn(vol, c.binding)
 		c.mayPickAny = true
 	case c.takesOver:
@@ -91,11 +96,11 @@ func (s *search) candidatesForFirstCopy(vol *taskVolume) candidates {
 		c.mayPickAny = s.mayJoinAnyCopy(vol)
 	}
 
-	// Without data, any empty copy is a good place to start. With data, the empty copies only matter if other slots
-	// are on them, as those may have to come along; see leaveEmptyRows.
+	// Without data, any empty copy is a good place to start. With data, an empty copy only matters if it is in use. Say
+	// that worker.1 has an empty row on node a, and web.1 finds their data on b. Record then takes worker.1 along.
 	for _, row := range empty {
 		if len(c.binding) == 0 || !wouldTakeOver(row) {
-			c.preferred = append(c.preferred, row)
+			c.empty = append(c.empty, row)
 		}
 	}
 	return c
@@ -104,7 +109,7 @@ func (s *search) candidatesForFirstCopy(vol *taskVolume) candidates {
 // mayJoinAnyCopy reports whether the task may join any of several copies that are all in use.
 func (s *search) mayJoinAnyCopy(vol *taskVolume) bool {
 	if !vol.oneCopy {
-		return true
+		return true // the volume is meant to have several, and all of them stay in use
 	}
 	if len(vol.survey.usedBy[s.task.svc.Name]) > 1 {
 		return true // an older release has spread the service, whose slots keep a copy on each node

@@ -94,7 +94,8 @@ func (s *search) reserve(row *api.Volume) { s.reserved[s.reservationOf(row)] = t
 
 func (s *search) isReserved(row *api.Volume) bool { return s.reserved[s.reservationOf(row)] }
 
-// reserveCopiesOn keeps the other replicas in this pass from picking the same copies, and leaving the rest unused.
+// reserveCopiesOn keeps the other replicas in this pass from picking the same copies, and leaving the rest unused. A
+// copy needs no reservation if it is the slot's own, or the one that all replicas have to join.
 func (s *search) reserveCopiesOn(node string) {
 	for _, c := range s.candidates {
 		if row := rowOn(c.binding, node); row != nil && (c.takesOver || c.mayPickAny) {

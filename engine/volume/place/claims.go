@@ -21,7 +21,7 @@ type claims struct {
 	ofReplica      bool // another replica of the slot's service has it, or is about to
 	perNode        bool // each node has its own copy of the volume
 	ofOtherService bool // a slot of another service has it
-	outOfReach     bool // several services mount the volume, and the slot can't run on the copy's node
+	cannotRunThere bool // several services mount the volume, and the slot can't run on the copy's node
 	followsAnchor  bool // the slot runs near a service that mounts the volume too
 }
 
@@ -33,8 +33,12 @@ func (c claims) isClaimed() bool {
 	if c.oneCopy {
 		return false // whoever else has the copy, the slot has to join them
 	}
-	isLeftToItsNode := c.perNode && (c.ofOtherService || c.outOfReach)
-	return c.ofReplica || isLeftToItsNode || c.followsAnchor
+	if c.followsAnchor {
+		return true // its anchor has to account for the copies, and the slot gets whichever that has
+	}
+	// For example, with copies = "per_node", web may start empty on node b while worker has the copy on a.
+	isLeftToItsNode := c.perNode && (c.ofOtherService || c.cannotRunThere)
+	return c.ofReplica || isLeftToItsNode
 }
 
 // unclaimedCopies returns the copies of a volume that are neither the slot's own nor claimed by others. withData has
@@ -75,11 +79,11 @@ func (s *search) claimsOn(vol *taskVolume, row *api.Volume) claims {
 	service := s.task.svc.Name
 	keepsVolume := func(svc *api.ServiceSpec) bool { return s.keepsMounting(svc, vol.Name) }
 	c := claims{
-		ofGlobal:      vol.survey.isKeptForGlobal(row) && slices.ContainsFunc(groups.Global(vol.Name), keepsVolume),
-		oneCopy:       vol.oneCopy,
-		perNode:       groups.IsPerNode(vol.Name),
-		outOfReach:    groups.belongsToNodes(vol.Name) && !s.meetsConstraints(row),
-		followsAnchor: groups.followsAnchor(groups.Service(service), vol.Name),
+		ofGlobal:       vol.survey.isKeptForGlobal(row) && slices.ContainsFunc(groups.Global(vol.Name), keepsVolume),
+		oneCopy:        vol.oneCopy,
+		perNode:        groups.IsPerNode(vol.Name),
+		cannotRunThere: groups.belongsToNodes(vol.Name) && !s.meetsConstraints(row),
+		followsAnchor:  groups.followsAnchor(groups.Service(service), vol.Name),
 	}
 	if vol.survey.isInheritedBy(row, s.task.key) {
 		return c // other slots can't keep a copy from its heir, which joins whoever shared it before
@@ -123,28 +127,33 @@ func (l *Ledger) hasLostMountToRollback(stack, service, volume string) bool {
 
 // isForOtherReplica reports whether another replica of the task's service has a row, or is going to get it.
 func (s *search) isForOtherReplica(vol *taskVolume, row *api.Volume) bool {
-	svc := s.task.svc
-	if vol.survey.isUsedBy(row, svc.Name) || s.isReserved(row) {
+	if vol.survey.isUsedBy(row, s.task.svc.Name) || s.isReserved(row) {
 		return true
 	}
-	// The slots of other services count too: after db is renamed to pg, the row that lists db.2 is for pg.2.
 	for _, listed := range row.Slots {
-		listedService, key := splitSlot(listed)
-		replica := state.SlotID(svc.Id, key)
-		isOtherReplica := isNumbered(key) && key != s.task.key && s.isSlotWanted(svc.Spec, replica, key)
-		if !isOtherReplica {
-			continue
-		}
-		if listedService == svc.Name && s.hasWantedTaskOn(row, listed) {
-			return true // the replica runs on it, at an earlier version
-		}
-		// A replica without a copy will inherit this one. That doesn't count against a surge, which may be about to
-		// take the replica's place under another number.
-		if s.task.surge == "" && len(vol.survey.bySlot[replica]) == 0 {
+		if s.keepsRowForOtherReplica(vol, row, listed) {
 			return true
 		}
 	}
 	return s.isReplicaTiedTo(vol, row.NodeId)
+}
+
+// keepsRowForOtherReplica reports whether a slot that a row lists keeps that row for the replica with its number.
+// After db is renamed to pg, the row that lists db.2 is for pg.2, so pg.1 has to leave it alone.
+func (s *search) keepsRowForOtherReplica(vol *taskVolume, row *api.Volume, listed string) bool {
+	svc := s.task.svc
+	listedService, key := splitSlot(listed)
+	replica := state.SlotID(svc.Id, key)
+	if !isNumbered(key) || key == s.task.key || !s.isSlotWanted(svc.Spec, replica, key) {
+		return false // no other replica has that number
+	}
+	if listedService == svc.Name && s.hasWantedTaskOn(row, listed) {
+		return true // the replica runs on it, at a version whose mounts the survey doesn't know
+	}
+	if s.task.surge != "" {
+		return false // the surge may be about to take the replica's place, under another number
+	}
+	return len(vol.survey.bySlot[replica]) == 0 // a replica that has a copy inherits no other
 }
 
 // isReplicaTiedTo reports whether another replica of the task's service has its copy of another volume than vol on a

@@ -9,7 +9,8 @@ import (
 )
 
 // Whether data has one copy or one on each node. A stack may choose that with `copies`. Note that a mount's
-// `shared = True` (spec.Data.Shared) only allows several writers, whereas Groups.IsShared means one copy for all slots.
+// `shared = True` (spec.Data.Shared) only allows several writers, whereas Groups.TiesToOneNode means one copy for all
+// slots.
 //
 // Without a choice, data that two services mount has one copy, so they run on one node. The exception is data with
 // `shared = True` whose services can't do that, as when web is constrained to node a and worker to node b. Such data

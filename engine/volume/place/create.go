@@ -50,7 +50,8 @@ func (l *Ledger) freeGeneration(id string, d spec.Data, svc *api.Service, nodeID
 		}
 		return 0
 	}
-	wasReplaced := c.nextGeneration > 1 // a generation 0 that was replaced long ago may still be on a host
+	// If a generation above 0 has been given out, the generation 0 that it replaced may still be on a host.
+	wasReplaced := c.nextGeneration > 1
 	if wasReplaced || len(mayReturn) > 0 {
 		return c.nextGeneration
 	}

@@ -20,6 +20,7 @@ func (s *search) rowOfGroup() *api.Volume {
 	}
 	// Data matters more than constraints: the task would rather wait for the data than start beside an empty row.
 	rows = prefer(rows, func(row *api.Volume) bool { return s.isBinding(row, allListedSlots) })
+	// meetsConstraints accepts a removed node, but the task could never start there.
 	rows = prefer(rows, func(row *api.Volume) bool { return s.view.Node(row.NodeId) != nil && s.meetsConstraints(row) })
 	return rows[0]
 }

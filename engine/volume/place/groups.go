@@ -32,9 +32,9 @@ type Groups struct {
 	forcedPerNode map[string]bool               // its services can't share a node, see forcePerNode
 
 	// What follows from the above. regroup resets it.
-	near     map[Member][]Member // the slots that `near` ties to a slot, in both directions
-	isShared map[string]bool     // the cache of IsShared
-	groups   map[Member]*Group   // the cache of Of
+	near          map[Member][]Member // the slots that `near` ties to a slot, in both directions
+	tiesToOneNode map[string]bool     // the cache of TiesToOneNode
+	groups        map[Member]*Group   // the cache of Of
 }
 
 // Member is a slot of a service.
@@ -54,7 +54,7 @@ func newGroups(stack *api.StackSpec) *Groups {
 		copies:        map[string]string{},
 		forcedPerNode: map[string]bool{},
 		near:          map[Member][]Member{},
-		isShared:      map[string]bool{},
+		tiesToOneNode: map[string]bool{},
 		groups:        map[Member]*Group{},
 	}
 	folders := spec.FoldersOf(stack)
@@ -80,7 +80,7 @@ func newGroups(stack *api.StackSpec) *Groups {
 
 // regroup resets everything that depends on which data is shared.
 func (g *Groups) regroup() {
-	clear(g.isShared)
+	clear(g.tiesToOneNode)
 	clear(g.near)
 	clear(g.groups)
 	for _, svc := range g.stack.GetServices() {
@@ -133,14 +133,14 @@ func (g *Groups) Data(m Member) []spec.Data { return namedForSlot(g.data[m.Servi
 // TiesToOneNode reports whether data ties all of its slots to one node. Without a choice of copies, it does if it is
 // used by several services that aren't global, and that choose their nodes themselves.
 func (g *Groups) TiesToOneNode(name string) bool {
-	if shared, known := g.isShared[name]; known {
+	if shared, known := g.tiesToOneNode[name]; known {
 		return shared
 	}
 	shared := g.copies[name] == api.CopiesOne
 	if !shared && !g.IsPerNode(name) {
 		shared = len(g.servicesChoosingNodes(name)) > 1
 	}
-	g.isShared[name] = shared
+	g.tiesToOneNode[name] = shared
 	return shared
 }
 

@@ -14,7 +14,7 @@ import (
 // passes it to Ledger.Record once the task has a node. There are four kinds:
 //
 //   - Node is set: the task must run there, as when db.1 restarts and its data is on node a.
-//   - Node and Loose are set: the task prefers that node, where it has a row but no data yet.
+//   - Node and NodeIsOptional are set: the task prefers that node, where it has a row but no data yet.
 //   - Wait is set: the task can't be placed, as when a is down. This takes precedence over Node.
 //   - Nothing is set: no data exists for the task, so the scheduler is free.
 type Home struct {
@@ -83,6 +83,7 @@ func (l *Ledger) Home(svc *api.Service, t *api.Task) *Home {
 	if home.Wait != nil {
 		return home // it has chosen no node, so its twin still may
 	}
+	// A task with an obstacle, such as a node that is down, takes its turn too, so that its twin waits with it.
 	obstacle := l.obstacle(home)
 	waitForTwin := l.takeTurnWithTwin(home)
 	home.Wait = cmp.Or(obstacle, waitForTwin)
@@ -101,7 +102,7 @@ func (l *Ledger) homeOnLastNode(t *task, node string) *Home {
 	for _, d := range t.volumes {
 		row := l.copyOn(l.idOn(t.svc.Stack, d, node), node)
 		if !listsSlot(row, t.dataSlot) || isUntouched(row) {
-			return nil
+			return nil // the slot has no data there, so the search decides
 		}
 		rows = append(rows, row)
 	}

@@ -41,6 +41,7 @@ func (s *search) globalCopiesToContinueOn(vol *taskVolume, unclaimed []*api.Volu
 	if slices.ContainsFunc(free, s.isUsableGlobalCopy) {
 		return free
 	}
+	// The free ones stay, so that the task still has a copy to go to or to wait for if no other is usable either.
 	return append(free, filter(vol.survey.rows, s.isUsableGlobalCopy)...)
 }
 
@@ -56,6 +57,7 @@ func (s *search) mayBeOlderThanGlobalCopies(vol *taskVolume, own []*api.Volume) 
 	if slices.ContainsFunc(own, s.isGlobalCopy) {
 		return false // a global task has gone on with the slot's own copy, so that is up to date
 	}
+	// Once the slot has had a task on a node again, the choice is made, and a restart must not ask for it again.
 	hasChosen := slices.ContainsFunc(s.view.TasksIn(s.task.dataSlot), isPlaced)
 	return !hasChosen
 }
@@ -63,7 +65,7 @@ func (s *search) mayBeOlderThanGlobalCopies(vol *taskVolume, own []*api.Volume) 
 // withNewerGlobalCopies adds the global copies to a slot's own, so that a constraint or an operator has to choose.
 func (s *search) withNewerGlobalCopies(own candidates) candidates {
 	newer := filter(own.volume.survey.unused, s.isUsableGlobalCopy)
-	if !s.meetsConstraints(own.binding[0]) {
+	if !s.meetsConstraints(own.binding[0]) { // a slot has its data in one row
 		// The constraints rule out the slot's own copy, so it would get a global one without an operator being asked.
 		// It must not give up its data that way for a copy that may be empty.
 		newer = filter(newer, s.hasAtLeast(confirmedData))
@@ -71,7 +73,7 @@ func (s *search) withNewerGlobalCopies(own candidates) candidates {
 	return candidates{
 		volume:    own.volume,
 		binding:   slices.Concat(own.binding, newer),
-		preferred: own.preferred,
+		empty:     own.empty,
 		takesOver: len(newer) > 0,
 	}
 }

@@ -127,6 +127,7 @@ func (s *search) dropPredecessors(vol *taskVolume, row *api.Volume) {
 		if key != s.task.key && !isEmpty {
 			return false
 		}
+		// The old slot stays listed while its task still uses the row, as when db.2 is stopping.
 		hasTask := s.placedSlots[slot] || slices.ContainsFunc(s.view.TasksIn(slot), state.Live)
 		return !hasTask
 	})
@@ -144,28 +145,31 @@ func (s *search) leaveOlderCopies(c candidates, node string, placed *Placed) {
 	}
 }
 
-// leaveEmptyRows takes the slot off the rows that it only preferred, if it has got a row on another node.
+// leaveEmptyRows takes the slot off the empty rows on other nodes than the one that it got. For example, web.1 and
+// worker.1 share a row on node a, where neither has started. If web.1 goes to b, worker.1 has to come along.
 func (s *search) leaveEmptyRows(c candidates, got *api.Volume, placed *Placed) {
-	for _, empty := range c.preferred {
+	for _, empty := range c.empty {
 		// Even if this task leaves the row alone, its placement may rely on what an earlier task of this pass has
 		// changed there. The key ensures that this change isn't stored later than the task. Take skips unchanged rows.
 		placed.Keys = append(placed.Keys, empty.Key())
 		if empty.NodeId == got.NodeId || s.deleted[empty.Key()] {
 			continue
 		}
-		if c.volume.oneCopy || listsSlot(empty, s.task.dataSlot) {
-			from, to := s.edit(empty), s.edit(got)
-			for _, slot := range s.slotsThatComeAlong(c.volume, from) {
-				addSlot(to, slot)
-			}
-			placed.Left = append(placed.Left, s.removeSlots(from, to.Slots)...)
+		if !c.volume.oneCopy && !listsSlot(empty, s.task.dataSlot) {
+			continue // the slot was never on it, and the slots there may keep a copy of their own
 		}
+		from, to := s.edit(empty), s.edit(got)
+		for _, slot := range s.slotsThatComeAlong(c.volume, from) {
+			addSlot(to, slot)
+		}
+		placed.Left = append(placed.Left, s.dropMovedSlots(from, to)...)
 	}
 }
 
 // slotsThatComeAlong returns the slots that have to leave an empty row together with the task, to share its copy.
 func (s *search) slotsThatComeAlong(vol *taskVolume, from *api.Volume) (slots []string) {
-	// A task only leaves a copy that exists because its host fails to start it (isBinding). The other slots stay then.
+	// A copy that was never created moves as a whole. One that exists is only left by a task that its host fails to
+	// start (isBinding), and keeps its other slots.
 	allLeave := vol.oneCopy && !from.Exists
 	twin := state.OtherKey(s.task.dataSlot)
 	for _, slot := range from.Slots {
@@ -178,17 +182,17 @@ func (s *search) slotsThatComeAlong(vol *taskVolume, from *api.Volume) (slots []
 	return slots
 }
 
-// removeSlots takes slots off a row, and deletes the row if nothing is left of it. It returns their tasks on that row,
-// which must not start any more.
-func (l *Ledger) removeSlots(row *api.Volume, slots []string) (leftBehind []state.Writing) {
+// dropMovedSlots takes the slots that newRow lists off a row, and deletes the row if nothing is left of it. It returns
+// their tasks on that row, which must not start any more.
+func (l *Ledger) dropMovedSlots(row, newRow *api.Volume) (leftBehind []state.Writing) {
 	row = l.edit(row)
 	for _, t := range l.view.TasksOn(row.NodeId) {
-		isLeaving := listsSlot(row, t.SlotId) && slices.Contains(slots, t.SlotId)
+		isLeaving := listsSlot(row, t.SlotId) && listsSlot(newRow, t.SlotId)
 		if isLeaving && state.Wanted(t) && l.mounts(t, row) {
 			leftBehind = append(leftBehind, state.Writing{Task: t, Data: row.Id})
 		}
 	}
-	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool { return slices.Contains(slots, slot) })
+	row.Slots = slices.DeleteFunc(row.Slots, func(slot string) bool { return listsSlot(newRow, slot) })
 	if len(row.Slots) == 0 && !row.Exists {
 		l.deleted[row.Key()] = true
 		delete(l.copiesOf(row.Id).live, row.NodeId)

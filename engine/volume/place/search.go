@@ -60,46 +60,54 @@ func (l *Ledger) targetStack(svc *api.Service) *api.StackSpec {
 
 // findHome returns the node of the task's data, or else the node of its group, or else one with an empty copy.
 func (s *search) findHome() *Home {
-	home := &Home{
-		Group: s.group, Globals: s.globalNeighbors(),
-		task: s.task, search: s, boundRows: make([]*api.Volume, len(s.volumes)),
-	}
 	if withData := s.candidatesWithData(); len(withData) > 0 {
-		row, wait := s.chooseRow(withData)
-		if wait != nil {
-			home.Wait = wait
-			return home
-		}
-		home.Node, home.Row = row.NodeId, row
-		home.Own = true
-		for i, c := range s.candidates {
-			home.boundRows[i] = rowOn(c.binding, home.Node)
-		}
-		s.reserveCopiesOn(home.Node)
-		// The volumes that the task lacks on that node would start empty. That must neither ignore data on another
-		// node, nor create a volume with one copy on two nodes in this pass.
-		waitForData := s.checkNoDataIsIgnored(home.Node)
-		waitForOneNode := s.reserveNewVolumes(row)
-		home.Wait = cmp.Or(waitForData, waitForOneNode)
-		return home
+		return s.homeWithData(withData)
 	}
-
 	if row := s.rowOfGroup(); row != nil {
-		home.Node, home.Row = row.NodeId, row
+		home := s.newHome(row)
 		home.NodeIsOptional = !s.isBinding(row, allListedSlots)
 		return home
 	}
 	for _, c := range s.candidates {
-		if len(c.preferred) > 0 {
-			row := c.preferred[0]
-			home.Node, home.Row = row.NodeId, row
+		if len(c.empty) > 0 {
+			home := s.newHome(c.empty[0])
 			home.Own = true
 			home.NodeIsOptional = true
-			s.reserve(row)
+			s.reserve(home.Row) // so that the next replica prefers another empty copy
 			return home
 		}
 	}
+	return s.newHome(nil)
+}
+
+// homeWithData is findHome for a task that some of its volumes tie to a node.
+func (s *search) homeWithData(volumes []candidates) *Home {
+	row, wait := s.chooseRow(volumes)
+	home := s.newHome(row)
+	if wait != nil {
+		home.Wait = wait
+		return home
+	}
+	home.Own = true
+	for i, c := range s.candidates {
+		home.boundRows[i] = rowOn(c.binding, home.Node)
+	}
+	s.reserveCopiesOn(home.Node)
+
+	// The volumes that the task lacks on that node would start empty. That must neither ignore data on another node,
+	// nor create a volume with one copy on two nodes. A task that waits reserves its node too, as its data is there.
+	waitForData := s.checkNoDataIsIgnored(home.Node)
+	waitForOneNode := s.reserveNewVolumes(row)
+	home.Wait = cmp.Or(waitForData, waitForOneNode)
 	return home
+}
+
+// newHome returns a home on the node of a row, or on any node if the row is nil.
+func (s *search) newHome(row *api.Volume) *Home {
+	return &Home{
+		Node: row.GetNodeId(), Row: row, Group: s.group, Globals: s.globalNeighbors(),
+		task: s.task, search: s, boundRows: make([]*api.Volume, len(s.volumes)),
+	}
 }
 
 // groupsToFollow returns the groups of the release that decides with which slots the task shares its node. The newer

@@ -21,7 +21,7 @@ import (
 type survey struct {
 	rows   []*api.Volume
 	used   []*api.Volume // the rows that have users
-	unused []*api.Volume // the rows that were usedByNobody; they stay here if the pass adds a user
+	unused []*api.Volume // the other rows, unless keptForGlobal; they stay here if the pass adds a user
 
 	bySlot    map[string][]*api.Volume // by the id of each slot that they list, user or not
 	usedBy    map[string][]*api.Volume // by the name of each service with a user
@@ -29,20 +29,13 @@ type survey struct {
 
 	servicesOn map[string]map[string]bool // by the id of a node, the services that have users there
 	userCount  map[string]int             // by the name of a service
-	useOf      map[string]rowUse          // by the key of a row
+
+	// By the key of a row.
+	hasRow        map[string]bool // it is in rows
+	keptForGlobal map[string]bool // it only holds what a global service keeps on its node
 }
 
-// rowUse says what a row is used for.
-type rowUse int
-
-const (
-	notSurveyed rowUse = iota // this pass has created it since
-	usedByNobody
-	usedByReplicas // it has users
-	keptForGlobal  // it only holds what a global service keeps on its node
-)
-
-func (s *survey) isKeptForGlobal(row *api.Volume) bool { return s.useOf[row.Key()] == keptForGlobal }
+func (s *survey) isKeptForGlobal(row *api.Volume) bool { return s.keptForGlobal[row.Key()] }
 
 func (s *survey) isUsed(row *api.Volume) bool { return len(s.servicesOn[row.NodeId]) > 0 }
 
@@ -63,13 +56,14 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 		return s
 	}
 	s := &survey{
-		rows:       l.Rows(stack, d),
-		bySlot:     map[string][]*api.Volume{},
-		usedBy:     map[string][]*api.Volume{},
-		inherited:  map[string][]*api.Volume{},
-		servicesOn: map[string]map[string]bool{},
-		userCount:  map[string]int{},
-		useOf:      map[string]rowUse{},
+		rows:          l.Rows(stack, d),
+		bySlot:        map[string][]*api.Volume{},
+		usedBy:        map[string][]*api.Volume{},
+		inherited:     map[string][]*api.Volume{},
+		servicesOn:    map[string]map[string]bool{},
+		userCount:     map[string]int{},
+		hasRow:        map[string]bool{},
+		keptForGlobal: map[string]bool{},
 	}
 	for _, row := range s.rows {
 		l.classify(s, g, d.Name, row)
@@ -83,11 +77,11 @@ func (l *Ledger) survey(g *Groups, stack string, d spec.Data) *survey {
 
 // classify enters a row into the lists of a survey. name is the volume's name in its stack.
 func (l *Ledger) classify(s *survey, g *Groups, name string, row *api.Volume) {
+	s.hasRow[row.Key()] = true
 	// Data that an operator has put on a node may be meant for any service, not only for the global one there.
 	isFromOperator := row.Unowned || (row.Adopted && len(row.Slots) == 0)
-	s.useOf[row.Key()] = usedByNobody
 	if len(g.Global(name)) > 0 && !isFromOperator && !listsNumberedSlot(row) {
-		s.useOf[row.Key()] = keptForGlobal
+		s.keptForGlobal[row.Key()] = true
 	}
 
 	for _, slot := range row.Slots {
@@ -121,21 +115,21 @@ func (l *Ledger) isSlotWanted(svc *api.ServiceSpec, id, key string) bool {
 	if !isWithinCount(svc, key) {
 		return false
 	}
-	// Any slot within the count may come outside a pass, as in the plan of a release that has yet to create its slots.
+	// The plan of a release asks before any pass has created its slots, so all within the count may still come.
 	// The same holds with autoscaling, where the count is the maximum, which the service may reach at any time.
 	if l.plannedSlots == nil || svc.Autoscale != nil {
 		return true
 	}
-	// The slot is within the count, but isn't declared. If it has no row and its service still lacks replicas, a later
-	// pass will create it. But a service with two replicas may have web.1 and web.3 after a canary, and then web.2
-	// won't come.
+	// If the slot doesn't exist yet and its service still lacks replicas, a later pass will create it. But a service
+	// with two replicas may have web.1 and web.3 after a canary, and then web.2 won't come.
 	serviceID, _, _ := strings.Cut(id, ".")
-	return slot == nil && l.view.CountRegular(serviceID) < Slots(svc) // Declared counts the regular slots
+	return slot == nil && l.view.CountRegular(serviceID) < Slots(svc)
 }
 
 // addUser notes that one more slot of a service uses a row, which may be new.
 func (s *survey) addUser(row *api.Volume, service string) {
-	if s.useOf[row.Key()] == notSurveyed {
+	if !s.hasRow[row.Key()] {
+		s.hasRow[row.Key()] = true
 		s.rows = append(s.rows, row)
 	}
 	if !s.isUsed(row) {
@@ -146,6 +140,6 @@ func (s *survey) addUser(row *api.Volume, service string) {
 		s.servicesOn[row.NodeId][service] = true
 		s.usedBy[service] = append(s.usedBy[service], row)
 	}
-	s.useOf[row.Key()] = usedByReplicas
+	delete(s.keptForGlobal, row.Key())
 	s.userCount[service]++
 }
