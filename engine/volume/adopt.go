@@ -26,6 +26,8 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 	return c.adopt(row)
 }
 
+// adopt chooses the copy that an operator has named. If an operation has put that into the trash, the other volumes
+// that it has replaced return too, as in Undelete. The checks at the end are about the named volume.
 func (c choice) adopt(named *api.Volume) (*api.ChangeVolumes, error) {
 	var handovers []handover
 	for _, chosen := range withSameOperation(c.view, []*api.Volume{named}) {
@@ -40,7 +42,8 @@ func (c choice) adopt(named *api.Volume) (*api.ChangeVolumes, error) {
 			handovers = append(handovers, fromRivals...)
 		}
 	}
-	if isLive(named) && !needsOperator(named) && len(handovers) == 0 {
+	wasUsable := isLive(named) && !needsOperator(named)
+	if wasUsable && len(handovers) == 0 {
 		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+
 			"own, and no other one is in its way", named.Id, named.NodeName)
 	}

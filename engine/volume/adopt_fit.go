@@ -52,6 +52,7 @@ func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
 		return errors.New("that node is down, drained or paused")
 	}
 	// All slots of the adopted copy will run on its node, so they must fit there together.
+	needsPorts := place.Slots(svc.Spec) > 0 // not while it is scaled to zero
 	replicas := 0
 	for _, id := range adopted.Slots {
 		slot := c.view.Slot(id)
@@ -60,7 +61,7 @@ func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
 		}
 		if slot.ServiceId == svc.Id {
 			replicas++
-		} else if place.Slots(svc.Spec) > 0 && hasSamePort(svc.Spec, c.view.Service(slot.ServiceId).GetSpec()) {
+		} else if needsPorts && hasSamePort(svc.Spec, c.view.Service(slot.ServiceId).GetSpec()) {
 			return fmt.Errorf("it needs the same port of its node as %q", slot.ServiceId)
 		}
 	}

@@ -96,15 +96,11 @@ func (c choice) replace(rival, chosen *api.Volume) handover {
 	staying := c.stayingSlots(rival, chosen)
 	moving := without(rival.Slots, staying)
 	if len(moving) > 0 {
-		row := c.modify(chosen)
-		// PerNode means that only global services use a row. That must hold for its old slots and for the new ones.
-		hadReplicas := len(row.Slots) > 0 && !row.PerNode
-		row.PerNode = rival.PerNode && !hadReplicas
-		row.Slots = append(row.Slots, moving...)
-		row.OnRemove = rival.OnRemove
+		takeSlots(c.modify(chosen), rival, moving)
 	}
 
-	// A rival may even stay on a node that is down, for the global slots that wait for their node.
+	// The rival stays live if a slot still needs it, such as the global slot on its node. That holds even while the
+	// node is down, as such a slot waits for its node.
 	isDeclared := func(id string) bool { return state.IsRegular(c.view.Slot(id)) }
 	if !needsOperator(rival) && slices.ContainsFunc(staying, isDeclared) {
 		remaining := c.modify(rival)
@@ -123,6 +119,15 @@ func (c choice) replace(rival, chosen *api.Volume) handover {
 		}
 	}
 	return handover{from: rival, slots: rival.Slots}
+}
+
+// takeSlots adds some slots of a rival to a row, with what their playbook declares.
+func takeSlots(row, rival *api.Volume, slots []string) {
+	// PerNode means that only global services use a row. That must hold for its old slots and for the new ones.
+	hadReplicas := len(row.Slots) > 0 && !row.PerNode
+	row.PerNode = rival.PerNode && !hadReplicas
+	row.Slots = append(row.Slots, slots...)
+	row.OnRemove = rival.OnRemove
 }
 
 // stayingSlots returns the slots of a rival that don't go to the chosen copy: global slots, which can't leave their
@@ -151,7 +156,7 @@ func (c choice) stayingSlots(rival, chosen *api.Volume) (staying []string) {
 func (c choice) servicesStayingOn(rival, chosen *api.Volume) []string {
 	groups := groupsOf(c.view, chosen)
 	if c.replacesAll || isForAllReplicas(groups, chosen) || isUnusable(c.view, rival) {
-		return nil
+		return nil // all replicas are meant to use the chosen copy, or couldn't run on the rival
 	}
 	services := servicesOf(c.view, chosen.Slots)
 	if len(services) == 0 {

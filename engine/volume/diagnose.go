@@ -159,7 +159,7 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 // splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.
 func splitAdvice(v state.View, row *api.Volume) string {
 	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
-	// Only makes this copy replace the other replicas' copies too.
+	// With --only, this copy replaces the other replicas' copies too.
 	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
 	if _, err := Adopt(v, request, "", time.Time{}); err != nil { // a dry run: the change is dropped
 		return keep

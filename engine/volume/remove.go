@@ -63,7 +63,10 @@ func (e *edit) purge(row *api.Volume) error {
 		e.forget(row) // no agent could delete the data
 		return nil
 	}
-	if !isNamedByOrch(row) && !isBeingPurged(row) {
+	// A repeated request must leave the row as it is, until the node has seen it. And it is too late to protect a
+	// stack that has begun to mount the copy since the first one.
+	isFirstRequest := !isBeingPurged(row)
+	if isFirstRequest && !isNamedByOrch(row) {
 		e.forget(row) // orch never deletes folders, external or former volumes, only their rows
 		return nil
 	}
@@ -71,7 +74,7 @@ func (e *edit) purge(row *api.Volume) error {
 		return refuse(state.InUse, "volume %q on node %q isn't this cluster's, so orch doesn't delete "+
 			"it: run `docker volume rm %s` there", row.Id, row.NodeName, api.VolumeName(row.Id, row.Generation))
 	}
-	if slots := externalUsers(e.view, row); len(slots) > 0 && !isBeingPurged(row) {
+	if slots := externalUsers(e.view, row); isFirstRequest && len(slots) > 0 {
 		return refuseUsedAsExternal(row, slots)
 	}
 	if HasOldAgent(e.view, row) {

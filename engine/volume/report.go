@@ -66,9 +66,9 @@ func updateUnowned(row *api.Volume, reported *api.HostVolume) {
 	case reported.Empty:
 		row.Mark = ""
 	case row.PerNode:
-		// unknownMark matches no directory, so it guards against an empty replacement just as well. With the real mark,
-		// the row would follow its host to a node of another name. There it would lose its slots, because a global
-		// service's slots are named after their node (see rebind).
+		// Say that the global slot log.a waits for this copy, and the host of a joins again as b. With the real mark,
+		// the row would follow it to b and lose that slot (see rebind). unknownMark matches no directory, so it
+		// prevents that, and guards against an empty replacement just as well.
 		row.Mark = unknownMark
 	default:
 		row.Mark = reported.Mark

@@ -95,16 +95,20 @@ func (s rivalSearch) isFreeForReplicas(row *api.Volume) bool {
 func (s rivalSearch) wouldKeepTasksWaiting(other *api.Volume) bool {
 	switch {
 	case other.Unowned && !s.areReplicasSearching():
-		return false // a slot that has its copy stays with it, and ignores the unowned one
+		// Placement assumes that an unowned copy has data, but a slot that has its own copy never looks at it.
+		return false
 	case other.PerNode, !s.belongsToService(other):
-		return true // it is no replica's copy
+		return true // it is no replica's copy, but was left by a global or a removed service, or found on its node
+	case len(s.chosen.Slots) == 0:
+		return false // copiesThatLoseTheirSlots has decided whose place such a copy takes
 	case s.chosen.Outdated, other.Outdated:
 		// An operator adopts an outdated copy to confirm its data. That is no decision against the copies of other
 		// replicas, which would otherwise go to the trash if the service is scaled to zero.
 		return false
 	}
-	// Two copies with slots only compete if no replica runs on either. Otherwise each stays with its slot.
-	return len(s.chosen.Slots) > 0 && !s.isUsedByReplica(s.chosen) && !s.isUsedByReplica(other)
+	// Say that db had two replicas with a copy each, and now has none that runs on either. The choice then decides
+	// between the two. If a replica does run on one, each copy stays with its slot.
+	return !s.isUsedByReplica(s.chosen) && !s.isUsedByReplica(other)
 }
 
 // areReplicasSearching reports whether replicas have yet to start on the chosen copy. The services that share a volume

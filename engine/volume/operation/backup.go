@@ -38,13 +38,10 @@ func StopForBackup(v state.View, run *api.BackupRun, now time.Time) (*api.Change
 }
 
 // Pause returns for how long the tasks didn't serve because of a run. That isn't known until they are ready again, or
-// have failed, which may be after the end of the upload.
+// have failed, which may be after the end of the upload. It is 0 once the row has another operation.
 func Pause(v state.View, run *api.BackupRun) (d time.Duration, known bool) {
-	row := v.Volume(run.VolumeKey)
-	op := row.GetOperation()
-	isPending := row.Busy() && op.Id == run.Operation && op.Stopped == nil
-	// Stopped is the measured downtime. If the row has a newer operation by now, d isn't this run's; the caller checks
-	// that.
+	op := operationOf(v, run)
+	isPending := op != nil && op.Outcome == "" && op.Stopped == nil
 	return op.GetStopped().AsDuration(), !isPending
 }
 

@@ -169,14 +169,15 @@ func applyDeclaration(v state.View, row *api.Volume) (found bool) {
 	return found
 }
 
-// mountOf returns how a service would mount a row on its node, if at all. If its slots differ, the last one counts.
+// mountOf returns how a service would mount a row on its node, if at all.
 func mountOf(v state.View, svc *api.Service, row *api.Volume) (mount spec.Data, found bool) {
 	if svc.Removed {
 		return spec.Data{}, false
 	}
-	// The service may have no slots now, so one is added with its newest version.
-	extra := &api.Task{ServiceId: svc.Id, SlotId: state.SlotID(svc.Id, "1"), Version: svc.Version, NodeId: row.NodeId}
-	for _, t := range append(sampleTasks(v, svc, row.NodeId), extra) {
+	// The slots may still have an older version during a rollout, or there may be none. So a task of the newest version
+	// comes last, and overrides them. They are still needed for a name such as data-2, which only slot 2 mounts.
+	newest := &api.Task{ServiceId: svc.Id, SlotId: state.SlotID(svc.Id, "1"), Version: svc.Version, NodeId: row.NodeId}
+	for _, t := range append(sampleTasks(v, svc, row.NodeId), newest) {
 		for _, d := range v.TaskData(t) {
 			if d.Name == row.Name() {
 				mount, found = d, true

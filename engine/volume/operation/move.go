@@ -54,7 +54,7 @@ func Move(v state.View, r MoveRequest, now time.Time) (*Started, error) {
 	target, err := chooseTarget(v, g, r.To)
 	if err != nil && holdsUpDrain(v, g) {
 		// Only a drain that has no other target may push an unused copy into the trash.
-		g.mayDisplace = true
+		g.mayDisplace = true // chooseTarget now accepts a node that has one
 		target, err = chooseTarget(v, g, r.To)
 	}
 	if err != nil {

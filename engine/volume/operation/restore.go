@@ -167,8 +167,7 @@ func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
 func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
 	common.Deadline = timestamppb.New(now.Add(receiveTimeout)) // for reading the backups
 	started := begin(v, g, common, now)
-	// begin has cloned the rows into started.Change, each with its own copy of the operation and its next generation.
-	// This loop completes those copies in place.
+	// Each row has its own copy of the operation, which gets what differs between them. started.Change has these rows.
 	for i, row := range started.Rows {
 		b := backups[i]
 		op := row.Operation
@@ -179,23 +178,29 @@ func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []
 		op.RunSubject = b.Subject
 		op.Run = fmt.Sprintf("%s-%d", op.Id, i+1)
 		op.TakenAt = b.TakenAt
-		started.Runs = append(started.Runs, &api.BackupRun{
-			Subject:    op.RunSubject,
-			Id:         op.Run,
-			Kind:       api.RunRestore,
-			Step:       api.BackupRunning,
-			Operation:  op.Id,
-			By:         op.By,
-			CreatedAt:  op.StartedAt,
-			Deadline:   op.Deadline,
-			Backup:     b,
-			Target:     b.Target,
-			Copy:       b.Copy,
-			NodeId:     op.Target,
-			NodeName:   v.Node(op.Target).Name,
-			VolumeKey:  row.Key(),
-			Generation: op.Generation,
-		})
+		started.Runs = append(started.Runs, newRestoreRun(v, row, b))
 	}
 	return started
+}
+
+// newRestoreRun returns the run that fills the next generation of a row, as the row's operation describes it.
+func newRestoreRun(v state.View, row *api.Volume, b *api.Backup) *api.BackupRun {
+	op := row.Operation
+	return &api.BackupRun{
+		Subject:    op.RunSubject,
+		Id:         op.Run,
+		Kind:       api.RunRestore,
+		Step:       api.BackupRunning,
+		Operation:  op.Id,
+		By:         op.By,
+		CreatedAt:  op.StartedAt,
+		Deadline:   op.Deadline,
+		Backup:     b,
+		Target:     b.Target,
+		Copy:       b.Copy,
+		NodeId:     op.Target,
+		NodeName:   v.Node(op.Target).Name,
+		VolumeKey:  row.Key(),
+		Generation: op.Generation,
+	}
 }

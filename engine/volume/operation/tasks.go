@@ -184,7 +184,7 @@ func (r *runner) stillUsesData(t *api.Task) bool {
 	if !isActive(t) {
 		return false
 	}
-	// Halting returns a row that the task mounts, and whose operation has its tasks stopped.
+	// HaltingVolume returns a row that the task mounts, and whose operation has its tasks stopped.
 	if mounted := r.view.HaltingVolume(t); mounted.GetOperation().GetId() != r.op.Id {
 		return false // it mounts none of the operation's rows
 	}

@@ -29,7 +29,8 @@ func (n *Names) Changes(old, stack *api.StackSpec) []*api.Change {
 		if c.Kind == "volume" {
 			c.Name = n.Declared(c.Name)
 		}
-		// The lists of exceptions are internal, so they are only shown if nothing else has changed.
+		// After a rename from data to data-{slot}, the name lists the exception data-1=data. Such lists are internal,
+		// so they are only shown if nothing else has changed.
 		for _, field := range c.Fields {
 			before, after := withoutExceptions(field.Old), withoutExceptions(field.New)
 			if before != after {

@@ -40,15 +40,20 @@ func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) erro
 			if err := n.renameIfApplicable(svc, vol, from, to); err != nil {
 				return err
 			}
-			// Once the volume of any slot has both names, new-{slot} itself becomes an alias of old-{slot}, for the
-			// slots that are added later (slots.go).
-			hasRenamedSlot := api.PerTask(vol.RenamedFrom) && n.isSameVolume(from, to)
-			if hasRenamedSlot && !n.isCarriedOut(vol.RenamedFrom, vol.Name) {
-				n.setPresent(n.table.Stored(vol.RenamedFrom), vol.Name)
+			if n.isSameVolume(from, to) { // this release or an earlier one has renamed it
+				n.renameFutureSlots(vol)
 			}
 		}
 	}
 	return nil
+}
+
+// renameFutureSlots makes new-{slot} itself an alias of old-{slot}, for the slots that are added later (slots.go).
+// Calling it again changes nothing.
+func (n *Names) renameFutureSlots(vol *api.VolumeSpec) {
+	if api.PerTask(vol.RenamedFrom) && !n.isCarriedOut(vol.RenamedFrom, vol.Name) {
+		n.setPresent(n.table.Stored(vol.RenamedFrom), vol.Name)
+	}
 }
 
 // slotsToRename returns the keys of the slots that may have a volume under a previous declared name.

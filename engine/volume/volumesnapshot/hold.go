@@ -81,19 +81,16 @@ func HoldsJob(v state.View, job *api.Service) (wait, failure *api.Phrase) {
 			continue
 		}
 		n := needForJob(v, r)
-		for _, row := range n.rows {
-			if isComplete(snapshotOf(v, r, row)) {
-				continue
-			}
-			if !slices.ContainsFunc(prerequisiteJobs(v, r), isJob) {
-				continue // this service doesn't depend on the job
-			}
-			wait = phrase.AwaitsSnapshot(row.Id)
-			if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more
-				return wait, phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
-			}
-			return wait, n.failure(v, row)
+		i := slices.IndexFunc(n.rows, func(row *api.Volume) bool { return !isComplete(snapshotOf(v, r, row)) })
+		if i < 0 || !slices.ContainsFunc(prerequisiteJobs(v, r), isJob) {
+			continue // this service has its snapshots, or doesn't depend on the job
 		}
+		row := n.rows[i]
+		wait = phrase.AwaitsSnapshot(row.Id)
+		if r.Phase == api.PhaseRollback { // nothing will take the snapshot any more
+			return wait, phrase.SnapshotFailed(row.Id, phrase.ReasonOf(r))
+		}
+		return wait, n.failure(v, row)
 	}
 	return nil, nil
 }

@@ -71,8 +71,8 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 		if !row.Exists || len(row.Slots) == 0 {
 			continue // it has no data, or no task would change it
 		}
-		// What the first release has created itself has no earlier state to go back to. An adopted copy has older data
-		// than its row. Later releases make no such exception, even for a volume that they have added.
+		// The first release has no earlier one to go back to, so only data from before it is worth a snapshot, such as
+		// an import. An adopted copy has older data than its row.
 		hasOlderData := row.Adopted || row.CreatedAt.AsTime().Before(release.GetCreatedAt().AsTime())
 		if r.Release == 1 && !hasOlderData {
 			continue
