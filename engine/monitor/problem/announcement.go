@@ -12,7 +12,8 @@ import (
 // names node.down as its announcement, so a webhook that got that event skips the problem's. In the same way, node.up
 // later stands for the problem's end.
 
-// announcingTypes has the types of the events that report a problem as soon as it begins.
+// announcingTypes has the types of the events that report a problem as soon as it begins. A new entry takes the
+// problem's own event away from webhooks that get it today.
 var announcingTypes = map[Code][]string{
 	CodeNodeDown:              {"node.down"},
 	CodeRuntimeUnusable:       {"node.runtime_down"},
@@ -21,7 +22,6 @@ var announcingTypes = map[Code][]string{
 	CodeReleaseFailed:         {"release.failed", "release.rolled_back"},
 	CodeReleaseHalted:         {"release.paused", "release.needs_operator"},
 	CodeServiceUnready:        {"job.failed", "service.wake_failed"},
-	CodeServiceFailing:        {"release.needs_operator"},
 	CodeServiceWarning:        {"job.failed", "alert.raised"},
 	CodeVolumeUnusable: {
 		"volume.missing", "volume.unowned", "volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",

@@ -394,3 +394,17 @@ func TestAnEndDoesNotPresentItsAlarmAsCurrent(t *testing.T) {
 	l.finds(time.Hour)
 	l.sent("", "this is over: … (quoted from its alarm). Also over: node b: … 1 more, which `orch events` lists")
 }
+
+// Only the problem has a code and a fix, and receivers match its end with it.
+func TestAHaltedRolloutStillRaisesItsProblem(t *testing.T) {
+	l := newLeader(t)
+	l.commit(state.Delta{
+		Before: &api.Rollout{ServiceId: "shop/web"},
+		After:  &api.Rollout{ServiceId: "shop/web", Outcome: api.OutcomeNeedsOperator},
+	})
+	l.finds(2*time.Minute, finding(problem.KindService, "shop/web", problem.CodeServiceFailing, problem.Warning))
+	l.finds(2 * time.Minute)
+	for _, stack := range []string{"", "shop"} {
+		l.sent(stack, "release needs operator", "problem raised: service_failing", "problem ended")
+	}
+}
