@@ -3,7 +3,6 @@ package event
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -35,13 +34,10 @@ func clusterEvent(before, after *api.Cluster) []*api.Event {
 	return []*api.Event{e}
 }
 
-// operatorEvent describes an operator who is new, or is added again with other rights. A further login also changes the
-// row, but only its keys.
-func operatorEvent(before, after *api.Operator) []*api.Event {
-	if before != nil && before.Role == after.Role && slices.Equal(before.Stacks, after.Stacks) {
-		return nil
-	}
-	text := after.Name + " (" + after.Role + "), by " + after.CreatedBy
+// operatorEvent describes any change of an operator's row. Even a further login or a replaced key gives another key
+// access to the cluster, which a webhook may be watching for.
+func operatorEvent(o *api.Operator) []*api.Event {
+	text := o.Name + " (" + o.Role + "), by " + o.CreatedBy
 	return []*api.Event{{Scope: api.ScopeCluster, Type: "operator.added", Message: text}}
 }
 

@@ -10,17 +10,13 @@ import (
 	"orch/engine/state"
 )
 
-func TestAnOperatorIsOnlyAddedWithNewRights(t *testing.T) {
+func TestEachNewAccessOfAnOperatorIsAnEvent(t *testing.T) {
 	ann := &api.Operator{Role: api.RoleDeploy, KeyDigest: "a"}
-	for name, c := range map[string]struct {
-		before, after any
-		events        int
-	}{
-		"new":           {nil, ann, 1},
-		"another role":  {ann, &api.Operator{Role: api.RoleAdmin, KeyDigest: "a"}, 1},
-		"other stacks":  {ann, &api.Operator{Role: api.RoleDeploy, KeyDigest: "a", Stacks: []string{"shop"}}, 1},
-		"another login": {ann, &api.Operator{Role: api.RoleDeploy, KeyDigest: "b", OtherKeys: []string{"a"}}, 0},
+	for name, after := range map[string]*api.Operator{
+		"another role":  {Role: api.RoleAdmin, KeyDigest: "a"},
+		"another key":   {Role: api.RoleDeploy, KeyDigest: "b"},
+		"another login": {Role: api.RoleDeploy, KeyDigest: "b", OtherKeys: []string{"a"}},
 	} {
-		require.Len(t, event.Describe(state.Delta{Before: c.before, After: c.after}), c.events, name)
+		require.Len(t, event.Describe(state.Delta{Before: ann, After: after}), 1, name)
 	}
 }

@@ -21,8 +21,7 @@ func Describe(d state.Delta) []*api.Event {
 		before, _ := d.Before.(*api.Cluster)
 		return clusterEvent(before, after)
 	case *api.Operator:
-		before, _ := d.Before.(*api.Operator)
-		return operatorEvent(before, after)
+		return operatorEvent(after)
 	case *api.Release:
 		before, _ := d.Before.(*api.Release)
 		return releaseEvent(before, after)
