@@ -25,7 +25,7 @@ type batch struct {
 	committing []*api.ReportStatus
 	facts      map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
 	waiters    []chan error              // each gets the result of the next attempt to commit
-	termEnded  chan struct{}             // closed when run ends; each term as leader has a new one
+	termEnded  chan struct{}             // made by beginTerm, and closed when run ends
 }
 
 // enqueue adds a report to the next commit, and doesn't wait for that.
@@ -84,12 +84,18 @@ func (b *batch) enqueueAndWait(ctx context.Context, r *api.ReportStatus) error {
 // retryPause is the pause before reports that could not be committed are retried.
 const retryPause = 250 * time.Millisecond
 
-// run commits what is enqueued until ctx ends.
-func (b *batch) run(ctx context.Context, store loop.Store) {
+// beginTerm prepares the batch for the sessions of a new term. The sessions of an earlier term were closed after its
+// last commit. What they have enqueued since then would overwrite what their agents have told other leaders.
+func (b *batch) beginTerm() {
+	b.discardAll(errTermEnded)
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.termEnded = make(chan struct{})
+}
+
+// run commits what is enqueued until ctx ends, which ends the term.
+func (b *batch) run(ctx context.Context, store loop.Store) {
 	defer close(b.termEnded)
-	b.mu.Unlock()
 	for {
 		select {
 		case <-ctx.Done():

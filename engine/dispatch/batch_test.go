@@ -3,6 +3,7 @@ package dispatch
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,4 +25,22 @@ func TestFactsDoNotOutlastATerm(t *testing.T) {
 	d.start()
 	_, facts, _ := d.reports.take()
 	require.Empty(t, facts)
+}
+
+func TestAnEarlyHelloIsNotRefusedForThePreviousTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &Dispatcher{Store: emptyStore{}}
+		firstTerm, stepDown := context.WithCancel(t.Context())
+		d.start()
+		stepDown()
+		d.reports.run(firstTerm, d.Store)
+
+		d.start()
+		result := make(chan error, 1)
+		report := &api.ReportStatus{NodeId: "a", Statuses: []*api.TaskStatus{{TaskId: "shop/web.1#1"}}}
+		go func() { result <- d.reports.enqueueAndWait(t.Context(), report) }()
+		synctest.Wait()
+		go d.reports.run(t.Context(), d.Store)
+		require.NoError(t, <-result)
+	})
 }

@@ -86,9 +86,7 @@ func (d *Dispatcher) Run(ctx context.Context, r *loop.Run) error {
 
 // start accepts sessions, and returns the feed, which makes their updates of the endpoint table.
 func (d *Dispatcher) start() *feed {
-	// The sessions of an earlier term were closed after its last commit. What they have enqueued since then would
-	// overwrite what their agents have told other leaders.
-	d.reports.discardAll(errTermEnded)
+	d.reports.beginTerm()
 	v := d.Store.View()
 	d.mu.Lock()
 	d.leading = true
