@@ -21,8 +21,8 @@ import (
 type batch struct {
 	mu         sync.Mutex
 	hasWork    wake.Signal
-	pending    []*api.ReportStatus // for the next commit, oldest first
-	committing []*api.ReportStatus
+	pending    []*api.ReportStatus       // for the next commit, oldest first
+	committing []*api.ReportStatus       // of the newest attempt, until that has succeeded
 	facts      map[string]*api.NodeFacts // what agents have last reported about their hosts, by node id
 	waiters    []chan error              // each gets the result of the next attempt to commit
 	termEnded  chan struct{}             // made by beginTerm, and closed when run ends

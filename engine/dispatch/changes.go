@@ -52,7 +52,7 @@ func (t *table) markRowsOfService(v state.View, id string, before, after *api.Se
 	if after == nil {
 		t.deletedServices = append(t.deletedServices, id)
 	} else if hasServiceRow(after) {
-		t.addService(after)
+		t.addService(after) // only then can its row be marked
 	}
 	if changesServiceRow(before, after) { // if it has no row any more, this sends the removal
 		t.markServiceOutdated(id)

@@ -94,11 +94,11 @@ func (d *Dispatcher) start() *feed {
 	d.lastSeen = map[string]time.Time{}
 	d.resubscribe = map[string]bool{}
 	d.newLiveness = nil
-	d.progress = progress{epoch: v.Index(), unsettled: map[string]bool{}}
+	d.progress = progress{epoch: v.Index(), nodesToCheck: map[string]bool{}}
 	// Until a node connects, this leader knows neither how its tasks are nor which table it has.
 	for _, n := range v.Nodes() {
 		d.unreported.setAll(n.Id)
-		d.progress.unsettled[n.Id] = true
+		d.progress.nodesToCheck[n.Id] = true
 		d.newLiveness = append(d.newLiveness, nodeLiveness{Node: n, suspect: n.Status != api.NodeUp})
 	}
 	d.mu.Unlock()

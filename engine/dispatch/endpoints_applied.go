@@ -26,8 +26,8 @@ func (t tableProgress) isUpToDate() bool { return t.report.GetEpoch() >= t.await
 // progress is how far nodes have applied the table. A node that needs none of an epoch's changes gets no message, and
 // counts as having applied it. Dispatcher.mu guards it.
 type progress struct {
-	epoch     uint64          // of the newest round
-	unsettled map[string]bool // nodes that may lag or have connections to draining tasks; Followed drops the others
+	epoch        uint64          // of the newest round
+	nodesToCheck map[string]bool // they may lag, or have connections to draining tasks
 }
 
 // unknownEpoch is expected of a session whose next update a later round has yet to make. No agent can have applied it.
@@ -36,12 +36,12 @@ const unknownEpoch = math.MaxUint64
 // expect records that a session's agent has to apply an update.
 func (p *progress) expect(s *session, epoch uint64) {
 	s.table = tableProgress{report: s.table.report, awaitedEpoch: epoch, reachedEpoch: p.epochOf(s)}
-	p.unsettled[s.node] = true
+	p.nodesToCheck[s.node] = true
 }
 
-// isSettled reports whether nothing has to wait for a session's agent: it has applied its newest update, and has no
+// hasCaughtUp reports whether nothing has to wait for a session's agent: it has applied its newest update, and has no
 // connections to draining tasks.
-func (s *session) isSettled() bool {
+func (s *session) hasCaughtUp() bool {
 	if !s.appliesTable {
 		return true
 	}
@@ -58,7 +58,7 @@ func (p *progress) epochOf(s *session) uint64 {
 
 // Followed returns which epoch of the table is in effect on all nodes that are up, and what is in
 // flight to draining tasks. A node that is up but not connected counts as epoch 0.
-// It drops the nodes that have caught up from progress.unsettled, so that the next call reads fewer.
+// It drops the nodes that have caught up from progress.nodesToCheck, so that the next call reads fewer.
 func (d *Dispatcher) Followed() state.NodeProgress {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,16 +68,16 @@ func (d *Dispatcher) Followed() state.NodeProgress {
 	v, p := d.Store.View(), &d.progress
 	f := state.NodeProgress{Applied: p.epoch, InFlight: map[string]uint32{}}
 	f.Unreported, f.Reports = d.unreported.get() // Reports is a counter that changes with Unreported
-	for node := range p.unsettled {
+	for node := range p.nodesToCheck {
 		s := d.sessions[node]
-		if s != nil && s.isSettled() {
-			delete(p.unsettled, node)
+		if s != nil && s.hasCaughtUp() {
+			delete(p.nodesToCheck, node)
 			continue
 		}
 		n := v.Node(node)
 		switch {
 		case n == nil: // it was removed
-			delete(p.unsettled, node)
+			delete(p.nodesToCheck, node)
 		case n.Status != api.NodeUp:
 			continue // it isn't waited for while it is down, but counts again when it returns
 		case s == nil: // it may still be routing by a table of any age
@@ -99,7 +99,7 @@ func (d *Dispatcher) News() <-chan struct{} { return d.wakeControlLoop.C() }
 func (d *Dispatcher) takeTableReport(s *session, f *api.Followed) {
 	d.mu.Lock()
 	s.table.report = f
-	d.progress.unsettled[s.node] = true // Followed has to look at it again, as it may have connections in flight
+	d.progress.nodesToCheck[s.node] = true // Followed has to look at it again, as it may have connections in flight
 	d.mu.Unlock()
 	d.wakeControlLoop.Set()
 }

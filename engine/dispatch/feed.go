@@ -107,6 +107,7 @@ func (f *feed) dropTopics(s *subscriber) {
 
 // takeUpdates ends a round. It returns the frames of one message for each node that needs one, by node id.
 func (f *feed) takeUpdates() map[string][]packed.Frame {
+	// Changes only go to a topic's present subscribers. New ones get the whole topic below, which includes them.
 	f.addChangedRows(f.table.refresh(f.builder))
 	f.addChangedNodes()
 
@@ -161,11 +162,8 @@ func (f *feed) addFrame(s *subscriber, frame packed.Frame) {
 func (f *feed) completeUpdate(s *subscriber) tableUpdate {
 	update := s.next
 	s.next = tableUpdate{}
-	if s.hasTooManyTopics() { // only then are they counted again, because that reads all of the node's tasks
-		s.neededTopics = len(f.topicsForNode(s, f.view.TasksOn(s.node)))
-	}
-	if update.isFull || s.hasTooManyTopics() {
-		update = f.beginFullUpdate(s, update.kept)
+	if update.isFull || f.checkForSurplusTopics(s) {
+		update = f.beginFullUpdate(s, update.kept) // this replaces the changes that were collected
 	}
 	for _, name := range update.newTopics {
 		if s.topics[name] {
@@ -197,4 +195,14 @@ func (f *feed) beginFullUpdate(s *subscriber, kept resumption) tableUpdate {
 // come back, and dropping topics takes a full update.
 const spareTopics = 16
 
-func (s *subscriber) hasTooManyTopics() bool { return len(s.topics) > 2*s.neededTopics+spareTopics }
+func (s *subscriber) maxTopics() int { return 2*s.neededTopics + spareTopics }
+
+// checkForSurplusTopics reports whether a node has too many topics. Counting its needs reads all of its tasks, so that
+// is only repeated once the node has outgrown the last count.
+func (f *feed) checkForSurplusTopics(s *subscriber) bool {
+	if len(s.topics) <= s.maxTopics() {
+		return false
+	}
+	s.neededTopics = len(f.topicsForNode(s, f.view.TasksOn(s.node)))
+	return len(s.topics) > s.maxTopics()
+}

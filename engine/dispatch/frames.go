@@ -40,6 +40,7 @@ func encode(m proto.Message) []byte {
 	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // the strings of the raft log are valid UTF-8
 	return b
 }
+
 func frameOf(m *api.Endpoints) packed.Frame {
 	return packed.NewFrame(&api.EngineMessage{Kind: &api.EngineMessage_Endpoints{Endpoints: m}})
 }

@@ -80,7 +80,7 @@ func (d *Dispatcher) takeStatusReport(ctx context.Context, s *session, r *api.Re
 		r.NodeId = s.node
 		d.reports.enqueue(r)
 	}
-	awaited := d.unreported.byNode[s.node]
+	awaited := d.unreported.byNode[s.node] // never "all" while s is the node's session: see step 2 above
 	d.mu.Unlock()
 
 	if !slices.ContainsFunc(r.Statuses, func(st *api.TaskStatus) bool { return awaited[st.TaskId] }) {
@@ -100,10 +100,11 @@ func (d *Dispatcher) takeStatusReport(ctx context.Context, s *session, r *api.Re
 func (d *Dispatcher) markReported(s *session, statuses []*api.TaskStatus) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	rest := maps.Clone(d.unreported.byNode[s.node])
-	if rest == nil || d.sessions[s.node] != s {
+	awaited := d.unreported.byNode[s.node]
+	if d.sessions[s.node] != s || len(awaited) == 0 {
 		return
 	}
+	rest := maps.Clone(awaited)
 	for _, st := range statuses {
 		delete(rest, st.TaskId)
 	}

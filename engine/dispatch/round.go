@@ -33,7 +33,7 @@ func (d *Dispatcher) round(f *feed, news loop.News) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	woken := sessionSet{}
-	for _, s := range resubscribed {
+	for _, s := range resubscribed { // their wait ends here, or queueTables would skip their full updates
 		s.tables = nil                            // this round's full update replaces them
 		s.awaitsFullTable = d.resubscribe[s.node] // it may have asked once more while the lock was released
 		woken[s] = true
@@ -65,7 +65,7 @@ func (d *Dispatcher) queueTables(updates map[string][]packed.Frame, epoch uint64
 	for node, frames := range updates {
 		s := d.sessions[node]
 		if s == nil || !s.appliesTable || s.awaitsFullTable {
-			continue
+			continue // the session has ended or was replaced, or the next round sends it everything
 		}
 		woken[s] = true
 		d.progress.expect(s, epoch)
@@ -105,7 +105,7 @@ func (d *Dispatcher) applyNodeChanges(changed impact, woken sessionSet) {
 	}
 	for node := range nodes {
 		d.wakeSupervisor.Set()
-		d.progress.unsettled[node] = true             // it may be new or up again, so Followed has to look at it
+		d.progress.nodesToCheck[node] = true          // it may be new or up again, so Followed has to look at it
 		isRemoved := d.Store.View().Node(node) == nil // the round's view lacks a node that has just joined
 		if isRemoved {
 			delete(d.lastSeen, node)
@@ -154,7 +154,7 @@ func (d *Dispatcher) syncSubscribers(f *feed) (resubscribed []*session) {
 // or needs another stack for a probe. d.mu is held.
 func (d *Dispatcher) requestFullTable(s *session) {
 	d.progress.expect(s, unknownEpoch)
-	s.awaitsFullTable = s.appliesTable
+	s.awaitsFullTable = s.appliesTable // any other session gets no table, and would wait forever
 	d.scheduleResubscription(s.node)
 }
 

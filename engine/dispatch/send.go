@@ -47,7 +47,7 @@ func (d *Dispatcher) send(
 	ctx context.Context, s *session, sent *delivered, stream *connect.BidiStream[api.AgentMessage, api.EngineMessage],
 	received <-chan error, silent <-chan time.Time,
 ) error {
-	// Heartbeats answer those of the agent, which saves a wake-up. The timer is for when these are late.
+	// Heartbeats answer the agent's, which saves a wake-up. The timer is for when these are late.
 	patience := s.interval + s.interval/5
 	late := time.NewTimer(patience)
 	defer late.Stop()
@@ -150,7 +150,7 @@ func (d *Dispatcher) takeOutbox(s *session) outbox {
 // updateTasks returns the assignments for the tasks in an outbox, and records them as sent.
 func (sent *delivered) updateTasks(b builder, node string, out outbox) *api.Assignments {
 	switch {
-	case !out.allTasks:
+	case !out.allTasks: // this includes the empty outbox of a session that awaits its first table
 		return sent.tasks.update(b, node, out.tasks)
 	case sent.hasSentAssignments: // changes were missed, or were too many to list
 		return sent.tasks.update(b, node, sent.tasks.withCurrentIDs(b.view, node))

@@ -168,7 +168,7 @@ func (d *Dispatcher) finish(s *session) {
 		delete(d.sessions, s.node)
 		d.unreported.setAll(s.node) // its host may be restarting, so no status is certain
 		d.volumeReports.forget(s.node)
-		d.progress.unsettled[s.node] = true
+		d.progress.nodesToCheck[s.node] = true
 		d.scheduleResubscription(s.node)
 	}
 	d.wakeControlLoop.Set()

@@ -165,7 +165,7 @@ func (t *table) refresh(b builder) map[*topicContent][]*encodedRow {
 			changed[content] = append(changed[content], row)
 		}
 	}
-	t.markRivalsOutdated(b.view)
+	t.markRivalsOutdated(b.view) // this adds to both t.outdated and t.joins
 	for key, group := range t.outdated {
 		row := b.encodeRow(key)
 		group.put(row)

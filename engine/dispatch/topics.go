@@ -117,7 +117,8 @@ func (f *feed) updateNeeds(d state.Delta) {
 	case *api.Task:
 		before, after := beforeAndAfter[*api.Task](d)
 		isNewOnNode := before.GetNodeId() != after.GetNodeId()
-		hasNewRevision := before.GetRevision() != after.GetRevision() // a revision that changes is replaced
+		// A config that a running task reloads may refer to a further stack. A revision that changes is replaced.
+		hasNewRevision := before.GetRevision() != after.GetRevision()
 		if after != nil && (isNewOnNode || hasNewRevision) {
 			f.scheduleTopicsFor(after)
 		}

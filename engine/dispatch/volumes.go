@@ -145,7 +145,8 @@ func (r *volumeReports) evaluate(ctx context.Context, store loop.Store, log *slo
 		case isRefused && !isOneByOne:
 			isOneByOne = true // so that the node whose report is refused doesn't hold up the others
 			continue
-		case isFinalRefusal(err): // the same report would only be refused again
+		case isFinalRefusal(err):
+			// All rows of this entry are from its last node. The same report would only be refused again.
 			log.Error("cannot record the volumes of a node", "node", nodes[covered-1], "error", err)
 		case err != nil: // a row has changed meanwhile, or the log can't commit right now
 			needsRetry = true
