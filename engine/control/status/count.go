@@ -89,18 +89,19 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task, isServedByTwin bo
 	s.tally.liveTasks += found.live
 	s.noteLastFailure(tasks)
 	s.noteRestarts(slot, tasks)
-	if isRegular && (found.ready || isServedByTwin) {
+	hasCompleted := found.live == 0 && s.hasCompleted(slot, latest)
+	serves := isRegular && (found.ready || isServedByTwin)
+	// A slot that has completed, such as a seed script's, isn't missing. A job's completions are left to judgeJob.
+	needsNoTask := hasCompleted && s.Mode != api.ModeJob && !isServedByTwin
+	if serves || needsNoTask {
 		s.Ready++
 	}
 	if isRegular && found.updated {
 		s.Updated++
 	}
 	switch {
-	case found.live == 0 && s.hasCompleted(slot, latest):
+	case hasCompleted:
 		s.tally.completedSlots++
-		if s.Mode != api.ModeJob && !isServedByTwin {
-			s.Ready++ // it isn't missing
-		}
 	case found.live == 0:
 		s.noteNotRestarted(slot, tasks)
 	case found.live == 1 && found.updated:

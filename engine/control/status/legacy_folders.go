@@ -16,8 +16,7 @@ import (
 // 0.1.0 has assigned lacks VolumeSpec.file_versions, so its node doesn't report what the volume really has.
 func (s *summary) undeliveredEdits() (notes []*api.ServiceProblem) {
 	svc := s.svc.Spec
-	// Only services from Compose files have this label, once a version newer than 0.1.0 has translated them.
-	if svc.Labels[spec.ComposeSemanticsLabel] == "" {
+	if !spec.HasComposeSemantics(svc) {
 		return nil
 	}
 	stack := s.view.ReleaseInForce(s.svc.Stack).GetSpec() // the newest release, unless that was rolled back

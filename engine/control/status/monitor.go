@@ -28,6 +28,7 @@ func (s *summary) judgeReachability() obstacle {
 	if !s.Converged {
 		return noObstacle
 	}
+	// A converged service without a ready task is stopped or scaled to 0, and needn't wait for an upgrade.
 	if why := s.outdatedForRoutes(); why != "" && s.Ready > 0 && !s.canAnyNodeServeRoutes() {
 		s.setPending(api.ServiceWaiting, why)
 		return outdatedAgents
@@ -71,7 +72,7 @@ func (s *summary) endOfMonitoring() *timestamppb.Timestamp {
 		return nil
 	}
 	until := readySince.Add(s.svc.Spec.Update.GetMonitor().AsDuration())
-	if s.closed.everywhere {
+	if s.closed.everywhere { // with a short `monitor`, the release would succeed before the port counts as failed
 		until = span.Later(until, s.portDeadline(readySince))
 	}
 	if !until.After(s.now) {

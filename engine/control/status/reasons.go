@@ -63,7 +63,8 @@ func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 		s.tally.whyFailing = withLastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
 		s.tally.failingSince = t.FailingSince
 	}
-	// An overdue wait, as for a dependency, replaces the note about a crash loop.
+	// An overdue wait, as for a dependency, replaces the note about a crash loop. failingSince stays, as the service
+	// has been failing since that loop began.
 	if state.Wanted(t) && s.isOverdue(t) {
 		s.tally.whyFailing = phrase.Reason(t.Wait)
 	}

@@ -25,7 +25,6 @@ func Rollout(v state.View, svc *api.Service, now time.Time) *api.RolloutStatus {
 		out.FromSource = v.VersionSource(svc.Stack, svc.Name, r.FromVersion, r.Release)
 		out.ToSource = spec.ServiceSource(v.Release(svc.Stack, r.Release).GetSource(), svc.Name)
 	}
-	// Known corrects a task's last report: on a node that is down, it is shown as unreachable and not ready.
 	tasks := map[string][]*api.Task{}
 	for _, t := range v.TasksOf(svc.Id) {
 		tasks[t.SlotId] = append(tasks[t.SlotId], TaskAsShown(t, v.Node(t.NodeId)))

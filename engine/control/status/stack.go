@@ -25,6 +25,7 @@ func Stack(v state.View, name string, now time.Time) *api.StackStatus {
 		s := Service(v, svc, now)
 		out.Services = append(out.Services, s)
 		allConverged = allConverged && s.Converged
+		// Clients must go on waiting if the release is about to respond, as with a rollback.
 		if s.Failed && !handlesFailure(release, svc.Name, v.Rollout(svc.RolloutId)) {
 			hasUnhandledFailure = true
 		}

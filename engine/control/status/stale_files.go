@@ -26,8 +26,7 @@ type staleMount struct {
 func (s *summary) staleMounts() (all []staleMount) {
 	for _, m := range s.svc.Spec.GetTask().GetMounts() {
 		// Only a volume that gets its files from an image or from a Compose project can fall behind them.
-		// ComposeSemanticsLabel marks the services from Compose files, except those that 0.1.0 has translated.
-		mayBeStale := m.FromImage || s.svc.Spec.Task.KeepImageVolumes || s.svc.Spec.Labels[spec.ComposeSemanticsLabel] != ""
+		mayBeStale := m.FromImage || s.svc.Spec.Task.KeepImageVolumes || spec.HasComposeSemantics(s.svc.Spec)
 		if !mayBeStale {
 			continue
 		}

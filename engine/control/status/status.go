@@ -68,8 +68,8 @@ type summary struct {
 	closed closedPorts
 
 	*api.ServiceStatus
-	tally    tally
-	obstacle obstacle
+	tally    tally    // from count
+	obstacle obstacle // from judgeReachability
 }
 
 // declaredStatus returns the part of a service's status that needs no counting of tasks.

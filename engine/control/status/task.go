@@ -8,8 +8,8 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// TaskAsShown returns a task as operators should see it, given its node; either may be nil. While the node is down, the task
-// is unreachable and not ready, whatever its agent last reported. It then holds no roles either.
+// TaskAsShown returns a task as operators should see it, given its node; either may be nil. While the node is down,
+// the task is unreachable and not ready, whatever its agent last reported. It then holds no roles either.
 func TaskAsShown(t *api.Task, n *api.Node) *api.Task {
 	t = withHeldRoles(t, n)
 	if t.GetUnreachable() && !state.Live(t) { // its row keeps the mark, but its end is known
@@ -22,13 +22,14 @@ func TaskAsShown(t *api.Task, n *api.Node) *api.Task {
 	t = proto.CloneOf(t)
 	t.Unreachable = true
 	t.Status.Ready = false
-	if n.GetStatus() == api.NodeDown { // on a node that is up, a slow task may still get traffic (see state.IsSlow)
-		t.Status.Slow = false
-	}
 	for _, s := range t.Status.Sidecars {
 		s.Ready = false
 	}
-	if n.GetStatus() == api.NodeDown && t.Wait == nil {
+	if n.GetStatus() != api.NodeDown {
+		return t // if only its Docker hangs, a task whose checks time out still gets traffic, and so stays Slow
+	}
+	t.Status.Slow = false
+	if t.Wait == nil {
 		t.Wait = &api.Wait{ReasonPhrase: phrase.AwaitsNode(n.Name), Since: n.StatusSince}
 	}
 	return t
