@@ -11,8 +11,8 @@ import (
 	"orch/engine/state"
 )
 
-// Declared returns the specification with which a console of a service starts: that of a release, or for release 0, the
-// last one that has worked, or else the newest. svc may be nil.
+// Declared returns the specification with which a console of a service starts: the one in a release, or for release 0,
+// the last one that has worked, or else the newest. svc may be nil.
 func Declared(v state.View, svc *api.Service, release uint64) (*api.ServiceSpec, error) {
 	if release == 0 {
 		return cmp.Or(svc.GetStableSpec(), svc.GetSpec()), nil

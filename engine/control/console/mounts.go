@@ -119,7 +119,8 @@ func (p mountPlan) findData(data []spec.Data) (generations map[string]uint64, wh
 		if row.GetOperation().Halts() || (consoleWrites && mayAwaitSnapshot(p.view, row)) {
 			return nil, "it is being moved, copied or replaced"
 		}
-		// The generation tells this data from what a restore or a move may replace it with. Tasks leave out 0.
+		// The generation tells this data from what a restore or a move may replace it with. As in Task.generations, a
+		// volume without an entry has generation 0.
 		if row.Generation > 0 {
 			generations[id] = row.Generation
 		}
@@ -152,7 +153,8 @@ func (p mountPlan) canMountWithoutCreating(vol *api.VolumeSpec) bool {
 // while no such task runs, since one may start at any time.
 func isSecondWriter(v state.View, stack string, m *api.Mount) bool {
 	isExclusiveUse := func(o *api.Mount) bool {
-		return o.Type == m.Type && o.Source == m.Source && spec.WhyExclusive(&api.TaskSpec{Mounts: []*api.Mount{o}}) != ""
+		isSameSource := o.Type == m.Type && o.Source == m.Source
+		return isSameSource && spec.WhyExclusive(&api.TaskSpec{Mounts: []*api.Mount{o}}) != ""
 	}
 	if isExclusiveUse(m) {
 		return true

@@ -124,7 +124,7 @@ func candidateSites(v state.View, svc *api.Service, task *api.TaskSpec) (all []s
 	slots := v.SlotsOf(svc.Id)
 	defaultSlot := state.SlotID(svc.Id, v.WakingKey(svc.Id)) // the first slot with data, or slot 1
 	state.SortSlots(slots)
-	// The nodes that slots are bound to, those of regular slots first.
+	// The nodes that slots are bound to, regular slots first.
 	for _, s := range slots {
 		if state.IsRegular(s) {
 			add(s.Id, s.NodeId)

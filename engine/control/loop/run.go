@@ -26,7 +26,7 @@ type Run struct {
 	posted []func()
 }
 
-// Watch makes later changes of rows with the same types as these end a Wait; without arguments, those of all rows.
+// Watch makes later changes of rows with the same types as these end a Wait; without arguments, any change does.
 // A loop calls it once, before it first reads the state, so that it misses no change.
 func (r *Run) Watch(rows ...proto.Message) {
 	var types []reflect.Type

@@ -34,8 +34,8 @@ type asker struct {
 	run    rollout.Strategy
 	probe  func(*api.Probe) *api.Sample
 
-	probed          []string // see Wish.Probed
-	lastProbeFailed bool     // a call of the policy ends at such a probe
+	probed             []string // see Wish.Probed
+	endedAtFailedProbe bool     // the last probe had no value, which has ended its call of the policy
 }
 
 // loadKind says what load a call of a policy is shown.
@@ -80,7 +80,7 @@ func (a *asker) withoutLoad(current *api.ScaleInput) Wish {
 	}}
 	w := a.call(in, noLoad)
 	// A policy that fails although its probes work may have divided by the count, so it gets another try with one task.
-	if w.Failed && !a.lastProbeFailed {
+	if w.Failed && !a.endedAtFailedProbe {
 		in.Count, in.Ready = 1, 1
 		w = a.call(in, noLoad)
 	}
@@ -107,7 +107,7 @@ func (a *asker) call(in *api.ScaleInput, load loadKind) Wish {
 		}
 		return a.runProbe(p)
 	})
-	// callPolicy only knows whether the policy has read the clock.
+	// callPolicy only knows whether a policy that has succeeded has read the clock.
 	w.ReadsProbeOrClock = w.ReadsProbeOrClock || hasExternalProbe
 	return w
 }
@@ -129,6 +129,6 @@ func (a *asker) runProbe(p *api.Probe) *api.Sample {
 		}
 	}
 	sample := a.probe(p)
-	a.lastProbeFailed = sample == nil || sample.Value == nil
+	a.endedAtFailedProbe = sample == nil || sample.Value == nil
 	return sample
 }

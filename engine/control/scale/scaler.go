@@ -61,11 +61,12 @@ func (s *Scaler) Observe(sit Situation, r Reading, now time.Time) {
 
 // restartDelays restarts down_after and sleep_after if the situation calls for that. Calling it twice does no harm.
 func (s *Scaler) restartDelays(sit Situation, now time.Time) {
-	isHeld := s.whyHeld(sit, now) != ""
-	if isHeld { // the load may be wrong, so down_after starts afterwards
+	isBlocked := s.whyFallIsBlocked(sit, now) != ""
+	// The load may be wrong meanwhile, as during a release. Recording the count as a wish restarts down_after.
+	if isBlocked {
 		s.wishes.add(sit.Count, now, sit.downAfter())
 	}
-	if isHeld || sit.mustKeepATask() {
+	if isBlocked || sit.mustKeepATask() {
 		s.sleepTimerStart = now
 	}
 }
@@ -109,7 +110,7 @@ func (s *Scaler) Decide(sit Situation, w Wish, now time.Time) Decision {
 		// The last use counts for sleep_after. A wish to stay awake counts for down_after, like any other.
 		d.SleepsAt = span.Later(s.sleepTimerStart.Add(sit.sleepAfter()), s.keptAwakeAt.Add(sit.downAfter()))
 	}
-	next := s.followWish(sit, boundedCount(sit, w), now)
+	next := s.followWish(sit, boundedCount(sit, w), now) // each wish is recorded, even if the service goes to sleep
 	switch {
 	case !d.SleepsAt.IsZero() && !now.Before(d.SleepsAt):
 		d.Scale = sleep(sit)
@@ -131,24 +132,24 @@ type nextCount struct {
 func (s *Scaler) followWish(sit Situation, want int32, now time.Time) nextCount {
 	highestWish := s.wishes.add(want, now, sit.downAfter())
 	isTunnelInTheWay := sit.HasTunnel && highestWish < sit.Count
-	if !isTunnelInTheWay {
+	if !isTunnelInTheWay { // none is during settleTime, so a new leader's first decisions start the timer
 		s.tunnelTimerStart = now
 	}
 	stay := func(why string) nextCount { return nextCount{sit.Count, why} }
-	whyHeld := s.whyHeld(sit, now)
+	whyBlocked := s.whyFallIsBlocked(sit, now)
 	switch {
 	case want == sit.Count:
 		return nextCount{count: want}
-	case sit.IsPinned:
-		return stay(whyHeld)
+	case sit.IsPinned: // of the reasons that block a fall, only a pin also blocks a rise
+		return stay(whyBlocked)
 	case want > sit.Count && sit.WhyNotUp != "": // more tasks would only wait for room, too
 		return stay(sit.WhyNotUp)
 	case want > sit.Count:
 		return nextCount{count: want}
 
 	// From here on, the wish is below the count.
-	case whyHeld != "":
-		return stay(whyHeld)
+	case whyBlocked != "":
+		return stay(whyBlocked)
 	case isTunnelInTheWay && now.Sub(s.tunnelTimerStart) < maxTunnelHold:
 		return stay("an operator is connected to one of its tasks")
 	case s.reading.SilentNode != "": // the real load may be higher
@@ -162,7 +163,7 @@ func (s *Scaler) followWish(sit Situation, want int32, now time.Time) nextCount 
 
 // isUnused reports whether the service will go to sleep if everything stays as it is now.
 func (s *Scaler) isUnused(sit Situation, w Wish, now time.Time) bool {
-	if !sit.CanSleep() || sit.mustKeepATask() || s.whyHeld(sit, now) != "" {
+	if !sit.CanSleep() || sit.mustKeepATask() || s.whyFallIsBlocked(sit, now) != "" {
 		return false
 	}
 	// If a policy with a probe has failed, nobody knows whether there is work, such as in a queue.
@@ -186,8 +187,8 @@ func boundedCount(sit Situation, w Wish) int32 {
 	return min(max(w.Count, lowest), sit.Spec.Max)
 }
 
-// whyHeld returns why the count may fall neither now nor within down_after, or "".
-func (s *Scaler) whyHeld(sit Situation, now time.Time) string {
+// whyFallIsBlocked returns why the count may fall neither now nor within down_after, or "".
+func (s *Scaler) whyFallIsBlocked(sit Situation, now time.Time) string {
 	switch {
 	case sit.IsPinned:
 		return "an operator has pinned the count"

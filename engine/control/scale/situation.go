@@ -44,12 +44,12 @@ type Situation struct {
 func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 	sit := Situation{
 		Service: svc.Id, Spec: svc.Spec.Autoscale, Count: state.Replicas(svc), IsPinned: state.IsPinned(svc),
-		GetsRequests: spec.GetsRequests(svc.Spec), IsNeeded: v.WhyAwake(svc) != nil, WhyNotDown: whyNotDown(v, svc, now),
-		HasAlert: slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
+		GetsRequests: spec.GetsRequests(svc.Spec), IsDependency: len(v.Needing(svc.Id)) > 0,
+		WhyNotDown: whyNotDown(v, svc, now),
+		HasAlert:   slices.ContainsFunc(svc.Alerts, func(a *api.Alert) bool { return a.Name == api.PolicyAlert }),
 	}
-	sit.IsDependency = len(v.Needing(svc.Id)) > 0
 	// WhyAwake covers the dependents that are to have tasks. A dependent whose last task still drains counts too.
-	sit.IsNeeded = sit.IsNeeded || hasLiveDependent(v, svc.Id, map[string]bool{})
+	sit.IsNeeded = v.WhyAwake(svc) != nil || hasLiveDependent(v, svc.Id, map[string]bool{})
 	for slot, tasks := range v.SlotTasks(svc.Id) {
 		if isReadyReplica(v, slot, tasks) {
 			sit.Ready++

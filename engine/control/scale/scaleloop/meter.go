@@ -93,6 +93,7 @@ func (m *meter) read(c counters) (r scale.Reading) {
 		r.CPUs += m.cpuRate(t, c.at)
 	}
 
+	// The baseline only advances now, because each process of a node is compared with the node's previous answer.
 	for node := range c.answered {
 		m.answeredAt[node] = c.at
 	}
