@@ -19,11 +19,11 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 	for _, e := range events {
 		switch e.Type {
 		case "node.down":
-			e.Routine = isRoutineOutage(n, n.LastOutage)
+			e.Routine = isStartRoutine(n, n.LastOutage)
 		case "node.up":
-			e.Routine = !wasNodeDownSent(n)
+			e.Routine = !hasCausedNodeAlarm(n)
 		case "node.runtime_down":
-			e.Routine = isRoutineOutage(n, n.LastRuntimeOutage)
+			e.Routine = isStartRoutine(n, n.LastRuntimeOutage)
 		case "node.runtime_up":
 			e.Routine = !wasStartSent(n.LastRuntimeOutage)
 		}
@@ -31,17 +31,18 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 	return events
 }
 
-// isRoutineOutage reports whether default webhooks are spared the start of an outage, whose record may be nil.
+// isStartRoutine reports whether default webhooks are spared the start of an outage, whose record may be nil.
 // IsPlannedStop is outage.Planned for as long as the node stays drained. Without a record, it goes by the drain alone.
-func isRoutineOutage(n *api.Node, outage *api.Outage) bool {
+func isStartRoutine(n *api.Node, outage *api.Outage) bool {
 	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
 }
 
 // wasStartSent reports whether default webhooks were told when an outage began. Without a record, they may have been.
 func wasStartSent(outage *api.Outage) bool { return !outage.GetPlanned() && !outage.GetRepeated() }
 
-// wasNodeDownSent reports whether default webhooks may have been told when a node last went down.
-func wasNodeDownSent(n *api.Node) bool {
+// hasCausedNodeAlarm reports whether default webhooks may have got node.down or quorum.at_risk when a node last
+// went down.
+func hasCausedNodeAlarm(n *api.Node) bool {
 	if n.Role == api.RoleEngine {
 		// quorum.at_risk is sent for any outage that isn't planned, even a repeated one.
 		return n.LastOutage == nil || !drain.IsPlannedStop(n, n.LastOutage)
@@ -54,7 +55,7 @@ func removalEvent(n *api.Node) *api.Event {
 	isUnusable := func(r *api.RuntimeFacts) bool { return r.Error != "" }
 	hasLostRuntime := n.LastRuntimeOutage != nil && slices.ContainsFunc(n.Facts.GetRuntimes(), isUnusable)
 	endsRuntimeAlarm := hasLostRuntime && wasStartSent(n.LastRuntimeOutage)
-	endsNodeAlarm := n.Status == api.NodeDown && wasNodeDownSent(n)
+	endsNodeAlarm := n.Status == api.NodeDown && hasCausedNodeAlarm(n)
 	return &api.Event{
 		Scope: api.ScopeNode, Type: "node.removed", Node: n.Name, Routine: !endsNodeAlarm && !endsRuntimeAlarm,
 	}

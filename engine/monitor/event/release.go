@@ -46,11 +46,10 @@ func heldUpReleaseEvent(before, after *api.Rollout) []*api.Event {
 	if state.Halted(before) || !state.Halted(after) {
 		return nil
 	}
-	n := len(after.Journal)
-	hasJustFailed := n > len(before.GetJournal()) && after.Journal[n-1].Kind == api.OpFail
-	if after.Outcome == api.OutcomePaused && !hasJustFailed {
+	if after.Outcome == api.OutcomePaused && !hasJustFailed(before, after) {
 		return nil // an operator has paused it
 	}
+	// Plain marks the rollouts of `orch rollback`, and, together with Kept, any rollout that has given up its rollback.
 	if isOperatorRollback := after.Plain && !after.Kept; isOperatorRollback {
 		return nil // such a release doesn't wait for it, but ends with an event of its own
 	}
@@ -59,6 +58,12 @@ func heldUpReleaseEvent(before, after *api.Rollout) []*api.Event {
 		Scope: api.ScopeStack, Type: "release.needs_operator", Stack: stack, Service: service, Release: after.Release,
 		Message: fmt.Sprintf("release %d: %s", after.Release, phrase.Reason(after)),
 	}}
+}
+
+// hasJustFailed reports whether a change has added a failure to the journal of a rollout. before may be nil.
+func hasJustFailed(before, after *api.Rollout) bool {
+	n := len(after.Journal)
+	return n > len(before.GetJournal()) && after.Journal[n-1].Kind == api.OpFail
 }
 
 func rolloutEvent(before, after *api.Rollout) []*api.Event {

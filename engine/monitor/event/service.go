@@ -14,7 +14,7 @@ import (
 )
 
 // serviceEvent describes a new service, version or count. For any other change, it describes the service's alerts and
-// the runs of a job.
+// the runs of a job. Alerts have commands of their own, so they never change together with a version or a count.
 func serviceEvent(before, after *api.Service) []*api.Event {
 	e := &api.Event{Scope: api.ScopeService, Stack: after.Stack, Service: after.Name}
 	switch {

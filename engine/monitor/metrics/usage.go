@@ -86,7 +86,7 @@ const (
 	bucketStep  = 4
 )
 
-// buckets returns the number of requests by upper bound in seconds, each with those of the bounds below.
+// buckets returns the number of requests by upper bound in seconds, including all faster ones.
 func buckets(latency []uint64) map[float64]uint64 {
 	all := map[float64]uint64{}
 	var sum uint64 // of latency[:next]

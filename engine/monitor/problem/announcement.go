@@ -93,8 +93,8 @@ func (index eventIndex) announcement(f Finding, firstSeen time.Time) *api.Event 
 			continue
 		}
 		end := index.newest(endTypes[eventType], f.Subject.Kind, f.Subject.ID)
-		stillHolds := end.GetTime().AsTime().Before(e.Time.AsTime()) // also if there is no end, or the type has none
-		if stillHolds {
+		wasTakenBack := end != nil && !end.Time.AsTime().Before(e.Time.AsTime())
+		if !wasTakenBack {
 			return e
 		}
 	}

@@ -39,7 +39,7 @@ func (f Finding) withConsequences(all []Finding) Finding {
 	if len(all) == 0 {
 		return f
 	}
-	order := []Kind{KindService, KindVolume, KindBackup, KindNode} // what users notice comes first
+	order := []Kind{KindStack, KindService, KindVolume, KindBackup, KindNode} // what users notice comes first
 	slices.SortStableFunc(all, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(b.Severity, a.Severity),
 			slices.Index(order, a.Subject.Kind)-slices.Index(order, b.Subject.Kind))

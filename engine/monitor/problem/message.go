@@ -82,7 +82,7 @@ func (b *bundler) addToStackMessage(row *api.Problem) {
 		return
 	}
 	b.list(lead, row)
-	b.hideFromAllWebhooks(row)
+	b.hideFromAllWebhooks(row) // this includes the effect of hideFromClusterWebhooks, and may replace it
 }
 
 // hideFromClusterWebhooks makes a row follow an event without a stack, which only webhooks for all stacks get.

@@ -49,7 +49,7 @@ func sightingsOf(found []Finding) sightings {
 
 		isOfNode := f.Subject.Kind == KindNode
 		for _, consequence := range f.Consequences {
-			if f.Planned {
+			if f.Planned { // while a node reboots, its services get as much time as it does
 				consequence.Planned = true
 			}
 			all.add(sighting{Finding: consequence, isCausedByNode: isOfNode})
@@ -71,17 +71,19 @@ func (all sightings) add(s sighting) {
 	}
 	id := s.id()
 	old, exists := all[id]
-	// Examine lists a service's outage before its symptoms, so the reason always comes second. An outage that a node
-	// explains already has its reason.
-	if slices.Contains(unreadyReasons, s.Code) && old.Code == CodeServiceUnready && !old.isCausedByNode {
-		// The message starts with why the tasks aren't ready, such as a lack of memory. Apart from the severity and the
-		// text, all fields are the reason's, including the advice and Planned.
-		s.Severity = max(s.Severity, old.Severity)
-		s.Problem += "; " + old.Problem
-		all[id] = s
-		return
-	}
-	if !exists || s.Severity > old.Severity {
+	// Examine lists a service's outage before its symptoms, so the reason always comes second.
+	isUnexplainedOutage := old.Code == CodeServiceUnready && !old.isCausedByNode
+	if isUnexplainedOutage && slices.Contains(unreadyReasons, s.Code) {
+		all[id] = explainOutage(old, s)
+	} else if !exists || s.Severity > old.Severity {
 		all[id] = s
 	}
+}
+
+// explainOutage merges an outage into its reason. For example, the message then starts with a lack of memory, and
+// advises raising the limit.
+func explainOutage(outage, reason sighting) sighting {
+	reason.Severity = max(reason.Severity, outage.Severity)
+	reason.Problem += "; " + outage.Problem
+	return reason
 }

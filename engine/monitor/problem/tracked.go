@@ -9,6 +9,7 @@ import (
 // trackedProblem is what a Watch remembers of a problem from one examination to the next.
 type trackedProblem struct {
 	sighting           // the latest
+	isPresent     bool // the last examination has found it
 	wasRaised     bool // it has a row, or has had one
 	firstSeen     time.Time
 	lastSeen      time.Time
@@ -19,7 +20,7 @@ type trackedProblem struct {
 // update records that a problem is there now. row is its open row or nil, and previous is the time of the examination
 // before this one.
 func (t *trackedProblem) update(current sighting, row *api.Problem, previous, now time.Time) {
-	if wasGone := t.lastSeen.Before(previous); wasGone {
+	if !t.isPresent {
 		t.noteReturn(current, now)
 	}
 	if !current.isWorseThan(row) {
@@ -95,7 +96,7 @@ const (
 
 // raiseTiming says when to raise a problem. row is its open row, or nil.
 func (t *trackedProblem) raiseTiming(row *api.Problem, now time.Time) timing {
-	if isGone := !t.lastSeen.Equal(now); isGone {
+	if !t.isPresent {
 		return notYet
 	}
 	// A planned problem is raised once if it takes too long. Any other is raised again whenever it gets worse.

@@ -2,7 +2,6 @@ package problem
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -69,7 +68,8 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	if w.tracked == nil {
 		w.tracked = map[string]*trackedProblem{}
 	}
-	for id, current := range sightingsOf(found) {
+	present := sightingsOf(found)
+	for id, current := range present {
 		if t := w.tracked[id]; t != nil {
 			t.update(current, open[id], w.examinedAt, now)
 		} else {
@@ -78,16 +78,18 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	}
 	for id := range open {
 		if w.tracked[id] == nil {
-			// An earlier leader has raised it, and this one hasn't seen it.
-			justGone := now.Add(-time.Nanosecond)
-			w.tracked[id] = &trackedProblem{firstSeen: now, lastSeen: justGone, endDelay: Notice}
+			// An earlier leader has raised it, and this one hasn't seen it. It counts as gone from now on.
+			w.tracked[id] = &trackedProblem{firstSeen: now, lastSeen: now, endDelay: Notice}
 		}
 		w.tracked[id].wasRaised = true
 	}
-	// A problem that is gone is remembered for a while, in order to notice if it flaps.
-	maps.DeleteFunc(w.tracked, func(id string, t *trackedProblem) bool {
-		return open[id] == nil && now.Sub(t.lastSeen) > maxEndDelay
-	})
+	for id, t := range w.tracked {
+		_, t.isPresent = present[id]
+		// A problem that is gone is remembered for a while, in order to notice if it flaps.
+		if open[id] == nil && now.Sub(t.lastSeen) > maxEndDelay {
+			delete(w.tracked, id)
+		}
+	}
 	w.examinedAt = now
 }
 
