@@ -31,6 +31,11 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 			return refuse(InUse, "secret %q is in use by webhook %q", name, h.Name)
 		}
 	}
+	if owner == ownedByCluster && w.set >= keepsSecretsOfReleases {
+		if err := w.checkNoReleaseNeeds(name); err != nil {
+			return err
+		}
+	}
 	for _, s := range values {
 		w.delete(secretTable, s)
 	}
@@ -73,18 +78,59 @@ func (w *writer) checkNoServiceUses(owner, name string) error {
 		if !meansThisSecret[svc.Stack] {
 			continue
 		}
-		for _, ref := range svc.Spec.GetTask().GetSecrets() {
-			if ref.Name == name {
-				return refuse(InUse, "secret %q is in use by service %q", name, svc.Id)
-			}
+		if hasSecretInTask(svc.Spec, name) {
+			return refuse(InUse, "secret %q is in use by service %q", name, svc.Id)
 		}
-		for _, route := range svc.Spec.GetRoutes() {
-			if slices.Contains(spec.RouteSecrets(route), name) {
-				return refuse(InUse, "secret %q is in use by a route of service %q", name, svc.Id)
+		if hasSecretInRoute(svc.Spec, name) {
+			return refuse(InUse, "secret %q is in use by a route of service %q", name, svc.Id)
+		}
+	}
+	return nil
+}
+
+// keepsSecretsOfReleases is the command set since which checkNoReleaseNeeds applies.
+const keepsSecretsOfReleases = 14
+
+// checkNoReleaseNeeds returns a refusal if a release is about to use a secret of the cluster. No service has the secret
+// while that release is queued, or while its rollout waits for its turn.
+func (v View) checkNoReleaseNeeds(name string) error {
+	for _, st := range v.Stacks() {
+		if st.Removed {
+			continue
+		}
+		for _, r := range v.Releases(st.Name) {
+			canBeResumed := r.Outcome == api.OutcomePaused && r.Number == st.Release
+			mayAdvance := (r.Outcome == "" || canBeResumed) && r.Phase != api.PhaseRollback
+			if mayAdvance && needsClusterSecret(r.Spec, name) {
+				return refuse(InUse, "secret %q is in use by release %d of stack %q", name, r.Number, r.Stack)
 			}
 		}
 	}
 	return nil
+}
+
+func needsClusterSecret(stack *api.StackSpec, name string) bool {
+	if !spec.IsClusterSecret(spec.Find(stack.GetSecrets(), name)) {
+		return false
+	}
+	for _, webhook := range stack.Notify {
+		if !webhook.Job && webhook.Name == name {
+			return true
+		}
+	}
+	return slices.ContainsFunc(stack.Services, func(s *api.ServiceSpec) bool {
+		return hasSecretInTask(s, name) || hasSecretInRoute(s, name)
+	})
+}
+
+func hasSecretInTask(s *api.ServiceSpec, name string) bool {
+	return slices.ContainsFunc(s.GetTask().GetSecrets(), func(ref *api.FileRef) bool { return ref.Name == name })
+}
+
+func hasSecretInRoute(s *api.ServiceSpec, name string) bool {
+	return slices.ContainsFunc(s.GetRoutes(), func(r *api.RouteSpec) bool {
+		return slices.Contains(spec.RouteSecrets(r), name)
+	})
 }
 
 // ignoresNamesakes is the command set since which an ordinary secret of a stack doesn't keep the cluster's secret of

@@ -180,3 +180,38 @@ func TestRemovingASecretWithANamesake(t *testing.T) {
 		require.Equal(t, c.refused, h.Apply(h.index+1, remove).Err != nil, "%+v", c)
 	}
 }
+
+// No service has the secret yet, because its release is queued, or its rollout waits for its turn.
+func TestRemovingASecretThatAReleaseNeeds(t *testing.T) {
+	const (
+		declared = `secrets {name: "pw" external: true digest: "d"} `
+		inTask   = `services {name: "web" task {secrets {name: "pw" digest: "d"}}}`
+	)
+	for _, c := range []struct {
+		set                 uint32
+		policy, stack, then string
+		refused             bool
+	}{
+		{14, "queue", declared + inTask, "", true},
+		{14, "queue", declared + `notify {name: "pw"}`, "", true},
+		{14, "", declared + inTask, "", true},
+		{14, "", declared + inTask, `changes {releases {stack: "app" number: 3 outcome: "paused"}}`, true},
+		{14, "", declared + inTask, `changes {releases {stack: "app" number: 3 phase: "rollback"}}`, false},
+		{14, "queue", declared + inTask, `set_stack {name: "app" action: "remove"}`, false},
+		{14, "queue", declared, "", false},
+		{14, "queue", `secrets {name: "pw"} ` + inTask, "", false},
+		{13, "queue", declared + inTask, "", false},
+	} {
+		h := &history{T: t, State: state.New(), set: c.set}
+		h.applyText(`put_secret {name: "pw" digest: "d" sealed: "x"}`)
+		for _, image := range []string{"v1", "v2"} {
+			h.declare(fmt.Sprintf(`services {name: "web" task {image: %q} update {supersede: %q}}`, image, c.policy))
+		}
+		h.declare(c.stack)
+		if c.then != "" {
+			h.applyText("%s", c.then)
+		}
+		remove := parse(t, &api.Command{}, fmt.Sprintf(`version: %d remove_secret {id: "/pw"}`, c.set))
+		require.Equal(t, c.refused, h.Apply(h.index+1, remove).Err != nil, "%+v", c)
+	}
+}
