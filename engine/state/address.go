@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
@@ -165,6 +167,23 @@ func (w *writer) addVirtualAddress(svc *api.Service, network string) {
 	maps.Copy(addresses, svc.Addresses)
 	addresses[network] = address
 	svc.Addresses = addresses
+}
+
+// dropVirtualAddresses takes their addresses in a network from all services and their roles.
+func (w *writer) dropVirtualAddresses(n *api.Network) {
+	for _, old := range w.Services() {
+		name := localName(old.Stack, n)
+		hasAddress := func(role *api.ServiceRole) bool { return role.Addresses[name] != "" }
+		if old.Addresses[name] == "" && !slices.ContainsFunc(old.Roles, hasAddress) {
+			continue
+		}
+		svc := proto.CloneOf(old)
+		delete(svc.Addresses, name)
+		for _, role := range svc.Roles {
+			delete(role.Addresses, name)
+		}
+		w.put(serviceTable, svc)
+	}
 }
 
 // addressesOf returns the index keys of the addresses that a row holds. Tasks that have ended hold

@@ -73,6 +73,9 @@ func meetsSpec(existing, declared *api.NetworkSpec) bool {
 	return existing.Encrypted == declared.Encrypted && existing.Internal == declared.Internal
 }
 
+// renewsVirtualAddresses is the command set since which services get new addresses in a network that is created again.
+const renewsVirtualAddresses = 14
+
 // createNetwork stores a new network, with a VNI and a subnet.
 func (w *writer) createNetwork(r *api.Release, declared *api.NetworkSpec, mtu int32, hostRoutes []takenSubnet) error {
 	others := w.Networks()
@@ -89,6 +92,9 @@ func (w *writer) createNetwork(r *api.Release, declared *api.NetworkSpec, mtu in
 		return err
 	}
 	w.put(networkTable, n)
+	if w.set >= renewsVirtualAddresses {
+		w.dropVirtualAddresses(n) // they are from an earlier network of this name, which may have had another subnet
+	}
 	return nil
 }
 

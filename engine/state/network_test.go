@@ -281,3 +281,21 @@ func TestSubnetHasRoomForGlobalServices(t *testing.T) {
 		require.Equal(t, c.want, netip.MustParsePrefix(h.View().Network("app/n").Subnet).Bits(), "set %d", c.set)
 	}
 }
+
+// A stack gives up a network, and later declares it again with another subnet.
+func TestVirtualAddressesOfARecreatedNetwork(t *testing.T) {
+	for set, want := range map[uint32]string{13: "10.1.0.", 14: "10.2.0."} {
+		h := &history{T: t, State: state.New(), set: set}
+		const onNetwork = `networks {name: "n" subnet: %q}
+			services {name: "web" task {networks: "n" roles {name: "r"}}}`
+		h.declare(fmt.Sprintf(onNetwork, "10.1.0.0/24"))
+		h.applyText(`set_stack {name: "app" action: "stop"}`)
+		for range 2 {
+			h.declare(`services {name: "web" task {roles {name: "r"}}}`)
+		}
+		require.Nil(t, h.View().Network("app/n"))
+		h.declare(fmt.Sprintf(onNetwork, "10.2.0.0/24"))
+		require.Equal(t, want+"2", h.View().Service("app/web").Addresses["n"])
+		require.Equal(t, want+"3", h.View().Service("app/web").Roles[0].Addresses["n"])
+	}
+}
