@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"sync"
 
 	"orch/engine/api"
@@ -37,6 +38,9 @@ func (w *writer) putNetworks(r *api.Release) error {
 		if err := w.checkNetwork(r.Stack, n); err != nil {
 			return err
 		}
+		if spec.IsDockerNetwork(n) && w.set >= switchesToExternal {
+			w.switchToExternal(r.Stack, n.Name)
+		}
 		isOwn := !spec.IsInOtherStack(n.Name) && !n.External
 		if !isOwn || w.Network(NetworkID(r.Stack, n.Name)) != nil {
 			continue
@@ -47,6 +51,24 @@ func (w *writer) putNetworks(r *api.Release) error {
 	}
 	w.updateSharing(r.Stack, r.Spec.Networks) // Shared and ComposeName may change in an existing network
 	return nil
+}
+
+// switchesToExternal is the command set since which switchToExternal applies.
+const switchesToExternal = 14
+
+// switchToExternal deletes a stack's own network of a name that now means Docker's. Tasks join the own network as long
+// as it has a row. Versions only have the name, so all tasks have to switch at once, which takes a stopped stack.
+func (w *writer) switchToExternal(stack, name string) {
+	own := w.Network(NetworkID(stack, name))
+	if own == nil || !w.Stack(stack).GetStopped() {
+		return
+	}
+	isAttached := func(t *api.Task) bool { return Live(t) && t.Addresses[name] != "" }
+	if slices.ContainsFunc(list[*api.Task](w.View, taskTable, stack+"/"), isAttached) {
+		return // it is still stopping
+	}
+	w.delete(networkTable, own)
+	w.dropVirtualAddresses(own)
 }
 
 // checkNetwork refuses a network that a stack can't join, or that exists with other settings.
