@@ -173,7 +173,7 @@ func onlyMatch(all []*Loader, matches func(*Loader) bool) *Loader {
 func (l *Loader) program() string {
 	task := l.Service.Spec.Task
 	if task.Image == "" || strings.HasPrefix(task.Image, "build:") {
-		return cmp.Or(spec.WithoutDigest(task.Image), strings.Join(task.Command, " ")) // Tag only cuts off the digest
+		return cmp.Or(spec.WithoutDigest(task.Image), strings.Join(task.Command, " "))
 	}
 	name, _, _ := strings.Cut(path.Base(spec.WithoutDigest(task.Image)), ":")
 	return name

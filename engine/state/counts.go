@@ -21,15 +21,15 @@ var (
 	hostFaultsByVersion = countByNode(func(t *api.Task) bool { return t.Status.GetHostFaultSince() != nil }, versionOf)
 )
 
-var declaredSlots = rows.NewCount(schema, slotTable, func(slot *api.Slot) string {
+var regularSlots = rows.NewCount(schema, slotTable, func(slot *api.Slot) string {
 	if !IsRegular(slot) {
 		return ""
 	}
 	return slot.ServiceId
 })
 
-// CountRegular returns the number of a service's slots that are Declared.
-func (v View) CountRegular(service string) int { return v.db.Count(declaredSlots, service) }
+// CountRegular returns the number of a service's regular slots.
+func (v View) CountRegular(service string) int { return v.db.Count(regularSlots, service) }
 
 func versionOf(t *api.Task) string { return VersionID(t.ServiceId, t.Version) }
 

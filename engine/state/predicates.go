@@ -43,8 +43,8 @@ func Ready(t *api.Task) bool {
 // unreachable: RotationOf returns whether it gets new connections.
 func Serving(t *api.Task) bool { return ServingLevelOf(t, nil) >= ServingAsLastReported }
 
-// IsRegular reports whether a slot is one that its service wants: it is neither removed nor part of a surge. It is false
-// for nil.
+// IsRegular reports whether a slot is one that its service wants: it is neither removed nor part of a surge. It is
+// false for nil.
 func IsRegular(slot *api.Slot) bool { return SlotRoleOf(slot) == SlotRegular }
 
 // Settled reports whether a service has no rollout that is under way, waits for an operator or has

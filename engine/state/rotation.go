@@ -40,8 +40,8 @@ type NodeProgress struct {
 type Unreported map[string]map[string]bool
 
 // HasReported reports whether a task's status was confirmed by its node's current session.
-func (f NodeProgress) HasReported(t *api.Task) bool {
-	unreported, hasUnreported := f.Unreported[t.NodeId]
+func (p NodeProgress) HasReported(t *api.Task) bool {
+	unreported, hasUnreported := p.Unreported[t.NodeId]
 	if !hasUnreported {
 		return true
 	}
@@ -51,7 +51,7 @@ func (f NodeProgress) HasReported(t *api.Task) bool {
 	return !unreported[t.Id]
 }
 
-// Everywhere is the Followed of a cluster whose nodes apply each epoch at once.
+// Everywhere is the NodeProgress of a cluster whose nodes apply each epoch at once.
 var Everywhere = NodeProgress{Applied: math.MaxUint64}
 
 // RotationOf returns the rotation of a task; nil is Out.

@@ -16,8 +16,8 @@ const CommandSet = api.CommandSet
 // engine knows.
 func RequiredSet(c *api.Command) uint32 { return SetBeyond(c, 1) }
 
-// SetBeyond returns the greater of Set(c) and known. It only looks at the fields that are newer than known, so at none
-// in a cluster that is up to date.
+// SetBeyond returns the greater of RequiredSet(c) and known. It only looks at the fields that are newer than known, so
+// at none in a cluster that is up to date.
 func SetBeyond(c *api.Command, known uint32) uint32 {
 	if c.GetKind() == nil {
 		return max(known, CommandSet+1)

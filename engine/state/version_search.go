@@ -10,8 +10,8 @@ import (
 // The release of a version isn't always known: a console has none, it may be deleted once the version's tasks have
 // ended, and clusters before KnowsWriters don't record it. These functions search the kept releases instead.
 
-// FindDeclaringStack returns the stack's spec for a task whose release isn't known (see ReleaseOf). It prefers the service's
-// release. If that has dropped the task's volumes, it takes the newest release that has them. It never returns nil.
+// FindDeclaringStack returns the stack's spec for a task whose release isn't known (see ReleaseOf). It prefers the
+// service's release or, if that has dropped the task's volumes, the newest one that has them. It never returns nil.
 func (v View) FindDeclaringStack(svc *api.Service, task *api.TaskSpec) *api.StackSpec {
 	current := v.Release(svc.GetStack(), svc.GetRelease()).GetSpec()
 	if declaresVolumes(current, task) {

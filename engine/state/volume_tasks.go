@@ -13,11 +13,11 @@ import (
 // its volumes has there. A move or a restore only changes the rows, and this file tells which tasks no longer fit them.
 //
 // For example, db.1#1 runs on generation 0 on node a. A move to node b prepares the successor db.1#2, bound to
-// generation 1, and holds it. In the steps stop and last_pass, no task may run (Halting). The commit changes the row to
-// b and generation 1. From then on #2 may start (mayStart), and a task on a would have a Mismatch.
+// generation 1, and holds it. In the steps stop and last_pass, no task may run (HaltingVolume). The commit changes the
+// row to b and generation 1. From then on #2 may start (mayStart), and a task on a would have a MismatchedVolume.
 
-// MismatchedVolume returns the id of a volume whose current data is not what a task has on its node, or "". Such a task must
-// not run: the data has moved, or was replaced or given up.
+// MismatchedVolume returns the id of a volume whose current data is not what a task has on its node, or "". Such a
+// task must not run: the data has moved, or was replaced or given up.
 func (v View) MismatchedVolume(t *api.Task) string {
 	if t.NodeId == "" {
 		return ""

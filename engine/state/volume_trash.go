@@ -101,7 +101,7 @@ func isDisposable(row *api.Volume) bool {
 	return row.Kind == api.VolumeManaged && row.OnRemove == api.OnRemoveDelete
 }
 
-// deleteRowsWithoutData deletes the rows without data of a node that is about to be removed. HoldsData also keeps the
+// deleteRowsWithoutData deletes the rows without data of a node that is about to be removed. It keeps the
 // rows that a slot or an operation uses, except for the folders of global services.
 func (w *writer) deleteRowsWithoutData(node string) {
 	for _, row := range w.VolumesAt(node) {
