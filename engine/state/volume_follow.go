@@ -17,6 +17,20 @@ import (
 // An operator has taken such a volume out of the trash, or is restoring it.
 const keepsUndeleted = 12
 
+// updateVolume stores a row with a change.
+func (w *writer) updateVolume(old *api.Volume, change func(*api.Volume)) {
+	row := proto.CloneOf(old)
+	change(row)
+	row.Epoch = w.index
+	w.put(volumeTable, row)
+	w.followVolumeChange(old, row)
+}
+
+func (w *writer) deleteVolume(old *api.Volume) {
+	w.delete(volumeTable, old)
+	w.followVolumeDeletion(old)
+}
+
 // followVolumeChange makes the changes that follow when row replaces old.
 func (w *writer) followVolumeChange(old, row *api.Volume) {
 	isUndeleted := old.InTrash() && !row.InTrash()

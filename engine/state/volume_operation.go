@@ -115,5 +115,6 @@ func IsUnfilled(row *api.Volume) bool {
 	if op.GetKind() != api.OperationRestore || op.Committed() {
 		return false
 	}
-	return !row.Exists && len(row.Slots) == 0
+	mayExist := row.Exists || len(row.Slots) > 0 // a slot's task may have created it, and not reported that yet
+	return !mayExist
 }

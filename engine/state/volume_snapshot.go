@@ -85,6 +85,7 @@ func (w *writer) noteSnapshotWriter(old, t *api.Task) {
 		if !w.Writes(t, row) {
 			continue
 		}
+		becomesFreeToStart := !MayRun(old)
 		switch {
 		case IsIncomplete(row):
 			// The final step still copies what was written before it, but may miss what is written during it.
@@ -93,7 +94,7 @@ func (w *writer) noteSnapshotWriter(old, t *api.Task) {
 			}
 		case !isOnTrial(t, w.Service(t.ServiceId), w.Version(t.ServiceId, t.Version).GetTask()):
 			w.markServed(row, t)
-		case !MayRun(old):
+		case becomesFreeToStart:
 			// A task of the release may now start to change the data. volumesnapshot.Rewinding only restores snapshots
 			// with ChangedBy. The row's new epoch also refuses a restore that was planned without this task.
 			w.updateVolume(row, func(row *api.Volume) { row.Trash.Snapshot.ChangedBy = t.Id })

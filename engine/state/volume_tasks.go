@@ -50,9 +50,9 @@ func (v View) hasCurrentData(t *api.Task, svc *api.Service, volume string) bool 
 	// No row on the node names the task's slot, as for a new volume. The task may run unless a row shows that its data
 	// is in the trash or elsewhere.
 	for _, row := range v.Copies(volume) {
-		isMounted := local == nil && row.NodeId == t.NodeId && row.Generation == generation
-		if row.InTrash() && isMounted {
-			return false
+		wouldMount := local == nil && row.NodeId == t.NodeId && row.Generation == generation
+		if row.InTrash() && wouldMount {
+			return false // generation 0 has gone to the trash, which the first test can't tell from a new volume
 		}
 		if !row.InTrash() && !isGlobal && slices.Contains(row.Slots, t.SlotId) {
 			return false // the slot's data is on another node

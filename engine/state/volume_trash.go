@@ -3,11 +3,9 @@ package state
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
-	"orch/engine/api/volumeop"
 	"orch/engine/state/phrase"
 )
 
@@ -34,22 +32,8 @@ func IsAbandoned(row *api.Volume) bool {
 // KnowsRows reports whether a node's agent follows the rows of volumes and reports what it holds.
 func KnowsRows(n *api.Node) bool { return AgentSet(n) >= RecordsVolumes }
 
-// updateVolume stores a row with a change.
-func (w *writer) updateVolume(old *api.Volume, change func(*api.Volume)) {
-	row := proto.CloneOf(old)
-	change(row)
-	row.Epoch = w.index
-	w.put(volumeTable, row)
-	w.followVolumeChange(old, row)
-}
-
 // requestReport gives a row a new epoch, which makes its node look at the copy again.
 func (w *writer) requestReport(row *api.Volume) { w.updateVolume(row, func(*api.Volume) {}) }
-
-func (w *writer) deleteVolume(old *api.Volume) {
-	w.delete(volumeTable, old)
-	w.followVolumeDeletion(old)
-}
 
 func (w *writer) trashVolume(old *api.Volume, why *api.Phrase) {
 	w.updateVolume(old, func(row *api.Volume) { row.Trash = NewTrash(why, "", w.now.AsTime()) })
@@ -65,7 +49,7 @@ func (w *writer) applyRemovalPolicy(row *api.Volume) {
 	if row.Busy() {
 		return // finishStackRemoval comes back to it when its operation ends
 	}
-	isManaged := row.Kind == api.VolumeManaged
+	belongsToHost := row.Kind != api.VolumeManaged // a folder or an external volume
 	switch {
 	case !row.Exists: // no node has ever created it
 		w.deleteVolume(row)
@@ -75,10 +59,11 @@ func (w *writer) applyRemovalPolicy(row *api.Volume) {
 		} else {
 			w.trashVolume(row, phrase.TrashStackRemoved)
 		}
-	case !isManaged && row.PerNode:
+	case belongsToHost && row.PerNode:
 		w.deleteVolume(row) // a global service returns to every node anyway
-	case !isManaged && row.Empty:
-		w.requestReport(row) // the row is deleted if its node confirms that
+	case belongsToHost && row.Empty:
+		// A task may have written since the last report. The leader deletes the row if the next one says empty too.
+		w.requestReport(row)
 	}
 }
 
@@ -109,25 +94,4 @@ func (w *writer) deleteRowsWithoutData(node string) {
 			w.deleteVolume(row)
 		}
 	}
-}
-
-// abandonVolumes gives up all data on a node that is removed.
-func (w *writer) abandonVolumes(node, name string) error {
-	for _, row := range w.VolumesAt(node) {
-		if row.NodeId != node {
-			continue // the node is only the target of its operation
-		}
-		switch {
-		case row.Busy():
-			return refuse(InUse, "the %s of volume %q on node %q is in progress: wait for its end, or cancel it "+
-				"with `%s`", volumeop.Of(row.Operation).Noun, row.Id, name, volumeop.CancelCommand(row))
-		case !row.InTrash():
-			w.trashVolume(row, phrase.TrashAbandoned)
-		case row.Trash.Until == nil: // it was to stay in the trash for good, and now expires too
-			until := timestamppb.New(w.now.AsTime().Add(TrashFor))
-			w.updateVolume(row, func(row *api.Volume) { row.Trash.Until = until })
-		}
-	}
-	w.abandonSlots(node, name) // they may start empty on other nodes
-	return nil
 }

@@ -184,3 +184,20 @@ func (v View) isConfirmedEmpty(row *api.Volume) bool {
 	}
 	return v.Node(row.NodeId).GetStatus() == api.NodeUp
 }
+
+// ExternalVolumes returns the names of the volumes of a task that orch doesn't create: they must exist on its node.
+// Those named after the node aren't known before it is chosen, and left out.
+func (v View) ExternalVolumes(t *api.Task) (names []string) {
+	task := v.Version(t.ServiceId, t.Version).GetTask()
+	if spec.FirstVolume(task) == nil {
+		return nil
+	}
+	stack := v.StackOf(v.Service(t.ServiceId), t.Version)
+	for _, m := range task.Mounts {
+		if m.Type == api.MountVolume && !api.PerNode(m.Source) && spec.DeclaredVolume(stack, m.Source).GetExternal() {
+			names = append(names, NamesOf(v, t).Fill(m.Source))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,57 @@
+package state
+
+import (
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// The volumes on a node as its slots tell them. Before the command set RecordsVolumes, a slot's node was the only
+// record of where its data is. The rows of volumes (volume_rows.go) have that now, also for data without a slot.
+
+// HeldVolume is a volume on a node that holds the data of a slot.
+type HeldVolume struct{ Volume, Slot string }
+
+// HeldVolumesOn lists each slot that a volume binds to a node once, with its first volume as an example. Volumes that
+// are no longer declared don't count.
+func (v View) HeldVolumesOn(node string) []HeldVolume {
+	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
+		if m := spec.FirstVolume(t); m != nil {
+			return []*api.Mount{m}
+		}
+		return nil
+	})
+}
+
+// MountedOn is like HeldVolumesOn, but returns all volumes of each slot.
+func (v View) MountedOn(node string) []HeldVolume {
+	return v.heldVolumes(node, func(t *api.TaskSpec) (all []*api.Mount) {
+		for _, m := range t.GetMounts() {
+			if m.Type == api.MountVolume {
+				all = append(all, m)
+			}
+		}
+		return all
+	})
+}
+
+// heldVolumes returns the volumes of the slots that are bound to a node. mounts selects which of them count.
+func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) (all []HeldVolume) {
+	for _, svc := range v.Services() {
+		if svc.Removed {
+			continue
+		}
+		for _, slot := range v.SlotsOf(svc.Id) {
+			isOnNode := slot.NodeId == node
+			if svc.Spec.GetMode() == api.ModeGlobal {
+				isOnNode = SlotNode(slot) == v.Node(node).GetName()
+			}
+			if !isOnNode || slot.Removed {
+				continue
+			}
+			for _, m := range mounts(v.Version(svc.Id, slot.Version).GetTask()) {
+				all = append(all, HeldVolume{SlotNames(v, slot).Fill(m.Source), slot.Id})
+			}
+		}
+	}
+	return all
+}
