@@ -46,7 +46,7 @@ func (v View) HasBackups(subject, target string) bool {
 		func(b *api.Backup) bool { return b.Target == target && b.ExpiredAt == nil })
 }
 
-// HasBackup reports whether a volume has a backup that can be restored.
+// HasBackup reports whether a volume has a backup that can be restored, on any target.
 func (v View) HasBackup(id string) bool {
 	return slices.ContainsFunc(list[*api.Backup](v, backupTable, api.BackupKey(id, "")), func(b *api.Backup) bool {
 		return b.ExpiredAt == nil
@@ -160,11 +160,14 @@ func (w *writer) removeBackupTarget(name string) error {
 // checkTargetUndeclared returns a refusal if a stack backs up a volume to a target.
 func (w *writer) checkTargetUndeclared(name string) error {
 	for _, stack := range w.Stacks() {
+		if stack.Removed {
+			continue
+		}
 		// The stable release is in force again if the newest one is rolled back.
 		inForce := w.ReleaseInForce(stack.Name)
 		stable := w.Release(stack.Name, stack.StableRelease)
 		for _, volume := range slices.Concat(inForce.GetSpec().GetVolumes(), stable.GetSpec().GetVolumes()) {
-			if volume.GetBackup().GetTarget() == name && !stack.Removed {
+			if volume.GetBackup().GetTarget() == name {
 				return refuse(InUse, "volume %q is backed up to %q: change its playbook first",
 					api.VolumeID(stack.Name, volume.Name), name)
 			}

@@ -117,6 +117,7 @@ func (v View) originOfDump(run *api.BackupRun) dumpOrigin {
 	recorded := run.Backup.GetSpec()
 	origin := dumpOrigin{service: cmp.Or(run.Spec.GetService(), recorded.GetService()), command: recorded.GetRestore()}
 	for _, l := range v.loadersOf(run.Subject, run.Backup, run.Backup.NodeName) {
+		// The loaders share the volume's declaration, so the first one settles the service before any is compared.
 		origin.service = cmp.Or(l.Declared.GetBackup().GetService(), origin.service)
 		if dump := l.declaredDump(); dump != nil {
 			origin.command = dump.Restore
@@ -183,7 +184,8 @@ func (l *Loader) program() string {
 func (v View) loadersOf(id string, b *api.Backup, node string) (all []*Loader) {
 	stack, volume, _ := strings.Cut(id, "/")
 	labels := v.NodeNamed(node).GetLabels()
-	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec() // even if it was rolled back
+	// The restore command comes from the newest release, even if that was rolled back. The mounts are the present ones.
+	newest := v.Release(stack, v.Stack(stack).GetRelease()).GetSpec()
 	names := api.TaskNames{Node: node, Stack: stack, Label: func(name string) string { return labels[name] }}
 	for _, svc := range v.ServicesOf(stack) {
 		if svc.Removed {

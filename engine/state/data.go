@@ -18,7 +18,7 @@ import (
 func (v View) DataOf(service, version string) []spec.Data {
 	svc := v.Service(service)
 	task := v.Version(service, version).GetTask()
-	if task == nil && svc.GetVersion() == version {
+	if task == nil && svc.GetVersion() == version { // a safeguard, as the current version's row is never pruned
 		task = svc.GetSpec().GetTask()
 	}
 	if svc == nil || len(task.GetMounts()) == 0 {
@@ -27,6 +27,7 @@ func (v View) DataOf(service, version string) []spec.Data {
 	if r := v.ReleaseOf(svc, version); r != nil {
 		return spec.DataOf(r.Spec, foldersOf(r.Spec), svc.Name, task)
 	}
+	// The version is a console's, or its release is deleted or was never recorded; see version_search.go.
 	stack := v.FindDeclaringStack(svc, task)
 	return spec.DataOf(stack, foldersOf(v.declaringFolders(svc, task, stack)), svc.Name, task)
 }

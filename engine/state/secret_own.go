@@ -77,3 +77,24 @@ func (w *writer) checkOwnSecrets(r *api.Release) error {
 	}
 	return nil
 }
+
+// removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
+// is deleted with the last release or volume that needs it. It may stay Current, but without External it no longer
+// overrides the cluster's value when a playbook is deployed.
+func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
+	isUsed := w.usesSecret(stack, stack, name) // the stack is both the user and the owner
+	if isUsed && !r.Force {
+		return refuse(InUse, "secret %q is in use by stack %q: to switch to the cluster's value, run "+
+			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
+	}
+	for _, s := range w.SecretValues(stack, name) {
+		if !isUsed && !w.isNeededByData(s) {
+			w.delete(secretTable, s)
+			continue
+		}
+		s = proto.CloneOf(s)
+		s.External, s.ExpiresAt = false, nil
+		w.put(secretTable, s)
+	}
+	return nil
+}

@@ -3,8 +3,6 @@ package state
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/engine/spec"
 )
@@ -45,29 +43,9 @@ func (w *writer) removeSecret(r *api.RemoveSecret) error {
 	return nil
 }
 
-// removeOwnSecret removes a stack's own value. If it is still needed, it stays as an ordinary value of the stack, and
-// is deleted with the last release or volume that needs it. It may stay Current, but without External it no longer
-// overrides the cluster's value when a playbook is deployed.
-func (w *writer) removeOwnSecret(r *api.RemoveSecret, stack, name string) error {
-	isUsed := w.usesSecret(stack, stack, name) // the stack is both the user and the owner
-	if isUsed && !r.Force {
-		return refuse(InUse, "secret %q is in use by stack %q: to switch to the cluster's value, run "+
-			"`orch secret rm %[1]s --force`, and then deploy the stack", r.Id, stack)
-	}
-	for _, s := range w.SecretValues(stack, name) {
-		if !isUsed && !w.isNeededByData(s) {
-			w.delete(secretTable, s)
-			continue
-		}
-		s = proto.CloneOf(s)
-		s.External, s.ExpiresAt = false, nil
-		w.put(secretTable, s)
-	}
-	return nil
-}
-
 // checkNoServiceUses returns a refusal if the tasks or routes of a service name a secret.
 func (w *writer) checkNoServiceUses(owner, name string) error {
+	// A service only names "pw". That means the cluster's secret, unless its stack has a "pw" of its own.
 	meansThisSecret := map[string]bool{owner: true} // by stack
 	if owner == ownedByCluster {
 		for _, st := range w.Stacks() {
@@ -145,21 +123,4 @@ func (w *writer) usesNamesakeInstead(stack, name string) bool {
 		hasNamesake = w.HasOwnSecret(stack, name)
 	}
 	return hasNamesake && !w.usesSecret(stack, ownedByCluster, name)
-}
-
-// usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
-// secret's owner is the stack itself, or ownedByCluster.
-func (v View) usesSecret(stack, owner, name string) bool {
-	// A playbook's webhook is named after the secret that has its URL. HasSecretUser covers services and live tasks.
-	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) || v.HasSecretUser(stack, owner, name) {
-		return true
-	}
-	// An open release may not have reached its services yet, and an automatic rollback returns to the stable one.
-	return slices.ContainsFunc(v.SecretValues(owner, name), func(s *api.SecretValue) bool {
-		declares := func(r *api.Release) bool {
-			isInEffect := r.Outcome == "" || r.Number == v.Stack(stack).GetStableRelease()
-			return isInEffect && spec.Find(r.Spec.GetSecrets(), name).GetDigest() == s.Digest
-		}
-		return slices.ContainsFunc(v.Releases(stack), declares)
-	})
 }

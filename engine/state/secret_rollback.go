@@ -55,6 +55,7 @@ func (w *writer) lastProvenValue(value *api.SecretValue, r *api.Release, stable 
 			if w.set < escapesSecretLoops {
 				return replaced
 			}
+			// The stable release still knows A. Without one, the oldest value that the links reach has to do.
 			inStable := spec.Find(w.Release(r.Stack, stable).GetSpec().GetSecrets(), value.Name)
 			return cmp.Or(w.secretValue(value.Stack, value.Name, inStable.GetDigest()), replaced)
 		}

@@ -146,3 +146,20 @@ func (v View) secretDigests(svc *api.Service) map[string]bool {
 	}
 	return used
 }
+
+// usesSecret reports whether a stack has, is about to get, or may automatically return to a value of a secret. The
+// secret's owner is the stack itself, or ownedByCluster.
+func (v View) usesSecret(stack, owner, name string) bool {
+	// A playbook's webhook is named after the secret that has its URL. HasSecretUser covers services and live tasks.
+	if v.Webhook(stack+"/"+name).GetSecret() == SecretID(owner, name) || v.HasSecretUser(stack, owner, name) {
+		return true
+	}
+	// An open release may not have reached its services yet, and an automatic rollback returns to the stable one.
+	return slices.ContainsFunc(v.SecretValues(owner, name), func(s *api.SecretValue) bool {
+		declares := func(r *api.Release) bool {
+			isInEffect := r.Outcome == "" || r.Number == v.Stack(stack).GetStableRelease()
+			return isInEffect && spec.Find(r.Spec.GetSecrets(), name).GetDigest() == s.Digest
+		}
+		return slices.ContainsFunc(v.Releases(stack), declares)
+	})
+}
