@@ -48,12 +48,13 @@ func (w *writer) putService(d declaredService, stackWasStopped bool) (action str
 	switch {
 	case w.goesBackWithData(d, old):
 		// A rollout would run two versions on the same data, and a rollback would bring one that doesn't fit the data.
-		w.supersedeRollout(old, phrase.NewerRelease)
+		w.supersedeRollout(old, phrase.NewerRelease) // createStableService would give another reason
 		w.createStableService(d.release.Stack, d.releasedSpec(), old)
 		return api.ActionCreate
 	case stackWasStopped:
+		// There are no tasks to replace, so the release has nothing to wait for [stop_and_start].
 		w.createStableService(d.release.Stack, d.releasedSpec(), old)
-		return noStep // there are no tasks to replace [stop_and_start]
+		return noStep
 	case old == nil || old.Removed || old.Spec.GetMode() != d.spec.Mode:
 		w.createService(d, old)
 		if d.spec.Job.GetOnDemand() {
@@ -72,7 +73,7 @@ func (w *writer) putService(d declaredService, stackWasStopped bool) (action str
 	w.noteComposeNames(svc, d.spec)
 	w.putServiceRow(svc)
 	w.retryTasks(d.release, svc)
-	w.pruneVersions(svc)
+	w.pruneVersions(svc) // it keeps the versions of the new rollout, which must be stored by now
 	return action
 }
 
@@ -86,7 +87,7 @@ func (w *writer) updateJob(d declaredService, old, job *api.Service) (action str
 			return api.ActionRun
 		}
 		if w.retriesRun(d.release, old) { // [release_retries_a_job]
-			setRunVersion(job, noVersion)
+			setRunVersion(job, noVersion) // no run has its version now, so the control loop starts one
 			return api.ActionRun
 		}
 	}

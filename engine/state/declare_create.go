@@ -41,7 +41,8 @@ func (w *writer) createStableService(stack string, to releasedSpec, old *api.Ser
 	w.carryOverScale(unlessRemoved(old), svc)
 	if svc.Version != unlessRemoved(old).GetVersion() {
 		// Only a task can show whether the version works. In a stopped stack, the task starts with the stack.
-		w.wakeFor(w.Stack(stack).GetRelease(), svc)
+		cause := w.Stack(stack).GetRelease() // in a rollback, to.release is the earlier one
+		w.wakeFor(cause, svc)
 	}
 	w.noteComposeNames(svc, svc.Spec)
 	w.putServiceRow(svc)

@@ -18,10 +18,14 @@ func (v View) overtakesRollout(d declaredService, svc *api.Service, rollout *api
 	if mayGiveUpRollback(rollout) {
 		return true // nobody knows yet which version the service ends up with
 	}
-	// An operator's rollback has its own pace [rollback_overtakes]. But it has nothing to undo if a rollout to another
-	// version is only waiting for its turn.
-	hasNothingToUndo := !hasBegun(rollout) && !isStalled(rollout) && rollout.ToVersion != d.version
-	return isRollbackOf(d.release, d.spec.Name) && !hasNothingToUndo
+	if !isRollbackOf(d.release, d.spec.Name) {
+		return false
+	}
+	if rollout.ToVersion == d.version {
+		return true // an operator's rollback has its own pace, so it can't join the rollout [rollback_overtakes]
+	}
+	// A rollout to another version that only waits for its turn has changed nothing that the rollback has to undo.
+	return hasBegun(rollout) || isStalled(rollout)
 }
 
 // retriesFirstRollouts is the command set since which a release that changes the count also retries the stalled first
@@ -51,8 +55,12 @@ func (w *writer) replaceRollout(d declaredService, svc *api.Service, previous *a
 	return w.addRollout(d, w.rollbackTarget(d, svc, previous))
 }
 
-// stableRelease, as Rollout.FromRelease, stands for the service's stable release.
+// stableRelease, as Rollout.FromRelease, stands for the service's stable release, if it has one.
 const stableRelease = 0
+
+// hasOwnRollbackTarget reports whether a rollout returns to the spec of a particular release instead of the stable one.
+// That is so around a rollback, where the stable version may be the very one that doesn't work; see rollbackTarget.
+func hasOwnRollbackTarget(r *api.Rollout) bool { return r.FromRelease != stableRelease }
 
 // rollbackTarget returns where a new rollout of a service returns to if it fails. That is usually the stable spec.
 // previous is the service's rollout as the release has found it, or nil.
@@ -71,7 +79,8 @@ func (w *writer) rollbackTarget(d declaredService, svc *api.Service, previous *a
 		case !isRollback && previous.Plain && previous.Phase == api.PhaseForward:
 			// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
 			return releasedSpec{previous.To, previous.ToVersion, previous.Release}
-		case previous.FromRelease != stableRelease: // one of the cases above has applied to it
+		case hasOwnRollbackTarget(previous):
+			// The stable version was no choice for the interrupted rollout, and nothing has been proven since.
 			return releasedSpec{previous.From, previous.FromVersion, previous.FromRelease}
 		}
 	}

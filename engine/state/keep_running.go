@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/state/phrase"
 )
 
 // An operator scales a service to 0, and a later release starts it again. If that release is rolled back, restoring the
@@ -36,6 +37,9 @@ func (v View) KeptReplicas(svc *api.Service, release uint64, s *api.ServiceSpec)
 }
 
 // isZeroFromPlaybook reports whether a playbook is known to have set the count of 0 that a release has for a service.
+//
+// A release may only have inherited the 0: scaling another service copies it, and so does `orch run --keep`, which
+// keeps the counts of operators. So this goes back to the release that has introduced it.
 func (v View) isZeroFromPlaybook(svc *api.Service, release uint64) bool {
 	var oldestWithZero *api.Release
 	for r := v.Release(svc.Stack, release); r != nil; r = v.baseOf(r) {
@@ -49,6 +53,9 @@ func (v View) isZeroFromPlaybook(svc *api.Service, release uint64) bool {
 	}
 	return false // no release from before the 0 is left, or there never was one; in doubt, the service keeps running
 }
+
+// isRunWithKeep reports whether a playbook's release has the replica counts that operators had set.
+func isRunWithKeep(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
 
 // baseOf returns the release from which r has taken what it doesn't set itself, or nil if that isn't kept.
 func (v View) baseOf(r *api.Release) *api.Release {

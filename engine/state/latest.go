@@ -61,5 +61,6 @@ func wasCreatedAfterStart(t, other *api.Task) bool {
 		}
 		return at.After(start)
 	}
+	// The leader dates the creation, and a node the start, so the first test alone may compare clocks that differ.
 	return isLater(t.CreatedAt.AsTime()) && isLater(stateSince(t))
 }

@@ -56,7 +56,7 @@ func isProvenBy(r *api.Release, svc *api.Service, rollout *api.Rollout) bool {
 	if svc.Removed {
 		return false
 	}
-	if r.Outcome == api.OutcomeFailed {
+	if r.Outcome == api.OutcomeFailed { // nothing is rolled back, so the services that haven't failed keep their specs
 		step := Step(r, svc.Name)
 		// A service gets a spec with new files at once, so it has that spec even if its tasks never reloaded them.
 		isReloadUnfinished := step.GetAction() == api.ActionReload && step.State != api.StepDone

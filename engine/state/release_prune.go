@@ -76,8 +76,8 @@ func (w *writer) pruneNetworks(r *api.Release) {
 	inUse := w.networksInUse(r.Stack)
 	for _, n := range w.NetworksOf(r.Stack) {
 		declared := spec.Find(r.Spec.Networks, n.Spec.Name)
-		isDeclared := declared != nil && !declared.External
-		if !isDeclared && !inUse[n.Spec.Name] && len(w.UsersElsewhere(n)) == 0 {
+		isStillOwn := declared != nil && !declared.External
+		if !isStillOwn && !inUse[n.Spec.Name] && len(w.UsersElsewhere(n)) == 0 {
 			w.delete(networkTable, n)
 		}
 	}

@@ -138,6 +138,7 @@ func takesVolume(old *api.TaskSpec, next *api.StackSpec) bool {
 			continue
 		}
 		conflicts := func(m *api.Mount) bool {
+			// No valid spec has an empty source. The test only stays so that every entry keeps its result.
 			mayBeSame := oldMount.Source == "" || spec.IsSameVolume(m.Source, oldMount.Source)
 			return isExclusiveVolume(m) && mayBeSame
 		}

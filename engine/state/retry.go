@@ -16,9 +16,6 @@ import (
 // retriesFailures is the command set since which a release retries failing tasks and failed jobs.
 const retriesFailures = 11
 
-// isRunWithKeep reports whether a playbook's release has the replica counts that operators had set.
-func isRunWithKeep(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.RunKeep.Code }
-
 // NeedsRetry reports whether deploying a stack's playbook again would give a service a new attempt.
 func (v View) NeedsRetry(stack string) bool {
 	return slices.ContainsFunc(v.ServicesOf(stack), v.serviceNeedsRetry)

@@ -111,7 +111,7 @@ func (w *writer) advanceRollout(advance *api.RolloutAdvance) {
 	// Services usually become stable when their release ends. These two cases can't wait for that: whatever becomes of
 	// the release, a later failure must not return to the version that the service has just left.
 	reachedEarlierVersion := r.Plain && advance.Outcome == api.OutcomeSucceeded
-	returnedToWhatRan := r.FromRelease != stableRelease && advance.Outcome == api.OutcomeRolledBack
+	returnedToWhatRan := hasOwnRollbackTarget(r) && advance.Outcome == api.OutcomeRolledBack
 	if reachedEarlierVersion || returnedToWhatRan {
 		w.markStable(w.Service(r.ServiceId))
 	}

@@ -86,9 +86,9 @@ func (w *writer) revertService(r *api.Rollout) {
 	svc.UpdatedAt = w.now
 	w.noteSchedule(old, svc) // From may be the spec of a job, whose schedule then counts from now
 	w.carryOverScale(old, svc)
-	if r.FromRelease != stableRelease {
+	if hasOwnRollbackTarget(r) {
 		svc.Release = r.FromRelease
-	} else if svc.StableRelease > 0 {
+	} else if svc.StableRelease > 0 { // an unproven service has none, and stays with the failed release
 		svc.Release = svc.StableRelease
 	}
 	w.put(serviceTable, svc)

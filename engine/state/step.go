@@ -122,6 +122,7 @@ func (w *writer) changeStep(r *api.Release, change *api.ReleaseStep) {
 	case begins:
 		w.wakeForStep(r, step) // a sleeping service lacks no task, so its step would be done at once
 	case step.State == api.StepRestoring:
+		// This runs once, because the control loop gives this state no reason that it could update.
 		w.undoStep(r, before)
 	}
 }

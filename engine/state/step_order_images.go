@@ -73,7 +73,7 @@ func canProveImage(old *api.Service, next *api.ServiceSpec) bool {
 // shouldAwaitProof reports whether a rollout takes its service down for another image, and is able to wait.
 func shouldAwaitProof(old *api.Service, next *api.ServiceSpec) bool {
 	if next.Update.GetOrder() != api.OrderStopFirst || next.Task.Image == old.Spec.GetTask().GetImage() {
-		return false
+		return false // it stays up, or has the image already, so waiting would protect nothing
 	}
 	// The others may need its migration, or a port that it gives up.
 	keepsPorts := slices.EqualFunc(old.Spec.GetTask().GetHostPorts(), next.Task.HostPorts, samePort)

@@ -27,7 +27,7 @@ func (w *writer) undoStep(r *api.Release, step *api.ReleaseStep) {
 	}
 	switch {
 	case ownsRollout && step.Action == api.ActionRollout:
-		if !isUnproven(old) {
+		if !isUnproven(old) { // only the stable release can tell an operator's count of 0 from a playbook's
 			rollout = shallowRollout(rollout)
 			rollout.From = w.specAfterUndo(step, old, rollout.From)
 		}
@@ -81,11 +81,13 @@ func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
 		// mark, and never ran. Without the mark, the job's dependents couldn't start.
 		job.Tolerated = true
 	}
+	// This comes last, because the cases above go by the versions that the runs really had.
 	job.Run = w.restoredRun(job.Run, job.Version, r.Number)
 	job.DeclaredRun = w.restoredRun(job.DeclaredRun, job.Version, r.Number)
 }
 
-// cancelPendingRetry lets a job stay failed that a release was going to run again.
+// cancelPendingRetry lets a job stay failed that a release was going to run again. That release has cleared the
+// version of its run.
 func (w *writer) cancelPendingRetry(job *api.Service) {
 	if run := DeclaredRun(job); w.set >= retriesFailures && run != nil && run.Version == noVersion {
 		setRunVersion(job, job.Version)
