@@ -51,9 +51,9 @@ func parseTerm(s string) (term, error) {
 		if t.values, err = parseValues(t.op, value); err != nil {
 			return t, err
 		}
-		// With one word for each role, Contradict sees that "manager" and "engine" are the same.
+		// "Manager", "manager" and "engine" are one role, so terms get the word that nodes have.
 		for i, v := range t.values {
-			if role := api.ParseRole(v); t.key == "node.role" && role != "" {
+			if role := roleNamed(v); t.key == "node.role" && role != "" {
 				t.values[i] = role
 			}
 		}
@@ -145,12 +145,7 @@ func (c Constraint) Holds(n *api.Node) bool {
 
 func (t term) holds(n *api.Node) bool {
 	value := NodeValue(n, t.key)
-	equals := func(want string) bool {
-		if strings.EqualFold(value, want) {
-			return true
-		}
-		return t.key == "node.role" && roleNamed(want) == value // parseTerm leaves a word such as "Manager" as it is
-	}
+	equals := func(want string) bool { return strings.EqualFold(value, want) }
 	switch t.op {
 	case "!=":
 		return !equals(t.values[0])
