@@ -115,12 +115,33 @@ func removedBy(v state.View, deployment *api.Release, service string) *api.Relea
 	if serviceIn(deployment, service) == nil || serviceIn(running, service) != nil {
 		return nil
 	}
-	for _, r := range v.Releases(deployment.Stack) {
-		if r.Number > deployment.Number && serviceIn(r, service) == nil {
-			return r
-		}
+	by := introducedBy(v, deployment, func(r *api.Release) bool { return serviceIn(r, service) == nil })
+	if by.GetNumber() < deployment.Number {
+		return nil // the deployment was to add the service, but was rolled back
 	}
-	return nil
+	return by
+}
+
+// introducedBy returns the release that last made a condition true: after scaling to 6, 3 and 6, the third has brought
+// the count 6. The result may be older than the deployment, but it is nil unless the condition holds for that or a
+// later release.
+func introducedBy(v state.View, deployment *api.Release, holds func(*api.Release) bool) *api.Release {
+	releases := v.Releases(deployment.Stack)
+	since := filter(releases, func(r *api.Release) bool { return r.Number >= deployment.Number && holds(r) })
+	if len(since) == 0 {
+		return nil
+	}
+	first := since[len(since)-1]
+	for _, r := range slices.Backward(releases) {
+		if r.Number >= first.Number || r.Outcome == api.OutcomeRolledBack {
+			continue
+		}
+		if !holds(r) {
+			break
+		}
+		first = r // the later release has only carried it on, as a restart or --keep does
+	}
+	return first
 }
 
 // paramsOf returns the parameters of a release, in JSON.

@@ -76,21 +76,13 @@ func scaledServices(v state.View, deployment *api.Release, next *api.StackSpec) 
 	return all
 }
 
-// scaledBy returns the release that has set a service's present count, or nil. That is the first release from the
-// deployment onward with that count, or an earlier one from which the deployment has inherited it. So after scaling to
-// 6, 3 and 6, the message names the first of the three.
+// scaledBy returns the release in which an operator has set a service's present count, or nil.
 func scaledBy(v state.View, deployment *api.Release, service string, replicas int32) *api.Release {
-	for _, r := range v.Releases(deployment.Stack) {
-		if r.Number < deployment.Number || !hasCount(r, service, replicas) {
-			continue
-		}
-		// The count may be older than the deployment, if --keep has carried it on.
-		for hasCount(v.Release(r.Stack, r.Number-1), service, replicas) {
-			r = v.Release(r.Stack, r.Number-1)
-		}
-		return r
+	by := introducedBy(v, deployment, func(r *api.Release) bool { return hasCount(r, service, replicas) })
+	if by != nil && by.Number < deployment.Number && phrase.CauseOf(by).GetCode() == phrase.Run.Code {
+		return nil // the deployment was rolled back to the count of an earlier playbook
 	}
-	return nil
+	return by
 }
 
 // hasCount reports whether a release, which may be nil, declares a service with that many replicas.
