@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
@@ -150,6 +151,43 @@ func TestADefaultModeIsNoReasonToResolveATag(t *testing.T) {
 		d.tags["app:1"] = &api.ImageDigest{Digest: "sha256:1"}
 		if r := deploy(0); r.Changed {
 			t.Errorf("mode %#o: the same playbook changed %v", stored, r.Changes)
+		}
+	}
+}
+
+// In a plan of 0.2.0, an unchanged service with a default mode gets a digest. In a newer plan it doesn't. Both apply.
+func TestAPlanThatResolvesATagForADefaultMode(t *testing.T) {
+	const tag, resolved = "app:1", "app:1@sha256:1"
+	stack := func(image, command string, mode uint32) *api.StackSpec {
+		s := withSecret("a", mode)
+		s.Services[0].Task.Image, s.Services[0].Task.Pull = image, "missing"
+		for name, command := range map[string]string{"edited": command, "same": "a"} {
+			s.Services = append(s.Services, &api.ServiceSpec{Name: name, Mode: "replicated", Replicas: 1,
+				Task: &api.TaskSpec{Runtime: "docker", Image: tag, Pull: "missing", Command: []string{command}}})
+		}
+		return s
+	}
+	for _, planned := range []string{tag, resolved} {
+		for _, stored := range []uint32{0, 0o400} {
+			d, all := newDesk(t), bundles{"b": stack(tag, "a", stored)}
+			d.Evaluator, d.Key = all, seal.NewKey()
+			d.apply(&api.ApplyRequest{}) // no node can resolve the tag
+			d.tags[tag] = &api.ImageDigest{Digest: "sha256:1"}
+			all["b"] = stack(planned, "b", 0)
+			p := d.plan()
+
+			all["b"] = stack(tag, "b", 0)
+			d.tags[tag] = &api.ImageDigest{Digest: "sha256:2"}
+			req := &api.ApplyRequest{
+				Bundle: &api.Bundle{Hash: "b"}, SpecHash: "other", BaseRelease: p.BaseRelease, Images: p.Images,
+			}
+			_, err := d.Apply(t.Context(), connect.NewRequest(req))
+			require.ErrorContains(t, err, "the plan is stale")
+			req.SpecHash, req.PlanHash = p.SpecHash, p.Hash
+			d.apply(req)
+			d.runs("app", planned)
+			d.runs("edited", resolved)
+			d.runs("same", tag)
 		}
 	}
 }

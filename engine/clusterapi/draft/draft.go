@@ -131,6 +131,11 @@ func (d *Draft) put() *api.PutRelease {
 	}
 }
 
+// differsFromSavedPlan reports whether the draft carries out a plan that has another spec.
+func (d *Draft) differsFromSavedPlan() bool {
+	return d.savedPlanHash != "" && d.savedPlanHash != d.Hash()
+}
+
 // Hash returns a hash of a draft's spec, by which a deployment is compared with its plan. It leaves out the digests of
 // all new values of secrets, because a generated one differs from one draft to the next.
 func (d *Draft) Hash() string {

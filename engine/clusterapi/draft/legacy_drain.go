@@ -24,7 +24,7 @@ func (d *Draft) postponeFixedDrains(v state.View) {
 		return
 	}
 	hasOldEngines := v.Cluster().GetVersion() < fixesDrains
-	differsFromPlan := d.savedPlanHash != "" && d.savedPlanHash != d.Hash() // an earlier version may have saved it
+	differsFromPlan := d.differsFromSavedPlan() // an earlier version may have saved it
 	samePlaybook := d.releaseOfSamePlaybook(v)
 	for _, svc := range d.Release.Spec.Services {
 		if !svc.FixedDrain {

@@ -15,7 +15,11 @@ func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Dra
 	if err != nil {
 		return nil, err
 	}
-	return b.completePlaybook(ctx, d, req)
+	d, err = b.completePlaybook(ctx, d, req)
+	if err == nil && d.differsFromSavedPlan() {
+		return b.redraftForLegacyPlan(ctx, d, req)
+	}
+	return d, err
 }
 
 // ForPlan is like FromPlaybook for a draft that is only planned. Its builds don't need images yet.
