@@ -28,7 +28,13 @@ func (c *mountCheck) advice(loss detachment) string {
 		return "If it still needs the data, save it with " + export + ", or deploy the earlier version instead."
 	case loss.cause == mountDropped || loss.cause == replacedByTmpfs:
 		return "If it still needs the data, keep the mount."
-	case !c.isCreatedEmpty(loss.newMount):
+	}
+	return c.newSourceAdvice(loss, export) // only replacedBySource is left, as the other causes never start empty
+}
+
+// newSourceAdvice says how the data gets into the volume or the host's folder that replaces its own.
+func (c *mountCheck) newSourceAdvice(loss detachment, export string) string {
+	if !c.isCreatedEmpty(loss.newMount) {
 		return "Unless the data is there already, copy it first: " + export + " saves it as an archive."
 	}
 	if ways := c.waysToRename(loss); len(ways) > 0 {

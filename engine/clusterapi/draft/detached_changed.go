@@ -52,7 +52,9 @@ func (c *mountCheck) lossByReplacement(ch mountChange) detachment {
 	loss := ch.detaches(cause, lost)
 	loss.movedTo = c.newTargetOf(ch)
 	loss.startsEmpty = len(emptySlots) > 0 && c.stillExpectsData(ch, cause)
-	if loss.startsEmpty && len(emptySlots) < len(keys) && len(c.slotKeys(ch.next)) != 1 {
+	// If the release scales the service down to one slot, the message says "db" instead of "db.1".
+	affectsWholeService := len(emptySlots) == len(keys) || len(c.slotKeys(ch.next)) == 1
+	if loss.startsEmpty && !affectsWholeService {
 		loss.onlySlots = emptySlots
 	}
 	return loss
@@ -76,8 +78,10 @@ func (c *mountCheck) replacementOf(ch mountChange) detachCause {
 // stillExpectsData reports whether the program may look for its data at the old target after the release.
 func (c *mountCheck) stillExpectsData(ch mountChange, cause detachCause) bool {
 	switch {
-	case c.programFollowsData(ch), cause == replacedByFiles:
+	case c.programFollowsData(ch):
 		return false
+	case cause == replacedByFiles:
+		return false // the release brings the content itself, as when a bound nginx.conf becomes a config
 	case cause != mountDropped:
 		return true // whatever is there now may lack files that the old source has
 	case ch.oldMount.FromImage && !ch.next.Task.GetKeepImageVolumes():
@@ -85,6 +89,7 @@ func (c *mountCheck) stillExpectsData(ch mountChange, cause detachCause) bool {
 	case c.isRollback:
 		return false // that version has run without the mount
 	}
+	// A writer would silently start over in its container. A program that only read there has no state to lose.
 	return !ch.oldMount.ReadOnly
 }
 
@@ -141,10 +146,13 @@ func (c *mountCheck) hasSubstitute(svc *api.ServiceSpec, rows []*api.Volume, los
 }
 
 // becomesFolder reports whether next has a whole folder of configs in the place of a read-only volume whose data didn't
-// come from such a folder.
+// come from such a folder. The volume may have more files, such as those that an operator has imported.
 func (c *mountCheck) becomesFolder(m *api.Mount, next *api.ServiceSpec) bool {
-	if m.Type != api.MountVolume || !m.ReadOnly || c.isRollback {
+	if m.Type != api.MountVolume || !m.ReadOnly {
 		return false
+	}
+	if c.isRollback {
+		return false // that version has run with just the folder's files
 	}
 	cameFromFolder := len(spec.DeclaredVolume(c.old, m.Source).GetFiles()) > 0
 	isAtTarget := func(f *api.FileRef) bool { return f.Folder == path.Clean(m.Target) }

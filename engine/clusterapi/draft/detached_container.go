@@ -17,8 +17,11 @@ import (
 // operator who adds a volume expects to keep the data, but the volume starts empty.
 func (c *mountCheck) coveredImageVolumes(svc *api.ServiceSpec) (all []*api.DetachedData) {
 	old := spec.Find(c.old.GetServices(), svc.Name)
-	if old == nil || c.isRollback || svc.Mode == api.ModeJob {
-		return nil
+	if old == nil || svc.Mode == api.ModeJob {
+		return nil // no container keeps data: each run of a job starts with a new one
+	}
+	if c.isRollback {
+		return nil // the operator adds no volume, but returns to one that the service had before
 	}
 	for _, m := range svc.Task.GetMounts() {
 		hadTarget := func(o *api.Mount) bool { return o.Target == m.Target }

@@ -26,6 +26,7 @@ func (c *mountCheck) slotKeys(svc *api.ServiceSpec) (keys []string) {
 }
 
 // keysToCompare is like slotKeys, but the first slot stands for all unless one of the mounts differs between slots.
+// That also works for a global service: for a source such as "data", rowsAt returns all copies, whatever the key.
 func (c *mountCheck) keysToCompare(svc *api.ServiceSpec, mounts ...*api.Mount) []string {
 	if slices.ContainsFunc(mounts, isPerSlot) {
 		return c.slotKeys(svc)
@@ -113,7 +114,7 @@ func (c *mountCheck) mayHaveData(row *api.Volume) bool {
 
 // preventsEmptyStart reports whether a copy is known to have data, or makes its tasks wait instead of starting empty.
 // Tasks wait for a copy that is missing, outdated or not adopted yet, and for one that is being moved or restored (see
-// place.HoldsData).
+// place.HasAssumedData).
 func (c *mountCheck) preventsEmptyStart(row *api.Volume) bool {
 	report := c.reportOn(row)
 	return place.HasAssumedData(row) || (report != nil && !report.Empty)
