@@ -186,11 +186,11 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 			return err
 		}
 	}
-	d.applyPlannedModes(secretsWithoutMode)
+	d.applyPlannedModes(secretsWithoutMode) // it compares with a saved plan's hash, which includes the digests
 	if d.isFromPlaybook() {
-		d.keepScripts(old)
+		d.keepScripts(old) // new scripts wait unless a step above has changed the tasks
 	}
-	d.hashUneditedFolders(v, old)
+	d.hashUneditedFolders(v, old) // last, as it must only touch the tasks that are still to be replaced
 	return nil
 }
 

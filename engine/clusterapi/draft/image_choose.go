@@ -47,6 +47,9 @@ func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer
 	hadDigest := spec.HasDigest(previous)
 	failure := fmt.Sprintf("cannot resolve image %s (%s)", use.image, describeProblems(answers))
 	cached := slices.IndexFunc(answers, func(a imageAnswer) bool { return a.image.GetDigest() != "" })
+	// pull = "always" must not deploy an image that may be stale. But while no node is up to ask, a service without a
+	// digest can keep the tag, which its tasks pull when they start.
+	canLeaveItToTasks := len(answers) == 0 && !hadDigest
 	switch {
 	case wasNotAsked(answers):
 		// Only the plan of a caller who may not deploy gets here. It shows the plain tag, and is never committed.
@@ -54,6 +57,9 @@ func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer
 		return out, nil
 	case use.isRefreshed:
 		return nil, errors.New(failure + ". Nothing was changed, because --refresh needs the registry: try again later")
+	case use.pull == api.PullAlways && !canLeaveItToTasks:
+		return nil, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
+			`or set pull = "missing" to use the image that the cluster has`, failure, use.programs[0].Name)
 	case hadDigest:
 		out.Resolved = previous
 		out.Note = failure + ": the image of the previous release is kept"
@@ -63,12 +69,6 @@ func chooseWithoutRegistry(use *imageUse, previous string, answers []imageAnswer
 	default:
 		out.Note = failure + ": each node uses the image that it has, or pulls it; " +
 			"`orch service restart` resolves it again"
-	}
-	// pull = "always" must not deploy an image that may be stale. The exception is a service without a digest while no
-	// node is up to ask. It keeps the plain tag, and its tasks pull that when they start.
-	if use.pull == api.PullAlways && (len(answers) > 0 || hadDigest) {
-		return nil, fmt.Errorf(`%s. Nothing was changed, because service %s has pull = "always": try again later, `+
-			`or set pull = "missing" to use the image that the cluster has`, failure, use.programs[0].Name)
 	}
 	return out, nil
 }

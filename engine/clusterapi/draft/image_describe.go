@@ -46,8 +46,8 @@ func (b *Builder) findImagePaths(
 	byImage := map[string][]imageAnswer{} // programs with different pull policies may name the same image
 	for i, use := range pulled {
 		byImage[use.image] = append(byImage[use.image], answers[i]...)
-		noNodeKnows := len(answers[i]) > 0 && !pathsIn(answers[i]).isComplete
-		if noNodeKnows && needsRegistry[use] {
+		wasAsked := len(answers[i]) > 0 // not if no suitable node is up, or the caller may not contact the registry
+		if wasAsked && needsRegistry[use] && !pathsIn(answers[i]).isComplete {
 			d.warnf("warning: cannot find out which VOLUMEs image %s has (%s). "+
 				"If it has a new one, %s won't start until you deploy again.",
 				spec.WithoutDigest(use.image), describeProblems(answers[i]), use.programs[0].Name)

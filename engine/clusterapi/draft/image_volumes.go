@@ -23,13 +23,13 @@ import (
 // carryImageVolumes gives a draft's services the volumes that they have had for VOLUMEs, until their images are known.
 func (d *Draft) carryImageVolumes(v state.View) {
 	stack := d.Release.Spec
-	old := stack // an operator's change starts from a release, which has those volumes already
+	carriedFrom := stack // an operator's change starts from a release, which has those volumes already
 	if d.isFromPlaybook() {
-		old = Running(v, stack.Name)
+		carriedFrom = Running(v, stack.Name)
 	}
 	for _, svc := range stack.Services {
 		if svc.Task.GetKeepImageVolumes() {
-			spec.SetImageVolumes(stack, svc, spec.ImageVolumePaths(taskOf(old, svc.Name)))
+			spec.SetImageVolumes(stack, svc, spec.ImageVolumePaths(taskOf(carriedFrom, svc.Name)))
 		} else if d.isRollback {
 			// The release may be from before the service had such volumes, and must not detach their data.
 			keepImageVolumesInRollback(v, stack, svc)
@@ -48,7 +48,6 @@ func (b *Builder) fillImageVolumes(ctx context.Context, v state.View, old *api.S
 	changed := false
 	for _, svc := range services {
 		oldTask := taskOf(old, svc.Name)
-		// KeepPaths adds and removes the mounts and their volumes. The steps below look at its result.
 		if spec.SetImageVolumes(stack, svc, d.pathsToKeep(v, svc, oldTask, byProgram)) {
 			changed = true
 		}
@@ -153,7 +152,8 @@ func (b *Builder) recheckVolumes(v state.View, old *api.StackSpec, d *Draft) err
 }
 
 // noteImageVolumes tells an operator what the volumes for VOLUMEs cost, whenever a service with them is replaced. If an
-// earlier version of orch has given a scratch path such a volume, every draft has the note.
+// earlier version of orch has given a scratch path such a volume, every draft has the note, because that service is
+// tied to its nodes for files that it could lose.
 func (d *Draft) noteImageVolumes(svc *api.ServiceSpec, oldTask *api.TaskSpec) {
 	kept := spec.ImageVolumePaths(svc.Task)
 	if len(kept) == 0 {

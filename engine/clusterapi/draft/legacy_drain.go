@@ -41,7 +41,8 @@ func (d *Draft) postponeFixedDrains(v state.View) {
 }
 
 // releaseOfSamePlaybook returns the current release, or else the last one from a playbook, if it has the draft's
-// playbook and parameters. Otherwise it returns nil.
+// playbook and parameters. Otherwise it returns nil. The two differ after a rollback, when an operator may deploy
+// either playbook again without having changed it.
 func (d *Draft) releaseOfSamePlaybook(v state.View) *api.Release {
 	st := v.Stack(d.Release.Stack)
 	if st == nil || st.Removed || !d.isFromPlaybook() {

@@ -16,7 +16,7 @@ import (
 func staysWithoutHash(v state.View, old *api.StackSpec, folder projectMount, hash string) bool {
 	running := mountAt(taskOf(old, folder.service.Name), path.Clean(folder.mount.Target))
 	if running.GetFiles() != "" {
-		return false
+		return false // it runs with a hash, and dropping that would replace its tasks too
 	}
 	if hasLegacyNodes(v) {
 		return true // their agents don't deliver edits, so replacing the tasks would achieve nothing

@@ -53,9 +53,9 @@ func filesWithDefaultMode(svc *api.ServiceSpec) []*api.FileRef {
 
 // applyPlannedModes gives the former default to all secrets without a mode if the draft carries out a plan that was
 // saved before the upgrade, and would otherwise be stale. A plan only has the hash of its spec, so this tries whether
-// the former default gives that hash.
+// the former default gives that hash. keepFormerMode isn't enough, because the plan may add a service.
 func (d *Draft) applyPlannedModes(withoutMode map[secretFile]bool) {
-	if d.savedPlanHash == "" {
+	if d.savedPlanHash == "" || len(withoutMode) == 0 {
 		return
 	}
 	giveFormerMode := func(stack *api.StackSpec) {
@@ -127,7 +127,8 @@ func wasDeclaredWithoutMode(f *api.FileRef, deployed, next *api.TaskSpec) bool {
 	return sameFile(next, f).GetDefaultMode()
 }
 
-// sameFile returns the secret file of a task with the path of f, or else with its name, or nil.
+// sameFile returns the secret file of a task with the path of f, or else with its name, or nil. So a file keeps its
+// mode if the playbook moves it, or puts another secret there.
 func sameFile(t *api.TaskSpec, f *api.FileRef) (found *api.FileRef) {
 	for _, other := range t.GetSecrets() {
 		switch {

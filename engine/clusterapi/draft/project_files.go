@@ -48,7 +48,8 @@ func (d *Draft) hashProjectFiles(v state.View, old *api.StackSpec) {
 // mountsToHash returns the mounts of project folders whose files the draft may change.
 func (d *Draft) mountsToHash() []projectMount {
 	return filter(projectMounts(d.Release.Spec), func(folder projectMount) bool {
-		// A rollback adds no hash that its release didn't have.
+		// The rollback of one service restores the files of its volumes, so other services that mount them need the new
+		// hash too. But it adds none that a mount didn't have, which would give a version that has never run.
 		mayChange := d.isFromPlaybook() || (d.isRollback && folder.mount.Files != "")
 		return mayChange && len(folder.volume.Files) > 0
 	})

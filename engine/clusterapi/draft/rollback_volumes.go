@@ -23,7 +23,8 @@ func keepImageVolumesInRollback(v state.View, stack *api.StackSpec, svc *api.Ser
 		return
 	}
 	stablePaths := spec.ImageVolumePaths(row.StableSpec.GetTask())
-	paths := filter(spec.ImageVolumePaths(row.Spec.GetTask()), func(p string) bool { return slices.Contains(stablePaths, p) })
+	isStable := func(p string) bool { return slices.Contains(stablePaths, p) }
+	paths := filter(spec.ImageVolumePaths(row.Spec.GetTask()), isStable)
 	if spec.SetImageVolumes(stack, svc, append(paths, spec.ImageVolumePaths(svc.Task)...)) {
 		// The old and the new task of a slot would write to the same volume, so they must not overlap.
 		svc.Update, svc.Rollback = stopFirst(svc.Update), stopFirst(svc.Rollback)

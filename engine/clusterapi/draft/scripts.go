@@ -56,7 +56,7 @@ func (s scriptFolder) servicesThatWait(old, next *api.StackSpec, refresh []strin
 		if !s.isStored(deployed, old) || slices.Contains(refresh, svc.Name) {
 			return nil
 		}
-		withOldScripts := s.withFilesOf(deployed, svc.Task)
+		withOldScripts := s.withDeployedScripts(deployed, svc.Task)
 		// Scripts are files that tasks reload, so a change to them shows in the revision.
 		if spec.Revision(withOldScripts).GetId() != spec.Revision(svc.Task).GetId() {
 			scriptsDiffer = true
@@ -78,7 +78,7 @@ func (s scriptFolder) servicesThatWait(old, next *api.StackSpec, refresh []strin
 // restore puts the scripts of old into next.
 func (s scriptFolder) restore(old, next *api.StackSpec) {
 	for _, svc := range s.usersIn(next) {
-		svc.Task = s.withFilesOf(taskOf(old, svc.Name), svc.Task)
+		svc.Task = s.withDeployedScripts(taskOf(old, svc.Name), svc.Task)
 	}
 	next.Configs = slices.DeleteFunc(next.Configs, s.isConfig)
 	for _, c := range filter(old.Configs, s.isConfig) {
@@ -99,11 +99,11 @@ func (s scriptFolder) isStored(t *api.TaskSpec, stack *api.StackSpec) bool {
 	return len(files) > 0
 }
 
-// withFilesOf returns a copy of t with the scripts of the deployed task.
-func (s scriptFolder) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
+// withDeployedScripts returns a copy of t as it would be if the library hadn't changed the scripts.
+func (s scriptFolder) withDeployedScripts(deployed, t *api.TaskSpec) *api.TaskSpec {
 	deployed, t = proto.CloneOf(deployed), proto.CloneOf(t)
 	// The library's check belongs to its scripts. A check that the playbook sets or removes is a real change.
-	if s.isLivenessOf(deployed) && s.isLivenessOf(t) {
+	if s.decidesLiveness(deployed) && s.decidesLiveness(t) {
 		t.Liveness = deployed.Liveness
 	}
 	// A tag that runs without a digest gets one when its tasks are replaced. If only the new scripts have caused
@@ -117,8 +117,8 @@ func (s scriptFolder) withFilesOf(deployed, t *api.TaskSpec) *api.TaskSpec {
 	return t
 }
 
-// isLivenessOf reports whether the scripts decide a task's liveness check: it has none, or it runs one of them.
-func (s scriptFolder) isLivenessOf(t *api.TaskSpec) bool {
+// decidesLiveness reports whether the scripts decide a task's liveness check: it has none, or it runs one of them.
+func (s scriptFolder) decidesLiveness(t *api.TaskSpec) bool {
 	return t.Liveness == nil || slices.ContainsFunc(t.Configs, func(f *api.FileRef) bool {
 		return s.isFile(f) && slices.Contains(t.Liveness.Command, f.Path)
 	})
