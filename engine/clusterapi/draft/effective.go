@@ -53,13 +53,14 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		if svc.Removed {
 			continue
 		}
-		ofItsVersion := v.StackOf(svc, svc.Version)
+		ofItsVersion := v.StackOf(svc, svc.Version) // as declared by the release that brought the service's version
 		switch {
 		case svc.Release > release.Number:
 			// A later release has updated the service before it failed, so its objects replace the current release's.
 			copyUsedObjects(effective, svc.Spec, ofItsVersion)
 		case hasEndedWithoutSuccess(release):
-			// No release has succeeded, so base is the newest. It may have dropped what the service still uses.
+			// No release has succeeded, so base is the newest. Suppose that it drops a secret of web, and fails before
+			// web is updated. Then web still needs the earlier declaration of that secret.
 			copyUsedObjects(effective, svc.Spec, ofItsVersion)
 			// Here, base is the later declaration, so it wins where both have an object.
 			copyUsedObjects(effective, svc.Spec, base)
@@ -82,7 +83,6 @@ func effectiveServices(v state.View, stack string, release *api.Release) (servic
 			continue
 		}
 		// A service only gets its new spec when its rollout starts. While that waits for its turn, only r.To has it.
-		// Apply sets To in every rollout that it creates.
 		r := v.Rollout(svc.RolloutId)
 		isRollingForward := r.GetOutcome() == "" && r.GetPhase() == api.PhaseForward
 		if isRollingForward && r.To != nil {

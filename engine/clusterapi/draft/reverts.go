@@ -84,7 +84,8 @@ func droppedParams(v state.View, deployment, next *api.Release) (flags []string,
 		setBy = rollback // it may have dropped some, or changed their values
 	}
 	given, inEffect := paramsOf(next), paramsOf(setBy)
-	// The names come from the deployment, so a parameter that only a rollback has brought back isn't reported.
+	// The names come from the deployment, so a parameter that only a rollback has brought back isn't reported: the
+	// operator has deployed without it before.
 	for _, name := range slices.Sorted(maps.Keys(paramsOf(deployment))) {
 		if given[name] == nil && inEffect[name] != nil {
 			flags = append(flags, fmt.Sprintf("--set %s=%s", name, strings.Trim(string(inEffect[name]), `"`)))

@@ -26,7 +26,8 @@ func (b *Builder) findPreviousCounts(ctx context.Context, d *Draft) (err error) 
 }
 
 // declaredCounts returns the newest release that a playbook has made, with that playbook's own replica counts, or nil.
-// A release with --keep has the operators' counts instead, so its playbook is evaluated again.
+// A release with --keep has the operators' counts instead, so its playbook is evaluated again. The result then only has
+// the stack, the number and the spec.
 func (b *Builder) declaredCounts(ctx context.Context, stack string) (*api.Release, error) {
 	v := b.View()
 	deployment := lastDeployment(v, stack)

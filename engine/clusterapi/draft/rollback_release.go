@@ -50,8 +50,8 @@ func releaseBefore(v state.View, st *api.Stack, undone *api.Release) (uint64, er
 			continue
 		}
 		if hasWorked(st, newest) && contentHash(v, r) == contentHash(v, newest) {
-			// The stack runs this one already, because its services have been rolled back one by one. If r is a
-			// rollback itself, the search also skips the releases that r has undone.
+			// Release 3 has changed web, and release 4 has rolled web back alone. The stack runs release 2 already, so
+			// the search goes on below that, or below the release that 2 repeats if it is a rollback itself.
 			olderThan = originalNumber(v, r)
 			continue
 		}

@@ -74,10 +74,6 @@ func targetAfterFailedUpdate(v state.View, svc *api.Service) *api.Release {
 // example, release 5 rolls web back to release 2, and is superseded by release 6, which scales db. While web's rollout
 // hasn't succeeded, the result is still release 2.
 func unreachedTarget(v state.View, svc *api.Service) *api.Release {
-	ro := v.Rollout(svc.RolloutId)
-	// Plain marks a rollout that returns to an earlier version for an operator. It is also set, together with Kept,
-	// when an automatic rollback is given up. That rollout leads to the new version again, so it doesn't count.
-	isStillRollingBack := ro.GetPlain() && !ro.Kept && ro.Outcome != api.OutcomeSucceeded
 	for _, r := range slices.Backward(v.Releases(svc.Stack)) {
 		// A release has a pace for the services that it rolls back, and a step for those that it changes.
 		rollsItBack := state.PaceOf(r, svc.Name) != "" && state.Step(r, svc.Name) != nil
@@ -85,11 +81,20 @@ func unreachedTarget(v state.View, svc *api.Service) *api.Release {
 			return v.Release(svc.Stack, restoredRelease(r, svc.Name))
 		}
 		// Only the newest release counts, unless later releases have joined the rollout of an older rollback.
-		if !isStillRollingBack {
+		if !isUnfinishedRollback(v.Rollout(svc.RolloutId)) {
 			break
 		}
 	}
 	return nil
+}
+
+// isUnfinishedRollback reports whether a rollout, which may be nil, is for an operator's rollback and hasn't succeeded.
+func isUnfinishedRollback(r *api.Rollout) bool {
+	if r.GetKept() {
+		return false // an automatic rollback was given up, so it leads to the new version again
+	}
+	returnsToEarlierVersion := r.GetPlain()
+	return returnsToEarlierVersion && r.Outcome != api.OutcomeSucceeded
 }
 
 // restoredRelease returns the number of the release that r rolls a service back to, or 0 if it doesn't. A rollback of
