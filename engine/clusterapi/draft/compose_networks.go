@@ -158,15 +158,8 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 		c.stayOnDocker(n)
 		return ""
 	}
-	for _, other := range others {
-		problem = c.joinProblem(n, other)
-		if problem == "" {
-			c.join(n, other)
-			return ""
-		}
-	}
-	if problem != "" {
-		return problem
+	if len(others) > 0 {
+		return c.joinOldest(n, others)
 	}
 	if !isKnownToBeMissing(c.view, n.Name, spec.MayHaveNetwork) {
 		c.stayOnDocker(n) // the nodes don't report their networks
@@ -176,6 +169,19 @@ func (c *composeNetworks) resolve(n *api.NetworkSpec) (problem string) {
 		"creates it first, or run `docker network create %s` on the nodes, which notice it within 10s. If an earlier "+
 		"version of orch deployed that project, set attachable: true on its network, and deploy it again",
 		n.Name, n.Name)
+}
+
+// joinOldest joins the first of some networks that the stack may join, so that a newer namesake changes nothing. If
+// there is none, it returns the problem with the last, as solving any one is enough.
+func (c *composeNetworks) joinOldest(n *api.NetworkSpec, others []*api.Network) (problem string) {
+	for _, other := range others {
+		problem = c.joinProblem(n, other)
+		if problem == "" {
+			c.join(n, other)
+			break
+		}
+	}
+	return problem
 }
 
 // joinProblem returns why the network of another stack can't take the place of n, or "" if it can.

@@ -48,7 +48,7 @@ func (d *Draft) keepMissingFiles(v state.View) error {
 		}
 		missing := missingFiles(deployed, vol.Files, pruned[vol.Name])
 		d.carryFiles(vol, from, missing)
-		d.noteMissingFiles(folder, missing) // this reads the files that carryFiles has added
+		d.noteMissingFiles(folder, missing) // it recognizes databases by the content that carryFiles has added
 	}
 	return nil
 }

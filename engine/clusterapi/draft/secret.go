@@ -41,11 +41,12 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
-	rotated := d.newSecrets // so far, only what Builder.Rotate has brought
+	rotated := slices.Clone(d.newSecrets) // from Builder.Rotate; the loop adds the other new values
 
 	values := map[string]*api.SecretValue{}
 	for _, sec := range stack.Secrets {
-		value, err := b.valueFromSource(d, sec, given[sec.Name], valueOf(v, stack.Name, sec, rotated))
+		current := valueOf(v, stack.Name, sec, rotated)
+		value, err := b.valueFromSource(d, sec, given[sec.Name], current)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +111,7 @@ func (b *Builder) valueFromSource(
 		return current, nil
 	}
 	if d.isBlind {
-		return b.assumeSecret(d, sec, current)
+		return b.assumeSecret(d, sec, current) // comparing the given value would let the caller test guesses
 	}
 	if given == nil {
 		return current, nil

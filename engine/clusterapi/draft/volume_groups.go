@@ -30,12 +30,13 @@ func (c *dataCheck) checkGroup(group *place.Group) {
 	if misfit == nil && c.reportSeveralCopies(group) {
 		return
 	}
-	rows := c.rowsOfGroup(group)
+	rows := c.oneRowPerNode(group)
+	isSpread := len(rows) > 1
 	isChosen := func(name string) bool { return c.nextGroups.Copies(name) != "" }
 	switch {
 	case misfit != nil && slices.ContainsFunc(group.Shared, isChosen):
 		c.reportMisfit(group, old, misfit) // merging the copies wouldn't let the group run
-	case len(rows) > 1:
+	case isSpread:
 		c.reportSpreadData(group, old, rows) // a group that is spread already may go on running despite a misfit
 	case misfit != nil:
 		c.reportMisfit(group, old, misfit)
@@ -90,9 +91,9 @@ func dataNamed(name string) spec.Data {
 	return spec.Data{Name: name}
 }
 
-// rowsOfGroup returns one row for each node that has data of a group. Copies that no slot uses count only if there is
-// no choice between them.
-func (c *dataCheck) rowsOfGroup(group *place.Group) (rows []*api.Volume) {
+// oneRowPerNode returns one row for each node that has data of a group. An unused copy only counts if it is the only
+// one: a slot is sure to get that, while of several it may get the one beside the rest of its data.
+func (c *dataCheck) oneRowPerNode(group *place.Group) (rows []*api.Volume) {
 	for _, slot := range group.Members {
 		for _, d := range c.nextGroups.Data(slot) {
 			own, candidates := c.ledger.PredictCopies(c.nextGroups, c.next.Name, slot, d)
@@ -128,8 +129,9 @@ func (c *dataCheck) reportSpreadData(group, old *place.Group, rows []*api.Volume
 		}
 		// If several services use the copies, they live with them already, and the release doesn't cause the split.
 		isSharedAlready := existedBefore || services > 1
-		// With shared = True, a new service joins one of the copies, unless the group has data on yet another node.
-		canJoinCopy := !needsOneCopy && len(rows) <= len(nodes)
+		// With shared = True, a new service joins one of the copies, unless its other data keeps it away from them.
+		hasDataElsewhere := len(rows) > len(nodes)
+		canJoinCopy := !needsOneCopy && !hasDataElsewhere
 		if isSharedAlready || canJoinCopy {
 			c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 				"node; %s, or set it to \"one\" to see how to merge them",

@@ -44,7 +44,7 @@ func (c *dataCheck) checkVolumeOptions() {
 // the tasks have now. old is nil if the stack doesn't run with the volume.
 func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume) {
 	declared := api.OptionsHash(vol.Driver, vol.Options)
-	isRunning := old != nil && !old.External
+	isRunning := old != nil && !old.External // an external volume of that name is another volume in Docker
 	// Where no node reports the options, they are assumed to be the ones that the stack runs with.
 	assumed := declared
 	if isRunning {
@@ -54,7 +54,7 @@ func (c *dataCheck) checkOptionsOf(old, vol *api.VolumeSpec, rows []*api.Volume)
 	var mismatched *api.Volume // one of the copies with other options
 	for _, row := range rows {
 		if row.Adopted && old == nil {
-			continue // the operator has chosen it as it is
+			continue // the operator has adopted it with its options, and the stack has no earlier ones to change
 		}
 		actual := cmp.Or(row.OptionsHash, assumed) // older agents report none
 		node := c.ledger.NodeName(row)

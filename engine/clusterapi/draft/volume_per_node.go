@@ -12,7 +12,7 @@ import (
 func (c *dataCheck) checkSharedWithGlobal(svc *api.ServiceSpec) {
 	for _, d := range c.nextGroups.Data(place.Member{Service: svc, Key: firstSlot}) {
 		for _, global := range c.nextGroups.Global(d.Name) {
-			// A folder belongs to its host, so placement doesn't bring the two together for it (see place.Home.Beside).
+			// A folder belongs to its host, so placement doesn't bring the two together for it (place.Home.Globals).
 			if d.Kind == api.VolumeFolder {
 				continue
 			}

@@ -48,7 +48,7 @@ func (c *dataCheck) copiesForSlot(slot place.Member) (own, candidates []*api.Vol
 		candidates = append(candidates, couldGet...)
 	}
 	if group := c.nextGroups.Of(slot.Service.Name, slot.Key); group != nil && len(own)+len(candidates) == 0 {
-		return nil, c.rowsOfGroup(group)
+		return nil, c.oneRowPerNode(group)
 	}
 	return own, candidates
 }
@@ -75,9 +75,9 @@ func (c *dataCheck) checkReachable(slot place.Member, rows []*api.Volume) {
 	row := rows[0]
 	n := c.view.Node(row.NodeId)
 	hasTooManyCopies := c.nextGroups.Copies(row.Name()) == api.CopiesOne && len(c.allCopies(row)) > 1
-	// checkData checks the groups first. Whatever the earlier problem is, the release is refused already.
-	if hasTooManyCopies && len(c.problems) > 0 {
-		return // reportSeveralCopies has said which one to keep
+	isRefusedAlready := len(c.problems) > 0
+	if hasTooManyCopies && isRefusedAlready {
+		return // reportSeveralCopies says which copy to keep, and the advice to move one could contradict that
 	}
 	alternative := "give this service a volume with another name to start on an empty one"
 	if row.Kind == api.VolumeFolder {

@@ -123,9 +123,11 @@ func (d *Draft) displace(v state.View, r *api.RenameVolumeRequest, rows []*api.V
 		row.Trash = proto.CloneOf(trash)
 		row.Trash.Until = nil // no expiry: it may have the only copy of what was written since the name changed
 		change.Put = append(change.Put, row)
-		d.dataSwitch = change // it stays nil if all copies are in the trash already
 		d.warnf("The data that %s has had on %s goes to the trash, and stays "+
 			"there until an admin runs `orch volume purge %[1]s`.", row.Id, row.NodeName)
+	}
+	if len(change.Put) > 0 {
+		d.dataSwitch = change
 	}
 	return nil
 }
