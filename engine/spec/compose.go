@@ -10,8 +10,8 @@ import (
 // ComposeLabel is the label of a stack that is run from a Compose file. Its value is the project's name.
 const ComposeLabel = "compose.project"
 
-// ComposeSemanticsLabel is the label that the Compose importer gives to services. Its name has no dot, because such a label
-// would need a grant.
+// ComposeSemanticsLabel is the label that the Compose importer gives to services. Its name has no dot, because such a
+// label would need a grant.
 const ComposeSemanticsLabel = "orch-compose"
 
 // HasComposeSemantics reports whether the Compose importer has translated a service, so that its folders and its

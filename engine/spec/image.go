@@ -33,14 +33,14 @@ func KeptImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 	for _, running := range old.GetServices() {
 		runsWithoutDigest := running.Name == svc.Name && running.Task.GetImage() == svc.Task.Image
 		if runsWithoutDigest && Version(running.Task) != Version(svc.Task) {
-			return ""
+			return "" // adding a digest replaces the tasks, so this is the time to get one without another restart
 		}
 	}
 	return PreviousImage(old, svc)
 }
 
 // PreviousImage returns the image that the previous release has for a service's tag: the service's own,
-// else another service's, or "" if the tag is new.
+// else another service's, or "" if the tag is new. So a new worker runs the same code as web if both name app:1.
 func PreviousImage(old *api.StackSpec, svc *api.ServiceSpec) string {
 	found := ""
 	for _, running := range old.GetServices() {

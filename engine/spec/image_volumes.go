@@ -32,8 +32,8 @@ func ImageVolumesOptOut(svc *api.ServiceSpec) string {
 	return "set keep_image_volumes = False"
 }
 
-// SetImageVolumes makes paths the only ones at which a service has such volumes, and declares those in its stack. It reports
-// whether that has changed anything; if so, the stack has to be normalized again.
+// SetImageVolumes makes paths the only ones at which a service has such volumes, and declares those in its stack. It
+// reports whether that has changed anything; if so, the stack has to be normalized again.
 func SetImageVolumes(stack *api.StackSpec, svc *api.ServiceSpec, paths []string) (changed bool) {
 	var wanted []string
 	for _, p := range paths {

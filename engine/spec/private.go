@@ -59,8 +59,8 @@ func (p *Private) Add(s *api.StackSpec, secrets ...[]byte) *Private {
 		return p
 	}
 	p.addLegacyComposeFiles(s)
-	// The public configs are recorded first, so that markPrivate takes that back if the same release has a private
-	// copy.
+	// The public configs are recorded first. If one release has the same content as a public and as a private config,
+	// markPrivate then makes both private.
 	for _, c := range s.Configs {
 		if isDeclaredPublic(c) {
 			p.publicNameByDigest[c.Digest] = c.Name

@@ -17,33 +17,32 @@ const maxYears = 41
 // runs once, right after the gap. A job whose minute or hour is a wildcard follows the clocks.
 func (s Schedule) Next(from time.Time) time.Time {
 	limit := from.AddDate(maxYears, 0, 0)
-	// Each round assumes that the zone keeps the offset that it has at periodStart. If it doesn't, the search continues
-	// from the change, with the new offset. from is the exclusive start of the search, and may be just before
-	// periodStart.
-	periodStart := from
+	// Each round looks for a time later than after, and assumes that the zone keeps the offset that it has at
+	// periodStart. If the offset changes before that time, the next round starts at the change.
+	after, periodStart := from, from
 	for periodStart.Before(limit) {
 		oldOffset := offset(periodStart)
 		// A reading is what the wall clock shows, written as a time in UTC. due is the moment at which it shows that.
-		reading := s.nextOnClock(from.UTC().Add(oldOffset))
+		reading := s.nextOnClock(after.UTC().Add(oldOffset))
 		due := reading.Add(-oldOffset).In(from.Location())
 
 		change := nextChange(periodStart, due)
 		if change.IsZero() {
 			if s.hasFixedTimes && isRepeated(due) {
 				// The clocks were put back, and the job was due when they showed this time first.
-				periodStart, from = due, due
+				after, periodStart = due, due
 				continue
 			}
 			return due
 		}
 
 		newOffset := offset(change)
-		isSkipped := reading.Add(-newOffset).Before(change) // the clocks jump over that reading
+		isSkipped := reading.Add(-newOffset).Before(change) // as 02:30 is when the clocks jump from 02:00 to 03:00
 		if s.hasFixedTimes && isSkipped && newOffset-oldOffset < maxShift {
 			return change
 		}
 		periodStart = change
-		from = change.Add(-time.Nanosecond) // the job may be due at the very moment of the change
+		after = change.Add(-time.Nanosecond) // the job may be due at the very moment of the change
 	}
 	return time.Time{}
 }
