@@ -33,7 +33,7 @@ func (s *service) newBudget(regular []*api.Slot) budget {
 
 	// This is `orch rollback --now`. It is looked up once for all calls of isExcused.
 	isRushingBack := state.IsRushingBack(s.view.Rollout(s.svc.RolloutId))
-	isRegular := map[string]bool{}
+	isRegular := make(map[string]bool, len(regular))
 	for _, slot := range regular {
 		isRegular[slot.Id] = true
 		tasks := s.countTasks(slot.Id)

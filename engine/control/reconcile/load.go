@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/state"
 )
@@ -34,8 +36,8 @@ type skippedSlots struct {
 }
 
 // fullScope skips nothing, which is always correct.
-func (s *service) fullScope() *scope {
-	all := &scope{}
+func (s *service) fullScope() scope {
+	all := scope{slots: make([]slotWithTasks, 0, s.view.CountRegular(s.svc.Id))}
 	for slot, tasks := range s.view.SlotTasks(s.svc.Id) {
 		all.slots = append(all.slots, slotWithTasks{slot, tasks})
 	}
@@ -46,7 +48,7 @@ func (s *service) fullScope() *scope {
 }
 
 // smallestScope skips as many slots as it can. focus comes from the previous plan, and may be nil.
-func (s *service) smallestScope(focus *Focus) *scope {
+func (s *service) smallestScope(focus *Focus) scope {
 	if s.isJob() || s.isShuttingDown() || s.svc.Spec.GetPlacement().GetNear() != "" {
 		return s.fullScope()
 	}
@@ -57,7 +59,12 @@ func (s *service) smallestScope(focus *Focus) *scope {
 }
 
 // load makes a scope the plan's working set.
-func (s *service) load(covered *scope) {
+func (s *service) load(covered scope) {
+	n := len(covered.slots)
+	s.slot = make(map[string]*api.Slot, n)
+	s.tasks = make(map[string][]*api.Task, n)
+	s.slotIDs = slices.Grow(s.slotIDs, n)
+	s.Tasks = slices.Grow(s.Tasks, n)
 	for _, each := range covered.slots {
 		s.slot[each.slot.Id] = each.slot
 		s.tasks[each.slot.Id] = each.tasks

@@ -11,17 +11,18 @@ import (
 
 // globalScope returns the scope of a global service. That has up to two slots on a node, such as "web.n1" and
 // "web.n1+", one of which is for surges. They are loaded together, or not at all.
-func (sc *scanner) globalScope() *scope {
-	result := sc.result
+func (sc *scanner) globalScope() scope {
 	for _, name := range sc.nodeNamesToRead() {
 		sc.scanNode(name)
 	}
+	result := sc.result
 	result.skipped.count = sc.replicas
 	for _, loaded := range result.slots {
 		if state.IsRegular(loaded.slot) {
 			result.skipped.count--
 		}
 	}
+	// The plan must come out the same as with fullScope, which has nodes and slots by id.
 	slices.SortFunc(result.nodes, func(a, b *api.Node) int { return strings.Compare(a.Id, b.Id) })
 	slices.SortFunc(result.slots, func(a, b slotWithTasks) int { return strings.Compare(a.slot.Id, b.slot.Id) })
 	return result
@@ -31,7 +32,12 @@ func (sc *scanner) globalScope() *scope {
 func (sc *scanner) scanNode(name string) {
 	node := sc.view.NodeNamed(name)
 	slots := sc.slotsOnNode(name)
-	used := slices.DeleteFunc(slices.Clone(slots), slotWithTasks.isUnused)
+	used := make([]slotWithTasks, 0, 2)
+	for _, each := range slots {
+		if !each.isUnused() {
+			used = append(used, each)
+		}
+	}
 	switch {
 	case node == nil && len(slots) == 0:
 		return // the node was removed, and its slots have been deleted

@@ -9,7 +9,7 @@ import (
 
 // replicatedScope returns the scope of a replicated service. Only its replicas can be skipped: twins, surges and slots
 // that are leaving are loaded until they are unused.
-func (sc *scanner) replicatedScope() *scope {
+func (sc *scanner) replicatedScope() scope {
 	slots := sc.view.SlotTasks(sc.svc.Id)
 	if sc.focus != nil {
 		slots = sc.focus.read(sc.view)
@@ -17,12 +17,13 @@ func (sc *scanner) replicatedScope() *scope {
 	seen := numbering{highestKey: "0"}
 	loadedReplicas := 0
 	for slot, tasks := range slots {
-		seen.add(slot)
+		seen.slots++
 		each := slotWithTasks{slot, tasks}
 		if each.isUnused() {
 			continue
 		}
 		if isReplica(slot) {
+			seen.addReplica(slot)
 			if sc.canSkip(slot, tasks) {
 				sc.skip(last(tasks))
 				continue
@@ -34,7 +35,9 @@ func (sc *scanner) replicatedScope() *scope {
 	}
 
 	switch {
-	case sc.focus != nil, seen.replicas == sc.replicas: // a Focus is only valid while the count is right
+	case sc.focus != nil, seen.replicas == sc.replicas:
+		// With a Focus, only some slots were seen. But the plan that made it found the right number of replicas, and
+		// it is no longer used once the count changes, or a replica is added or removed.
 		sc.result.skipped.count = sc.replicas - loadedReplicas
 	case seen.replicas < sc.replicas && seen.isGapless(): // the new slots simply get the next numbers
 		sc.result.skipped.count = seen.replicas - loadedReplicas
@@ -52,11 +55,7 @@ type numbering struct {
 	highestKey string // among the replicas
 }
 
-func (n *numbering) add(slot *api.Slot) {
-	n.slots++
-	if !isReplica(slot) {
-		return
-	}
+func (n *numbering) addReplica(slot *api.Slot) {
 	n.replicas++
 	if state.CompareSlots(slot.Key, n.highestKey) > 0 {
 		n.highestKey = slot.Key

@@ -14,7 +14,7 @@ type scanner struct {
 	*service
 	replicas int    // how many regular slots a replicated service wants, or a global one has
 	focus    *Focus // the slots to read; nil: all
-	result   *scope
+	result   scope
 
 	// These are looked up once for all slots.
 	isSettled  bool // no rollout is unfinished, so all slots should have the service's version
@@ -28,7 +28,7 @@ func (s *service) newScanner(focus *Focus, replicas int) *scanner {
 	sc := &scanner{
 		service:    s,
 		replicas:   replicas,
-		result:     &scope{nextFocus: &Focus{svc: s.svc, rollout: r, size: replicas}},
+		result:     scope{nextFocus: &Focus{svc: s.svc, rollout: r, size: replicas}},
 		isSettled:  s.view.Settled(s.svc),
 		hasVolumes: s.view.HasVolumes(s.svc.Stack),
 		maxEnded:   s.historyLimit(),

@@ -131,7 +131,6 @@ func (l *lazy[T]) get(compute func() T) T {
 func newService(v state.View, svc *api.Service, followed state.NodeProgress, now time.Time) *service {
 	return &service{
 		Plan: &Plan{Changes: &api.Changes{}}, view: v, svc: svc, followed: followed, now: now,
-		slot: map[string]*api.Slot{}, tasks: map[string][]*api.Task{},
 		node: v.NodeFinder(), unfit: map[string]*api.Phrase{}, hasNewWait: map[string]bool{},
 	}
 }

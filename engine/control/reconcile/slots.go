@@ -42,15 +42,16 @@ func (s *service) planSlots() {
 
 // slotsBeyond returns the loaded slots that don't have one of the regular keys.
 func (s *service) slotsBeyond(regularKeys []string) (surge, unwanted []*api.Slot) {
-	isRegular := map[string]bool{} // by slot id
+	isRegular := make(map[string]bool, len(regularKeys))
 	for _, key := range regularKeys {
-		isRegular[state.SlotID(s.svc.Id, key)] = true
+		isRegular[key] = true
 	}
 	for _, id := range s.slotIDs {
-		if isRegular[id] {
+		slot := s.slot[id]
+		if isRegular[slot.Key] {
 			continue
 		}
-		if slot := s.slot[id]; s.isInActiveSurge(slot) {
+		if s.isInActiveSurge(slot) {
 			surge = append(surge, slot)
 		} else {
 			unwanted = append(unwanted, slot)
