@@ -47,7 +47,7 @@ func (s *service) endsByTimeout(t *api.Task) bool {
 		return false
 	}
 	if s.svc.Spec.AtMostOne {
-		return false // the explicit setting asks for proof
+		return false // the playbook asks for proof; only a job that merely has no retries relies on its timeout
 	}
 	// An older agent doesn't know deadlines, and one whose runtime doesn't answer can't stop anything.
 	return state.AgentSet(n) >= deadlineSet && t.Status.GetUnobservedSince() == nil
@@ -102,17 +102,11 @@ func (s *service) explainUnprovenEnd(t *api.Task) {
 // count.
 func (s *service) rival(t *api.Task) *api.Task {
 	if !spec.AtMostOne(s.svc.Spec) && !s.isJob() {
+		// Such a service only waits for a twin that can't share its slot's data any more.
 		return s.rivalTwin(t)
 	}
-	rivals, known := s.rivalsByRun[t.Run]
-	if !known {
-		for _, other := range s.view.TasksOf(s.svc.Id) {
-			if s.isRivalOfRun(other, t.Run) {
-				rivals = append(rivals, other)
-			}
-		}
-		s.rivalsByRun = map[uint64][]*api.Task{t.Run: rivals} // a plan only starts the tasks of one run
-	}
+	// One search serves the whole plan, which only starts the tasks of one run.
+	rivals := s.rivals.get(func() []*api.Task { return s.rivalsOfRun(t.Run) })
 	for _, other := range rivals {
 		if other.Id != t.Id {
 			return other
@@ -121,9 +115,19 @@ func (s *service) rival(t *api.Task) *api.Task {
 	return nil
 }
 
+func (s *service) rivalsOfRun(run uint64) (rivals []*api.Task) {
+	for _, t := range s.view.TasksOf(s.svc.Id) { // including the skipped slots
+		if s.isRivalOfRun(t, run) {
+			rivals = append(rivals, t)
+		}
+	}
+	return rivals
+}
+
 // isRivalOfRun reports whether a task keeps the tasks of a run from starting. Only jobs have runs other than 0.
 func (s *service) isRivalOfRun(t *api.Task, run uint64) bool {
-	isOfSameRun := s.isJob() && t.Run == run // the completions of a run may run side by side
+	// The completions of a run may run side by side, and replaceAttempt keeps the attempts of one slot apart.
+	isOfSameRun := s.isJob() && t.Run == run
 	if spec.AtMostOne(s.svc.Spec) {
 		return s.mustEndFirst(t) && !isOfSameRun
 	}

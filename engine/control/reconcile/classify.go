@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/state"
 )
@@ -58,9 +60,7 @@ func (s *service) occupiesSlot(t *api.Task) bool {
 	return !state.IsLingering(t) || s.forbidsOverlap(s.slot[t.SlotId])
 }
 
-// mayStay reports whether nothing calls for replacing t. A candidate is a task that is wanted, up to date and on a
-// suitable node. A task that was asked to move for a better balance stays until there is a newer candidate. If that one
-// fails, t is the newest candidate again, and keeps running.
+// mayStay reports whether nothing calls for replacing t.
 func (s *service) mayStay(slot *api.Slot, t *api.Task) bool {
 	if !state.Wanted(t) || !matchesSlot(t, slot) {
 		return false
@@ -68,7 +68,20 @@ func (s *service) mayStay(slot *api.Slot, t *api.Task) bool {
 	if s.whyMisplaced(t) != nil || s.isUnreachable(t) {
 		return false
 	}
-	return !state.ShouldMove(t) || t == s.newestCandidate(slot)
+	// A task that was asked to move for a better balance stays until it has a successor, and again if that fails.
+	return !state.ShouldMove(t) || t == s.newestWellPlaced(slot)
+}
+
+// newestWellPlaced returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. A task
+// without a node is left over from a drain, and might only fit in the place of the task that serves.
+func (s *service) newestWellPlaced(slot *api.Slot) *api.Task {
+	for _, t := range slices.Backward(s.tasks[slot.Id]) {
+		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""
+		if isCandidate && s.whyMisplaced(t) == nil {
+			return t
+		}
+	}
+	return nil
 }
 
 // splitNeedless separates from others the successors of a task that serves again. It reuses others for rest.

@@ -39,13 +39,16 @@ func (s *service) converge(slot *api.Slot) {
 	case awaitSurge:
 		s.explainMaxSurge(o.incumbent)
 	case relocate:
-		t := o.incumbent
-		// A task is unobserved if its node is up, but its runtime doesn't answer. noteNodes has given it a wait if it
-		// is tied to that node or may have started there. It then stays, as nothing could confirm its stop.
-		if s.isUnobserved(t) && s.hasNewWait[t.Id] {
-			return
-		}
-		// planMoves has the scheduler look for another node before the task is stopped.
+		s.evictIncumbent(slot, o.incumbent)
+	}
+}
+
+// evictIncumbent has the scheduler look for another node for a task, which is only stopped once there is one.
+func (s *service) evictIncumbent(slot *api.Slot, t *api.Task) {
+	// Suppose that Docker hangs on a node that is being drained. If noteNodes has found a reason for the task to wait
+	// there, such as that it may be running, it stays: nothing could confirm its stop.
+	waitsForRuntime := s.isUnobserved(t) && s.hasNewWait[t.Id]
+	if !waitsForRuntime {
 		s.evictions = append(s.evictions, eviction{slot, t, s.whyMisplaced(t)})
 	}
 }

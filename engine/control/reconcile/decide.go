@@ -21,7 +21,7 @@ type slotFacts struct {
 	hasCurrent bool // the slot has a task that it keeps
 	held       bool // it has such a task, which may be prepared, but not started yet
 	others     int  // how many other live tasks it has
-	mayOverlap bool // the only other one is stopping for a count that has risen again, and a new one may run beside it
+	mayRefill  bool // the only other one is stopping for a count that has risen again, and a new one may run beside it
 
 	// The rest is known only for a slot without a current task.
 	hasIncumbent bool // one of the others is placed and not stopping
@@ -41,7 +41,7 @@ func nextForSlot(facts slotFacts) slotAction {
 		return advanceCurrent
 	case facts.others == 0:
 		return create
-	case facts.mayOverlap:
+	case facts.mayRefill:
 		// A request wakes a service whose last task still drains. It would wait for that task's end [sleep_and_wake].
 		return createBeside
 	case !facts.hasIncumbent:

@@ -14,7 +14,7 @@ func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
 		hasCurrent: o.current != nil,
 		held:       o.current.GetHold(),
 		others:     len(o.others),
-		mayOverlap: s.mayOverlap(slot, o.others),
+		mayRefill:  s.mayRefill(slot, o.others),
 	}
 	// The other facts only decide how to create the successor of an incumbent.
 	if o.current != nil || o.incumbent == nil {
@@ -29,10 +29,10 @@ func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
 	return facts
 }
 
-// mayOverlap reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it,
+// mayRefill reports whether a slot's only other task was scaled away by autoscale, and a new one may start beside it,
 // as when a request wakes a service whose last task is still draining. This covers the time before that task lingers.
 // From then on, occupiesSlot ignores it.
-func (s *service) mayOverlap(slot *api.Slot, others []*api.Task) bool {
+func (s *service) mayRefill(slot *api.Slot, others []*api.Task) bool {
 	if s.svc.Spec.Autoscale == nil || len(others) != 1 {
 		return false
 	}

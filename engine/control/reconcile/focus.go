@@ -10,8 +10,8 @@ import (
 )
 
 // A Focus only saves time. If one task of a service with 1,000 slots fails, the next plan reads that slot alone, and
-// skips the others as the last plan has. Without a valid Focus, a plan reads all slots, which
-// is always correct. control.Dirty owns the Focus between two plans.
+// skips the others as the last plan has. Without a valid Focus, a plan reads all slots, which is always correct.
+// control.Dirty owns the Focus between two plans.
 
 // Focus names the slots that the next plan of a service has to read. Its owner must call Touch for each slot whose row,
 // tasks or tasks' nodes change, or that a global service would have on a node that changes. It must drop the Focus when

@@ -38,41 +38,49 @@ func (s *service) endHoldIfFree(slot *api.Slot, next *api.Task, predecessors []*
 		}
 		return
 	}
-	if len(predecessors) == 0 && s.mayEndHold(slot, next) {
+	if len(predecessors) > 0 {
+		return
+	}
+	if wait := s.writerWait(next); wait != nil {
+		s.setWaitOnce(next, wait)
+		return
+	}
+	wait := s.startWait(slot, next)
+	if wait == nil {
 		s.change(&api.TaskChange{Id: next.Id, ClearHold: true})
+	} else if next.NodeId != "" { // otherwise placeOrWait or the scheduler decides its wait
+		s.setWaitOnce(next, wait)
 	}
 }
 
-// mayEndHold reports whether a held task may start as far as its data and its dependencies are concerned, and
-// otherwise sets its wait.
-func (s *service) mayEndHold(slot *api.Slot, t *api.Task) bool {
-	// The slot was created after an operation on its data began, so halt doesn't see it. Apply would refuse the start.
+// writerWait returns the wait of a held task whose data is in use, so that Apply would refuse its start; or nil.
+func (s *service) writerWait(t *api.Task) *api.Wait {
+	// The slot was created after an operation on its data began, so followOperation hasn't halted it.
 	if row := s.view.HaltingVolume(t); row != nil {
-		s.setWaitOnce(t, s.commitWait(row))
-		return false
+		return s.commitWait(row)
 	}
-	// Apply would also refuse a second writer.
 	if other := s.view.OtherWriter(t, t.NodeId); other != nil && t.NodeId != "" {
 		s.AwaitsWriter = true // the writer may belong to another service, so plan again when any task has ended
-		s.setWaitOnce(t, s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data)))
-		return false
+		return s.newWait(phrase.VolumeInUse(other.Task.Id, other.Data))
 	}
+	return nil
+}
+
+// startWait returns a wait that a held task has skipped in order to be prepared early, if it still applies; or nil.
+// Each held task skips the wait for a snapshot, and the standby of an operation skips all, as for its dependencies.
+func (s *service) startWait(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.volumeSnapshotWait(t); wait != nil {
-		if t.NodeId != "" { // otherwise placeOrWait or the scheduler decides its wait
-			s.setWaitOnce(t, wait)
-		}
-		return false
+		return wait
 	}
-	// Other tasks wait for their dependencies before they are placed. A standby was placed at once, so it waits here.
-	if t.Operation == "" || t.NodeId == "" {
-		return true
+	isPlacedStandby := t.Operation != "" && t.NodeId != ""
+	if !isPlacedStandby {
+		return nil
 	}
 	wait := s.waitFor(slot, t)
 	if wait != nil {
 		wait.Deadline = nil // the task was created long before it began to wait; its operation has a deadline
-		s.setWaitOnce(t, wait)
 	}
-	return wait == nil
+	return wait
 }
 
 // lacksOnlyRoom reports whether a task has been waiting for a node, and waits for nothing else. A task without a wait

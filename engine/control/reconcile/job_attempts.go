@@ -15,6 +15,7 @@ func (s *service) superviseAttempts(run *api.JobRun, slot *api.Slot, live []*api
 	if len(live) > 1 {
 		successor = last(live)
 	}
+	// Both calls may set a wait. If the first stops the task, the steps below only see that in the next plan.
 	s.leaveBrokenRuntime(slot, first)
 	s.explainBlockedByVolume(first)
 	if first.NodeId == "" {
@@ -68,24 +69,27 @@ func (s *service) createAttempt(run *api.JobRun, slot *api.Slot) {
 // leaveBrokenRuntime stops a job's task that hasn't started in time because its node's runtime is unusable. The next
 // attempt goes to another node, or waits for one.
 func (s *service) leaveBrokenRuntime(slot *api.Slot, t *api.Task) {
-	if !s.isUnobserved(t) && t.Status.GetHostFaultSince() == nil {
-		return
-	}
-	if s.isUnobserved(t) && s.mayHaveStarted(t) {
-		s.explainUnobserved(slot, t) // another attempt might do the work twice
-		return
-	}
-	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
-	isRuntimeUsable := spec.RuntimeError(s.node(t.NodeId), runtime) == ""
-	// The task stays if the node doesn't report its runtime as broken, or if no other node could run the slot. It only
-	// gets a wait if it is unobserved; other faults are in its agent's message.
-	if isRuntimeUsable || s.isTied(slot, t) {
-		s.explainUnobserved(slot, t)
+	if !s.mayLeaveRuntime(slot, t) {
+		s.explainUnobserved(slot, t) // other faults are in its agent's message
 		return
 	}
 	if why := s.whyStuck(t); why != nil {
 		s.stop(t, why)
 	}
+}
+
+// mayLeaveRuntime reports whether a broken runtime keeps a job's task from starting, and another node could run it.
+func (s *service) mayLeaveRuntime(slot *api.Slot, t *api.Task) bool {
+	if !s.isUnobserved(t) && t.Status.GetHostFaultSince() == nil {
+		return false // its agent reports no trouble
+	}
+	if s.isUnobserved(t) && s.mayHaveStarted(t) {
+		return false // another attempt might do the work twice
+	}
+	runtime := s.view.Version(s.svc.Id, t.Version).GetTask().GetRuntime()
+	// Only a runtime that the node reports as broken keeps the scheduler from choosing the same node again.
+	isBroken := spec.RuntimeError(s.node(t.NodeId), runtime) != ""
+	return isBroken && !s.isTied(slot, t)
 }
 
 // startedDespiteStop reports whether a task that leaveBrokenRuntime has stopped had started before its node heard of

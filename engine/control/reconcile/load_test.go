@@ -15,8 +15,8 @@ import (
 	"orch/engine/state"
 )
 
-// After each log entry, and however far the nodes lag, leaving out quiet slots doesn't change a plan.
-func TestQuietSlotsChangeNoPlan(t *testing.T) {
+// After each log entry, and however far the nodes lag, skipping slots doesn't change a plan.
+func TestSkippedSlotsChangeNoPlan(t *testing.T) {
 	text := func(p *reconcile.Plan) string { return fmt.Sprint(p.Changes, p.Place, p.Moves, p.Spare, p.Wake) }
 	rapid.Check(t, func(t *rapid.T) {
 		w, focus := simtest.New(), map[string]*reconcile.Focus{}
@@ -69,8 +69,8 @@ func TestOddNodeNames(t *testing.T) {
 	require.Len(t, w.State.View().TasksIn("s/web.a"), 1)
 }
 
-// A quiet task serves before the nodes have applied its epoch, so it doesn't keep a task of the former mode running.
-func TestQuietSlotInANewMode(t *testing.T) {
+// A skipped task serves before the nodes have applied its epoch, so it keeps no task of the former mode running.
+func TestSkippedSlotInANewMode(t *testing.T) {
 	w := simtest.New()
 	apply := func(mode string, replicas int32, constraints ...string) {
 		_, err := w.Apply(&api.StackSpec{

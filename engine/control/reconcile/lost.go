@@ -15,8 +15,12 @@ import (
 // task serves again and the successor is canceled. Tasks that can't run on another
 // node wait for their own, as do tasks that must not run twice (at_most_one.go).
 //
-// A task is unreachable once its node has been down for reschedule_after. The plan stores that as Task.unreachable,
-// which takes the task out of rotation.
+// A task goes through these stages:
+//
+//  1. It is unreachable once its node has been down for reschedule_after. The plan stores that as Task.unreachable,
+//     which takes the task out of rotation.
+//  2. It may then be given up (isLost), unless it must not run twice. That alone changes nothing.
+//  3. giveUpIfLost ends it. That waits for a successor, unless the task could never serve again (isLostForGood).
 
 // defaultReschedule is how long a node may be down before its tasks are replaced, unless their service sets
 // reschedule_after.
@@ -76,8 +80,7 @@ func (s *service) isLost(t *api.Task) bool {
 	return s.isUnreachable(t) && !s.mustEndFirst(t)
 }
 
-// giveUpIfLost marks a task as lost, if it is. Callers pass a task that is still wanted only if its node was
-// removed or its successor serves.
+// giveUpIfLost ends a task that its slot no longer needs, if no agent can confirm its stop.
 func (s *service) giveUpIfLost(t *api.Task) {
 	if !s.isLost(t) {
 		return
@@ -93,7 +96,7 @@ func (s *service) giveUpIfLost(t *api.Task) {
 // what ties the task to it.
 func (s *service) explainDownNode(slot *api.Slot, t *api.Task) {
 	n := s.node(t.NodeId)
-	unreachable := s.isUnreachable(t) // this also asks for a plan at the time when it will be unreachable
+	unreachable := s.isUnreachable(t)
 	if n.GetStatus() != api.NodeDown || !state.Wanted(t) {
 		return
 	}

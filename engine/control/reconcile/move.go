@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -42,7 +41,8 @@ const (
 )
 
 // AdmitMove returns why a task can't leave its node now. If it can, AdmitMove counts it against p.Spare where that
-// applies, and returns nil. whyNoNode is nil if the scheduler has found a node for the successor.
+// applies, and returns nil. Package control calls it after placement, so that a task with nowhere to go doesn't use up
+// the turn of one that can leave. whyNoNode is nil if the scheduler has found a node for the successor.
 func (p *Plan) AdmitMove(move *Move, whyNoNode *api.Phrase) *api.Phrase {
 	switch {
 	case whyNoNode != nil && move.IfNoNode == stayOnNode:
@@ -115,6 +115,7 @@ func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyStay *ap
 	if s.budget.stops > 0 {
 		return stopAsSpare, nil
 	}
+	// whyDrainCannotStop has agreed although no task can be spared: t doesn't serve, or is exempt from the bounds.
 	return stopWithStranded, nil
 }
 
@@ -127,49 +128,4 @@ func (s *service) whyNoSuccessor(slot *api.Slot, next *api.Task) *api.Phrase {
 		return phrase.SuccessorWaits(wait.ReasonPhrase)
 	}
 	return nil
-}
-
-// whyMisplaced returns why a task must leave its node, or nil.
-func (s *service) whyMisplaced(t *api.Task) *api.Phrase {
-	n := s.node(t.NodeId)
-	if n == nil {
-		return nil
-	}
-	if s.view.LastOperationRow(t.SlotId).Busy() {
-		return nil // the operation on its volumes decides where it runs
-	}
-	// A volume takes precedence over both a drain and an anchor.
-	if s.isDrained(n) && s.volumeBlockingDrain(t) == "" {
-		return phrase.NodeDrained(n.Name)
-	}
-	if why := s.whyApartFromAnchor(t); why != nil && s.tyingVolume(s.slot[t.SlotId], t) == nil {
-		return why
-	}
-	return s.whyUnfit(n)
-}
-
-// whyUnfit returns why no task of the service may run on a node, or nil. The node either fails a constraint, or has no
-// task of the service that a global one is near.
-func (s *service) whyUnfit(n *api.Node) *api.Phrase {
-	why, known := s.unfit[n.Id]
-	if !known {
-		if text := spec.FailedConstraint(s.svc.Spec, n); text != "" {
-			why = phrase.NodeFails(n.Name, text)
-		} else if s.isGlobalNear() && !s.hostsAnchor(n) {
-			why = phrase.NodeLacksAnchor(n.Name, s.svc.Spec.Placement.Near)
-		}
-		s.unfit[n.Id] = why
-	}
-	return why
-}
-
-// isDrained reports whether a drain makes the service's tasks leave a node.
-func (s *service) isDrained(n *api.Node) bool {
-	if n.Availability != api.NodeDrain {
-		return false
-	}
-	if s.isGlobalNear() && !n.DrainStops {
-		return !s.hostsAnchor(n) // its task stays for as long as the other service has tasks there
-	}
-	return true
 }

@@ -35,7 +35,7 @@ func (s *service) followOperation(slot *api.Slot) (done bool) {
 		s.halt(slot, row)
 		return true
 	}
-	// The standby skips the waits of an ordinary task, as it is only prepared for now. mayEndHold checks them later.
+	// The standby skips the waits of an ordinary task, as it is only prepared for now. startWait checks them later.
 	if s.needsStandby(slot, row) {
 		t := s.newTask(slot)
 		t.Hold = true

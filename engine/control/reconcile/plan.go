@@ -107,7 +107,7 @@ type service struct {
 	unfit        map[string]*api.Phrase        // whyUnfit, by node id
 	hosts        map[string]bool               // hostsAnchor, by node id
 	unmet        map[dependencyKey]*api.Phrase // whyUnmet
-	rivalsByRun  map[uint64][]*api.Task        // rival
+	rivals       lazy[[]*api.Task]             // rival
 	monitored    []string                      // isMonitored
 	turn         lazy[*api.Phrase]             // whyNotItsTurn
 	ledger       *place.Ledger                 // homeOf

@@ -1,8 +1,6 @@
 package reconcile
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -29,7 +27,8 @@ func (s *service) isSteady(slots []*api.Slot) bool {
 	return true
 }
 
-// planRebalancing plans the moves of tasks that should run on another node, at most one from each node.
+// planRebalancing offers the scheduler one marked task from each node. Only the first for which it finds a better node
+// moves (see Plan.Spare), and the node's other tasks would get the same response.
 func (s *service) planRebalancing(slots []*api.Slot) {
 	if s.svc.Spec.Mode != api.ModeReplicated {
 		return
@@ -73,17 +72,4 @@ func taskToRebalance(tasks []*api.Task) *api.Task {
 		return nil
 	}
 	return live
-}
-
-// newestCandidate returns the newest task of a slot that is wanted, up to date and on a suitable node, or nil. If that
-// is the very task which was asked to move, nothing has replaced it yet, and it stays (see mayStay). A task without a
-// node doesn't count: it is left over from a drain, and might only fit in the place of the task that serves.
-func (s *service) newestCandidate(slot *api.Slot) *api.Task {
-	for _, t := range slices.Backward(s.tasks[slot.Id]) {
-		isCandidate := state.Wanted(t) && matchesSlot(t, slot) && t.NodeId != ""
-		if isCandidate && s.whyMisplaced(t) == nil {
-			return t
-		}
-	}
-	return nil
 }

@@ -66,9 +66,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 			queued = append(queued, t)
 		}
 	}
-	// checkProgress has set r.Waits or r.Failure if a task that was asked earlier isn't done.
-	isBatchDone := r.Waits == "" && r.Failure == "" && len(r.next) == 0
-	if isBatchDone {
+	if r.isBatchDone() {
 		size, _ := spec.BatchSize(svc.Spec.Update.GetParallelism(), live) // it was validated
 		r.next = queued[:min(len(queued), max(size, 1))]
 	}
@@ -77,6 +75,9 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	}
 	return r
 }
+
+// isBatchDone reports whether all tasks that were asked so far have reloaded successfully, and none is about to be.
+func (r *Reload) isBatchDone() bool { return r.Waits == "" && r.Failure == "" && len(r.next) == 0 }
 
 // checkEnded blames a new revision for a task that has ended with it since the service was last changed.
 func (r *Reload) checkEnded(t *api.Task, svc *api.Service) {

@@ -12,12 +12,16 @@ import (
 func (s *service) wantedNumbers() []int {
 	have, ofSurge := s.usedNumbers()
 	want := int(state.Replicas(s.svc)) - s.skipped.count
-	if s.skipped.count > 0 { // slots are only skipped if the count is right, or grows without gaps
-		return s.appendNumbers(have, len(have)+s.skipped.count, want)
+	// A plan only skips slots if none is missing, or if the service grows and has the numbers 1 to n (replicatedScope).
+	// In the first case, nothing is appended.
+	if s.skipped.count > 0 {
+		highest := len(have) + s.skipped.count
+		return s.appendNumbers(have, highest, want)
 	}
 	if len(have) > want {
 		return s.scaleDown(have, want)
 	}
+	// fillGaps would lead to the same slots, but would list a million numbers after a typo in the count.
 	isGapless := len(have) == 0 || have[len(have)-1] == len(have)
 	if isGapless && len(ofSurge) == 0 {
 		return s.appendNumbers(have, len(have), want)

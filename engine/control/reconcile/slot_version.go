@@ -34,9 +34,14 @@ func (s *service) correctVersion(slot *api.Slot) *api.Slot {
 	if slot.Version != s.svc.Version && s.view.Settled(s.svc) {
 		return s.setVersion(slot, s.svc.Version) // a plan from before the release was applied after it
 	}
-	if r := s.view.Rollout(s.svc.RolloutId); slot.Version == "" && s.isHaltedAfterWake(r) {
-		// The rollout has woken the service, and now waits for an operator. Without a version, the slot would stay
-		// empty.
+	if slot.Version != "" {
+		return slot
+	}
+	// A rollout has woken the service (see isWokenBy), but was paused before it could update the slot. The service
+	// would stay down until an operator resumes it, so it gets the old version after all, if that has worked.
+	r := s.view.Rollout(s.svc.RolloutId)
+	isHaltedAfterWake := s.svc.Spec.Autoscale != nil && state.Halted(r)
+	if isHaltedAfterWake && r.From != nil && r.FromVersion == s.svc.StableVersion {
 		return s.setVersion(slot, r.FromVersion)
 	}
 	return slot
@@ -59,14 +64,4 @@ func (s *service) isWokenBy(r *api.Rollout) bool {
 	// A strategy of its own, a job or a snapshot would come before the replacement. That may take long or need a task
 	// that serves, so the slot then starts with the old version.
 	return rollout.OnlyReplacesSlots(r.Policy) && len(r.Policy.GetBefore()) == 0 && len(r.Policy.GetSnapshot()) == 0
-}
-
-// isHaltedAfterWake reports whether slots without a version get the old one after all, as their rollout, which may be
-// nil, waits for an operator.
-func (s *service) isHaltedAfterWake(r *api.Rollout) bool {
-	if s.svc.Spec.Autoscale == nil || !state.Halted(r) {
-		return false
-	}
-	// There has to be an old version, and it has to be the last one that has worked.
-	return r.From != nil && r.FromVersion == s.svc.StableVersion
 }

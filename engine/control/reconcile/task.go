@@ -23,9 +23,13 @@ func (s *service) createHeldTask(slot *api.Slot) {
 	}
 }
 
+// addTask adds a new task to the plan, and hands it to the scheduler unless it has to wait.
 func (s *service) addTask(slot *api.Slot, t *api.Task) {
 	s.Changes.Create = append(s.Changes.Create, t)
-	s.placeOrWait(slot, t)
+	t.Wait = s.placementWait(slot, t)
+	if t.Wait == nil {
+		s.Place = append(s.Place, t)
+	}
 }
 
 // nextTask returns the task that the slot would get now, or nil if it may have none.
@@ -52,18 +56,23 @@ func (s *service) newTask(slot *api.Slot) *api.Task {
 	return t
 }
 
-// placeOrWait hands a task without a node to the scheduler, or sets the reason why it waits.
+// placeOrWait hands a stored task without a node to the scheduler, or sets the reason why it waits.
 func (s *service) placeOrWait(slot *api.Slot, t *api.Task) {
-	wait := s.waitFor(slot, t)
-	// A rival overrides other reasons to wait. A held task is placed all the same, as it is only prepared for now.
-	if rival := s.rival(t); rival != nil && !t.Hold {
-		wait = s.endWait(rival)
-	}
-	if wait == nil {
+	if wait := s.placementWait(slot, t); wait != nil {
+		s.setWait(t, wait)
+	} else {
 		s.Place = append(s.Place, t)
-		return
 	}
-	s.setWait(t, wait)
+}
+
+// placementWait is like waitFor, but a rival overrides the other reasons.
+func (s *service) placementWait(slot *api.Slot, t *api.Task) *api.Wait {
+	wait := s.waitFor(slot, t) // even with a rival, as it notes when to plan again
+	// A held task is placed despite its rival, as it is only prepared for now.
+	if rival := s.rival(t); rival != nil && !t.Hold {
+		return s.endWait(rival)
+	}
+	return wait
 }
 
 func last(ts []*api.Task) *api.Task {

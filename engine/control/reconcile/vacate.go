@@ -55,7 +55,8 @@ func (s *service) mustVacateNow(slot *api.Slot) bool {
 		n := s.view.NodeNamed(state.SlotNode(slot))
 		return n == nil || !s.wantsSlotOn(n) // the node may not run the service any more
 	}
-	// An adopted twin is only vacated once it has stopped serving, or its slot has taken over (see standsIn).
+	// Both tests are about twins, such as web.2+. An adopted twin is only vacated once it has stopped serving, or
+	// its slot has taken over (see standsIn).
 	return s.mustReleaseData(slot) || s.isAdopted(slot)
 }
 

@@ -20,7 +20,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 		s.watchDeadline(row)
 		return s.commitWait(row)
 	}
-	// A held task is placed and prepared during a snapshot, and waits for it in mayEndHold.
+	// A held task is placed and prepared during a snapshot, and waits for it in startWait.
 	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold {
 		return wait
 	}
@@ -91,7 +91,7 @@ func (s *service) newWait(why *api.Phrase) *api.Wait {
 	return &api.Wait{ReasonPhrase: why, Since: stamp(s.now)}
 }
 
-// setWait sets the wait of a task. It keeps the start of the wait before it, and changes nothing if
+// setWait sets the wait of a stored task. It keeps the start of the wait before it, and changes nothing if
 // the reason and the deadline are the same.
 func (s *service) setWait(t *api.Task, wait *api.Wait) {
 	if old := t.Wait; old != nil {
@@ -99,12 +99,6 @@ func (s *service) setWait(t *api.Task, wait *api.Wait) {
 			return
 		}
 		wait.Since = old.Since
-	}
-	// A task that this plan creates has no row to change yet. Callers set its wait right after adding it, so it is the
-	// last in the list.
-	if t == last(s.Changes.Create) {
-		t.Wait = wait
-		return
 	}
 	s.change(&api.TaskChange{Id: t.Id, Wait: wait})
 }
