@@ -87,7 +87,7 @@ func (p *planner) claimData(pl placement, node string, hold *api.Phrase) verdict
 		inUse := phrase.VolumeInUse(writer.Task.Id, writer.Data)
 		// Holding a task only stops its predecessor in the same slot. So the task waits without a node if the writer is
 		// in another slot, as after a service was renamed. A job's task always waits, because the code that ends holds
-		// (converge in package reconcile) doesn't run for jobs.
+		// (advanceHeld in package reconcile) doesn't run for jobs.
 		isOfJob := t.Run > 0
 		if writer.Task.SlotId != t.SlotId || isOfJob {
 			return verdict{wait: inUse}

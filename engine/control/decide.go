@@ -67,7 +67,8 @@ func (p *planner) applyToNewTask(t *api.Task, v verdict) {
 	}
 }
 
-// applyToStoredTask adds a change to the plan, unless the task only goes on waiting for the same reason.
+// applyToStoredTask adds a change to the plan, unless the task only goes on waiting for the same reason. A hold is
+// always new, since a task that is held already gets no further one.
 func (p *planner) applyToStoredTask(pl servicePlan, t *api.Task, v verdict) {
 	if v.node != "" {
 		pl.change(&api.TaskChange{Id: t.Id, NodeId: v.node, Generations: v.generations, HoldPhrase: v.hold})
@@ -86,7 +87,9 @@ func (p *planner) decideMove(pl placement, d schedule.Decision) {
 		p.explainStay(pl, why)
 		return
 	}
-	if move.StopFirst { // a later pass creates and places the successor, once this task has ended
+	// A later pass creates and places the successor, once this task has ended. Only such a move can be admitted without
+	// a node, by a drain with --stop.
+	if move.StopFirst {
 		pl.change(&api.TaskChange{
 			Id: move.From.Id, Desired: api.TaskDesired_TASK_DESIRED_STOP, StopReasonPhrase: move.Why, ClearWait: true,
 		})

@@ -38,7 +38,9 @@ func TestAConvergedServiceHidesNoTask(t *testing.T) {
 			}
 			scale(3)
 			busy := map[string]uint32{"shop/web.2#1": 1, "shop/web.3#1": 1}
-			w.Followed = func() state.NodeProgress { return state.NodeProgress{Applied: math.MaxUint64, InFlight: busy} }
+			w.Followed = func() state.NodeProgress {
+				return state.NodeProgress{Applied: math.MaxUint64, InFlight: busy}
+			}
 			w.Committed = func(v state.View, _ []state.Delta) error {
 				s := status.Service(v, v.Service("shop/web"), w.Now)
 				require.False(t, s.Want == 0 && s.Converged && slices.ContainsFunc(v.TasksOf("shop/web"), state.Live))

@@ -34,9 +34,11 @@ type slotOperation struct {
 	row             *api.Volume // has the operation
 	hasPreparedTask bool        // the operation is in progress, and the task was created for it
 	// uncommittedSource is the id of the node that the slot was to leave, until the commit. After a failure, it stays
-	// set without a time limit.
+	// set until the next operation: the data is still there, so the tasks that were stopped must be able to start.
 	uncommittedSource string
 }
+
+func (op slotOperation) exists() bool { return op.row != nil }
 
 func (p *planner) operationOf(t *api.Task) slotOperation {
 	row := p.view.LastOperationRow(t.SlotId)

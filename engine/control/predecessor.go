@@ -23,7 +23,7 @@ func (p *planner) predecessorOf(pl servicePlan, t *api.Task, op slotOperation) s
 	case live.someAreStopping:
 		// While the old task of web.1 is stopping, the new task of web.2 waits, as it may fit into that room.
 		return schedule.Predecessor{}
-	case op.row != nil && state.IsStandby(old):
+	case op.exists() && state.IsStandby(old):
 		// The slot restarts during the move of its volume. Its standby only starts after t has stopped.
 		room = schedule.RoomFree
 	default:

@@ -139,7 +139,7 @@ func (v clusterAfterScaleDown) isGone(t *api.Task) bool {
 		return false
 	}
 	// A task in its default drain soon either ends or lingers. If it lingers, a later pass can end its drain. A task
-	// with a longer drain keeps its room until it has drained.
+	// whose playbook asks for a longer drain is never cut short, so it keeps its room until it has drained.
 	return t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain
 }
 
@@ -159,7 +159,7 @@ func (v clusterAfterScaleDown) LiveOf(service, node string) (n int) {
 
 func (v clusterAfterScaleDown) LiveByNode(service string) map[string]int {
 	live := v.loadedCluster.LiveByNode(service)
-	for _, t := range v.TasksOf(service) {
+	for _, t := range v.TasksOf(service) { // a plan skips no slot whose task is stopping
 		if v.isGone(t) { // only live replicas are scaled away, so it was counted
 			live[t.NodeId]--
 		}

@@ -21,13 +21,16 @@ func (p *planner) request(pl servicePlan, t *api.Task) (r schedule.Request, home
 		p.heedPreviousAttempt(&r)
 	}
 
+	// The first of these to tie the task to a node wins: its data, its anchor, and the source of an operation. Only
+	// the task that an operation has prepared goes to its target in any case.
 	home = p.homeOf(r)
 	if home != nil {
 		p.sendToData(&r, home)
 	}
-	if anchor := pl.plan.Near[t.SlotId]; anchor.Node != "" && !r.IsTied() { // data takes precedence over `near`
+	if anchor := pl.plan.Near[t.SlotId]; anchor.Node != "" && !r.IsTied() {
 		r.TieTo(anchor.Node, phrase.Quote(anchor.Slot))
 	}
+	// A service that wakes may return to its paused or drained node, unless --stop would have ended its task there.
 	sleptOn := p.nodeKeptDuringSleep(r)
 	if !r.IsTied() && !p.view.Node(sleptOn).GetDrainStops() {
 		r.FallbackNode = sleptOn
@@ -44,14 +47,15 @@ func (p *planner) acceptsInactivePin(r schedule.Request, op slotOperation, slept
 		return false
 	case p.view.Node(r.Pin).GetDrainStops() && !state.IsStandby(r.Task):
 		// A drain with --stop is meant to empty the node. But if db.1 crashes there before the drain could stop it, it
-		// restarts: the drain may have been waiting because the service can't spare it.
+		// restarts: the drain may have been waiting because the service can't spare it. A standby goes where its
+		// operation sends it.
 		return p.isRestartInPlace(r)
 	case op.hasPreparedTask:
 		return op.row.Operation.Target == op.row.Operation.Source // the data stays on its node
 	case r.Pin == op.uncommittedSource:
 		return true // a drain is the usual reason for a move, and the slot has to run until that succeeds
 	}
-	return r.IsTied() && r.Pin == sleptOn
+	return r.IsTied() && r.Pin == sleptOn // a task that has a choice gets that node as its FallbackNode instead
 }
 
 // stackOf returns the stack that declares a service. Consecutive requests mostly have the same one.

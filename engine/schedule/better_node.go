@@ -14,9 +14,8 @@ import (
 // the domains are compared first.
 
 // placeIfBetter decides a batch of requests whose tasks may leave the same node. Each gets the best node that
-// improves the balance, or none. The old node's counts stay as they are, because its tasks still run. That
-// doesn't move too many, as the control loop asks to move at most one task of a service from each node
-// (planRebalancing).
+// improves the balance, or none. The old node's counts stay as they are, because its tasks still run. That doesn't
+// move too many, as the control loop asks to move at most one task of a service from each node (planRebalancing).
 func (p *placer) placeIfBetter(requests []Request, out []Decision) {
 	first := requests[0]
 	from := p.node(first.RebalanceFrom)

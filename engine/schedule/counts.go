@@ -42,7 +42,8 @@ func newServiceCounts(liveByNode map[string]int, tasks []*api.Task) *serviceCoun
 }
 
 // countPinnedServices is a shortcut for services whose requests are all tied to nodes: they are only counted there. So
-// restarting one task of a global service doesn't read its counts on a thousand nodes.
+// restarting one task of a global service doesn't read its counts on a thousand nodes. The counts of the other
+// nodes are then meaningless, but no request considers those.
 func (p *placer) countPinnedServices(requests []Request) {
 	pins := map[string][]string{} // by service
 	hasChoice := map[string]bool{}
@@ -74,14 +75,16 @@ func (p *placer) uncountReplacedSlots(requests []Request) {
 		}
 		counts := p.countsOf(r.Service.Id)
 		old := counts.newest[r.Task.SlotId]
-		if old != nil && old.Id != r.Task.Id && p.node(old.NodeId) != nil {
+		isReplaced := old != nil && old.Id != r.Task.Id // a stored task without a node is itself the newest
+		if isReplaced && p.node(old.NodeId) != nil {
 			counts.slots[old.NodeId]--
 			delete(counts.newest, r.Task.SlotId) // so that a second request for the slot doesn't subtract it again
 		}
 	}
 }
 
-// changeCounts adds n tasks of a service, each with its slot, to all counts of a node.
+// changeCounts adds n tasks of a service, each with its slot, to all counts of a node. That includes the copies
+// that prepare has left on c, which the filters and the score read.
 func (p *placer) changeCounts(c *candidate, service string, n int) {
 	counts := p.countsOf(service)
 	counts.tasks[c.Id] += n

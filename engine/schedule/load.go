@@ -29,7 +29,7 @@ type Cluster interface {
 // candidate is a node with its load.
 type candidate struct {
 	*api.Node
-	index     int  // its position in nodeSet.all
+	index     int  // its position in the result of nodeSet.all, which sets it
 	heapIndex int  // its position in nodeSet.byLoad
 	alone     bool // it is the cluster's only node
 	tasks     int  // the live tasks of all services
@@ -109,7 +109,7 @@ func (p *placer) addTask(c *candidate, service, task string, s *api.TaskSpec) {
 	c.reserve(task, s)
 }
 
-// removeTask is the opposite of addTask.
+// removeTask is the opposite of addTask. For both, c must have been prepared for a request of the task's service.
 func (p *placer) removeTask(c *candidate, t *api.Task, s *api.TaskSpec) {
 	p.changeCounts(c, t.ServiceId, -1)
 	cpus, memory := spec.Reserved(s)

@@ -48,7 +48,8 @@ func (p *placer) placeMatching(requests []Request, out []Decision, matches func(
 	}
 }
 
-// tryLastResorts tries a refused request on its fallback node, and then in the room of its predecessor.
+// tryLastResorts tries a refused request on its fallback node, and then in the room of its predecessor. If both
+// fail, it keeps the first refusal, which is the one that operators can act on.
 func (p *placer) tryLastResorts(r Request, refusal *api.Phrase) Decision {
 	if r.FallbackNode != "" && !p.isGroupElsewhere(r.Together, r.FallbackNode) {
 		onFallback := r

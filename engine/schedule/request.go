@@ -120,7 +120,7 @@ func canShareBatch(a, b Request) bool {
 	if a.Predecessor.Room == RoomFree || b.Predecessor.Room == RoomFree {
 		return false // each gets the room of another task
 	}
-	// The spec and the networks follow from the version.
+	// The spec and the networks follow from the version. The last resorts are tried for each request separately.
 	return a.goesFirst() == b.goesFirst() &&
 		a.Service.Id == b.Service.Id &&
 		a.Task.Version == b.Task.Version &&
