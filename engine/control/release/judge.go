@@ -13,9 +13,8 @@ import (
 // that comes with the new state is the failure of a failed step, a note on a step that is done, or the trouble of a
 // step that stays begun and may still recover (see isFailing).
 
-// judgeSteps updates the steps that have begun. It only judges those that are
-// failing, or whose services may have changed. A failing step needs a fresh verdict, because failHopelessSteps may give
-// it up in this plan.
+// judgeSteps updates the steps that have begun. It only judges those that are failing, or whose services may have
+// changed. A failing step needs a fresh verdict, because failHopelessSteps may give it up in this plan.
 func (p *plan) judgeSteps(changed []string) {
 	hasChanged := make(map[string]bool, len(changed))
 	for _, name := range changed {
@@ -107,17 +106,17 @@ func (p *plan) judgeSucceeded(ro *api.Rollout) (string, *api.Phrase) {
 // judgeByStatus is judge for a step without a rollout, such as one that scales a service or runs a job.
 func (p *plan) judgeByStatus(s *api.ReleaseStep, svc *api.Service) (state string, why *api.Phrase) {
 	current := status.Progress(p.view, svc, p.now)
-	// current.State is what operators see, whereas current.Failed says that the failure counts against a release. It
-	// doesn't for a job whose version a rollback has set, which svc.Tolerated marks.
-	hasToleratedFailure := svc.Tolerated && current.State == api.ServiceFailed
-	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasToleratedFailure)
+	// Suppose that a rollback has returned a migration to its old version, which fails on the newer schema. The status
+	// excuses such a job: it shows as failed, but has Converged set instead of Failed.
+	isExcused := svc.Tolerated
+	hasExcusedFailure := isExcused && current.State == api.ServiceFailed
+	hasJobFailed := svc.Spec.Mode == api.ModeJob && (current.Failed || hasExcusedFailure)
 	switch {
 	case hasJobFailed && p.isOperatorRollback(s.Service):
 		// An operator's rollback goes on without the job, and only notes its failure.
 		return api.StepDone, phrase.ToleratedInRollback(phrase.NamedJobFailed(s.Service, phrase.Quote(current.Reason)))
-	case hasJobFailed && svc.Tolerated:
-		// The mark stays until the job's version changes. If a later release runs that version, its failure counts.
-		// This comes before Converged, which is set for such a job.
+	case hasJobFailed && isExcused:
+		// The job stays excused until its version changes. But if a later release runs it, its failure counts.
 		return api.StepFailed, phrase.Quote(current.Reason)
 	case current.MonitoredUntil != nil:
 		// The tasks are ready, but have to stay so for the `monitor` of the service's update policy.

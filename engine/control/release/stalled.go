@@ -60,17 +60,17 @@ func isBlocked(r *api.Release, s *api.ReleaseStep) bool {
 // isStalled reports whether the step of a service fails, or waits for one that does. The recursion ends because
 // validation refuses cycles of dependencies.
 func isStalled(r *api.Release, service string) bool {
-	switch s := state.Step(r, service); {
+	s := state.Step(r, service)
+	isOperatorRollback := state.PaceOf(r, service) != ""
+	switch {
 	case s == nil:
-		return false
+		return false // the release doesn't change it
 	case s.State == stepPending:
 		return slices.ContainsFunc(s.After, func(on string) bool {
 			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
 		})
-	case state.PaceOf(r, service) != "" && s.Action == api.ActionRollout:
-		// A pace marks an operator's rollback, as in plan.isOperatorRollback. If its rollout fails, the version that
-		// ran before serves again. A step without a rollout, such as one that creates the service, is judged as usual.
-		return false
+	case isOperatorRollback && s.Action == api.ActionRollout:
+		return false // even if its rollout fails, the version that ran before serves its dependents again
 	case s.State == api.StepBegun:
 		return isFailing(s) || isBlocked(r, s)
 	default:

@@ -25,8 +25,8 @@ func (s *step) begin(op *api.Op) {
 	case api.OpRun, api.OpCheck, api.OpSnapshot:
 		// These change nothing when they begin: evaluate carries them out.
 	case api.OpBegin:
-		// A rollback starts with its own "begin". When a failed rollback is resumed, its own failure is dropped from
-		// the reason, and only its cause remains. Any other reason is left as it is.
+		// If an operator resumes a rollback that has failed, it begins again. Its reason then shrinks from "the
+		// rollback failed, and was started because web.1 crashed" to "web.1 crashed". Other reasons stay.
 		if cause := s.rollbackCause(); !phrase.Same(cause, phrase.ReasonOf(s.rollout)) {
 			s.out.ReasonPhrase = cause
 		}
@@ -61,7 +61,7 @@ func (s *step) begin(op *api.Op) {
 			s.out.Outcome = api.OutcomeRolledBack
 		}
 	case api.OpFail:
-		s.markDone(op)
+		s.markDone(op) // the op itself succeeds, by failing the rollout
 		s.fail(op)
 	default:
 		s.stopForOperator(phrase.UnknownOp(op.Kind))

@@ -30,7 +30,7 @@ func IsConfirmation(op *api.Op) bool {
 func (s *step) confirmTime() *durationpb.Duration {
 	longest := maxConfirmTime
 	// After an abandoned rollback, the target has already run with this data, so the short time is enough.
-	if s.hasData() && !hasAbandonedRollback(s.rollout) {
+	if s.isStateful() && !hasAbandonedRollback(s.rollout) {
 		longest = maxConfirmTimeWithData
 	}
 	return durationpb.New(min(s.targetSpec().GetUpdate().GetMonitor().AsDuration(), longest))

@@ -19,7 +19,7 @@ import (
 // failedSlots returns the ids of the slots that earlier waits have counted as failed.
 func (s *step) failedSlots() []string { return s.rollout.FailedTasks }
 
-// countFailures adds the slots that have failed in an op to those, each once.
+// countFailures adds the slots that have failed in an op to failedSlots, each once.
 func (s *step) countFailures(op *api.Op) {
 	all := slices.Clone(s.failedSlots())
 	for _, slot := range op.Failed {
@@ -70,6 +70,15 @@ func (s *step) fail(op *api.Op) {
 		s.out.ReasonPhrase = phrase.ServiceKept(s.svc.Name, why, s.rollbackCause())
 	case r.Phase == api.PhaseRollback || hasAbandonedRollback(r):
 		s.failRollback(op)
+	default:
+		s.failForward(op)
+	}
+}
+
+// failForward handles the first failure of a rollout, which may be an update or an operator's rollback.
+func (s *step) failForward(op *api.Op) {
+	r := s.rollout
+	switch {
 	// The slots stay as they are. The outcome is the same as for other failures, but the release tolerates this one:
 	// hasFailedWithContinue in package release reads the policy of the last op.
 	case op.Policy == api.OnFailureContinue:

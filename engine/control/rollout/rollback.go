@@ -96,6 +96,8 @@ func (s *step) confirmRollback(done []*api.Op, policy *api.RolloutPolicy) *api.O
 	if op == nil {
 		return nil // it is in the journal already, or there are no slots or no `monitor` time
 	}
+	// A rollout that has abandoned its rollback has no further fallback, but its version is about to become the stable
+	// one, so it is confirmed too.
 	if !hasAbandonedRollback(s.rollout) && !s.hasFallback() {
 		return nil // this is an automatic rollback with no other version to turn to
 	}

@@ -16,8 +16,8 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 		Parallelism: declared.Parallelism, Delay: declared.Delay, Monitor: declared.Monitor,
 		Order: cmp.Or(declared.Order, api.OrderStartFirst), OnFailure: cmp.Or(declared.OnFailure, api.OnFailurePause),
 	}
-	// With OverlapIfUnwritten, a release chooses start-first as long as no task has written to its Compose folders. The
-	// old spec has that choice from its own release, and it may be outdated, so the newer spec's order applies.
+	// Suppose that v1 from a Compose file got start-first only because no task had written to its folder yet
+	// (OverlapIfUnwritten). If one has since, two tasks must no longer overlap, which only the order of v2 reflects.
 	if declared.OverlapIfUnwritten && s.rollout.Phase == api.PhaseRollback {
 		p.Order = cmp.Or(s.rollout.To.GetUpdate().GetOrder(), api.OrderStopFirst)
 	}
@@ -31,7 +31,7 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 		return p
 	}
 	// A version that refuses the data must not take all replicas down, so each batch is monitored for a minimum time.
-	if s.hasFallback() && s.hasData() && p.Order == api.OrderStopFirst {
+	if s.hasFallback() && s.isStateful() && p.Order == api.OrderStopFirst {
 		if minimum := s.confirmTime(); p.Monitor.AsDuration() < minimum.AsDuration() {
 			p.Monitor = minimum
 		}
@@ -43,20 +43,23 @@ func (s *step) rollbackPolicy() *api.RolloutPolicy {
 // a database has converted its files, so v1 can't start any more, and the service returns to v2.
 func (s *step) hasFallback() bool {
 	r := s.rollout
+	if hasAbandonedRollback(r) && r.Phase != api.PhaseRollback {
+		return false // it is on its way to the fallback already
+	}
 	if r.Phase != api.PhaseRollback {
-		return !hasAbandonedRollback(r) // an operator's rollback does, but a rollout falls back at most once
+		return true // an operator's rollback can always return to what ran before
 	}
 	// An automatic rollback does only if the new version has worked, and may have converted the service's data
 	// [rollback_keeps_a_database]. HasRun says that it served in all slots before the rollback.
-	if !r.HasRun || !s.hasData() || r.FromVersion == r.ToVersion {
+	if !r.HasRun || !s.isStateful() || r.FromVersion == r.ToVersion {
 		return false
 	}
 	// While a task's node is unreachable, no version is to blame for the failure.
 	return !slices.ContainsFunc(s.view.TasksOf(s.svc.Id), isCutOff)
 }
 
-// hasData reports whether ToVersion has an exclusive resource, such as a volume, or writes to a shared mount.
-func (s *step) hasData() bool {
+// isStateful reports whether ToVersion has an exclusive resource, such as a volume, or writes to a shared mount.
+func (s *step) isStateful() bool {
 	task := s.rollout.To.GetTask()
 	return spec.WhyExclusive(task) != "" ||
 		slices.ContainsFunc(task.GetMounts(), func(m *api.Mount) bool { return m.Shared && !m.ReadOnly })

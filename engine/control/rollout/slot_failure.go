@@ -15,7 +15,8 @@ func (s *step) failureWindows(op *api.Op) map[string]time.Time {
 	if IsConfirmation(op) { // it covers the tasks that haven't run for its duration yet
 		return withDefault(map[string]time.Time{}, op.Slots, op.BegunAt.AsTime().Add(-op.Duration.AsDuration()))
 	}
-	// In a slot that was awaited before, a failure that an earlier batch has tolerated doesn't count again.
+	// For a slot that was awaited before, the window starts with the latest batch. So after "replace A, wait for A,
+	// replace B", a wait for both doesn't count a failure again that the first wait has tolerated.
 	return withDefault(s.unawaitedStarts(op), op.Slots, s.lastStartBefore(op))
 }
 

@@ -8,13 +8,13 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// Suppose that an operator rolls web back while node a is down, and web.1 can only run there. The
-// rollback gives web.1 its version, but doesn't wait for it. A slot that has merely lost its room during the rollback
-// isn't stranded, and is waited for.
+// Suppose that an operator rolls web back while node a is down, and web.1 can only run there. The rollback gives web.1
+// its version, but doesn't wait for it. A slot that has merely lost its room during the rollback isn't stranded, and
+// is waited for.
 
-// isStranded reports whether an operator's rollback skips a slot: its node is cut off, or it had nowhere to run when
-// the rollback began and still hasn't. Waiting for it would keep the bad version in all other slots. t is its task of
-// the target version, or nil.
+// isStranded reports whether an operator's rollback skips a slot: its node is cut off, or it has no node to
+// return to and finds no other. Waiting for it would keep the bad version in all other slots. t is its task of the
+// target version, or nil.
 func (s *step) isStranded(slot string, t *api.Task) bool {
 	if !IsRevert(s.rollout) {
 		return false
@@ -60,7 +60,7 @@ func (s *step) isFormerNodeGone(slot string) bool {
 // isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,
 // because only a start shows whether the old version takes that data.
 func (s *step) isDataOutOfReach() bool {
-	if !s.hasData() {
+	if !s.isStateful() {
 		return false
 	}
 	for _, slot := range s.regularSlots() {

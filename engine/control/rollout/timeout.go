@@ -62,9 +62,8 @@ func (s *step) timeoutStart(t *api.Task, waitsSince time.Time) time.Time {
 	isAssigned := status.GetState() == api.TaskState_TASK_STATE_ASSIGNED
 	switch {
 	case IsRevert(s.rollout) && isAssigned && status.StateSince.AsTime().After(waitsSince):
-		// The task may have waited for a dependency until then, which only suspends the timeout in an operator's
-		// rollback. Later states don't need this: the timeout is suspended again until the task is prepared, and then
-		// one of the next cases applies.
+		// The task has just got its node, perhaps after ten minutes of waiting for a dependency, which suspends the
+		// timeout of a revert. It must not be overdue the moment that this wait ends.
 		return status.StateSince.AsTime()
 	case status.GetStartedAt() != nil:
 		return span.Later(waitsSince, status.StartedAt.AsTime())
@@ -81,7 +80,6 @@ func (s *step) isTimeoutSuspended(t *api.Task) bool {
 		return true
 	}
 	status := t.GetStatus()
-	// How long a pull takes says nothing about the version.
-	isPullingImage := status.GetState() == api.TaskState_TASK_STATE_PREPARING && status.PreparedAt == nil
-	return isPullingImage
+	// The task is still pulling its image. How long that takes says nothing about the version.
+	return status.GetState() == api.TaskState_TASK_STATE_PREPARING && status.PreparedAt == nil
 }

@@ -45,20 +45,34 @@ func (s *step) watch(op *api.Op) (wake time.Time) {
 		return time.Time{}
 	}
 	op.Samples = []*api.Sample{sample}
-	// So far, Ok only says that the requests could be counted. If they still can't after the overtime, the watch fails.
-	isCounted := sample.Ok
+	if sample.Ok {
+		s.judgeCount(op, sample)
+	} else {
+		s.retryCount(op, sample.Reason)
+	}
+	return time.Time{}
+}
+
+// judgeCount ends a watch if its newest count decides it, and otherwise stores that count.
+func (s *step) judgeCount(op *api.Op, sample *api.Sample) {
 	switch {
-	case !isCounted && s.isOvertimeOver(op):
-		s.failOpenOp(op, sample.Reason)
-	case isCounted && doubt(op, sample) >= conclusive:
+	case doubt(op, sample) >= conclusive:
 		sample.Ok, sample.Reason = false, comparison(sample)
 		s.failOpenOp(op, sample.Reason)
-	case isCounted && s.isGoodEnough(op, sample):
+	case s.isGoodEnough(op, sample):
 		s.passOpenOp(op, sample.Reason)
 	default:
 		s.out.Update = op
 	}
-	return time.Time{}
+}
+
+// retryCount keeps a watch open whose requests couldn't be counted, until its overtime is over.
+func (s *step) retryCount(op *api.Op, why string) {
+	if s.isOvertimeOver(op) {
+		s.failOpenOp(op, why)
+	} else {
+		s.out.Update = op
+	}
 }
 
 // nextCountAt returns when a watch counts again. Each count is an entry in the log, so the interval grows with the age
