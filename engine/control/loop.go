@@ -66,8 +66,9 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		for _, id := range calls.takeAnswered() {
 			dirty.due[id] = true
 		}
-		hasIdled := news.Expired && len(dirty.dueAt) == 0 // no service was waiting for a time, so it was idleTimeout
-		if news.Missed || hasIdled {                      // with Missed, news.Changes is incomplete
+		// If no service was due at the end of the wait, it was idleTimeout that ended it.
+		hasIdled := news.Expired && !wait.Until.Equal(dirty.Next())
+		if news.Missed || hasIdled {
 			dirty.markAll(v)
 		}
 		dirty.Changed(v, news.Changes)
