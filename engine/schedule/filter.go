@@ -25,11 +25,7 @@ func filtersFor(r Request) []filter { return append(fixedFilters(r), roomFilters
 // fixedFilters returns the filters whose result doesn't depend on other tasks. A node is reported with the first filter
 // that it fails, so their order decides what operators read.
 func fixedFilters(r Request) []filter {
-	filters := []filter{available}
-	if r.AcceptsInactive {
-		filters[0] = isUp
-	}
-	filters = append(filters, runtimeFilter(r.Spec.GetRuntime()), agentFilter(r))
+	filters := []filter{availabilityFilter(r), runtimeFilter(r.Spec.GetRuntime()), agentFilter(r)}
 	if len(spec.StoredImages(r.Spec)) > 0 {
 		filters = append(filters, platformFilter(r.Spec))
 	}
@@ -85,6 +81,20 @@ func MayBeBooting(n *api.Node, r Request) bool {
 		filters = append(filters, planeFilter)
 	}
 	return firstRefusal(filters, &candidate{Node: n}) != nil
+}
+
+// availabilityFilter rejects the nodes that are down, drained or paused, except for a pinned node that may be inactive.
+func availabilityFilter(r Request) filter {
+	if !r.AcceptsInactive {
+		return available
+	}
+	pin := r.Pin
+	return func(c *candidate) *api.Phrase {
+		if c.Id == pin {
+			return isUp(c)
+		}
+		return available(c)
+	}
 }
 
 func isUp(c *candidate) *api.Phrase {

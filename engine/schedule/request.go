@@ -22,7 +22,7 @@ type Request struct {
 	PinWhy *api.Phrase
 	// PinIsOptional allows any other node if Pin can't run the task, as when the volume there has no data yet.
 	PinIsOptional bool
-	// AcceptsInactive lets the task use a node that is drained or paused. It is only set together with Pin.
+	// AcceptsInactive lets the task use Pin even if that node is drained or paused.
 	AcceptsInactive bool
 	// FallbackNode is the id of a node that is accepted even if it is drained or paused, but only if no other one fits.
 	FallbackNode string
