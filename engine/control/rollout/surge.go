@@ -45,8 +45,8 @@ func (s *step) resizeSurge(op *api.Op) {
 	keys := s.freeKeys(missing)
 	// Numbers never run out, so this only happens with twins or a global service.
 	if len(keys) < missing {
-		hasEnoughNodes := s.svc.Spec.Mode == api.ModeGlobal && want <= len(s.regularSlots())
-		if hasEnoughNodes || s.usesTwins() {
+		// whySurgeIsRefused has checked that there are enough slots for twins.
+		if s.usesTwins() || want <= s.countNodesFor(op.Group) {
 			return // stopping tasks still occupy the slots, so the op stays open
 		}
 		s.refuse(op, fmt.Sprintf("there are only %d nodes for it, not %d", len(keys)+len(existing), want))
@@ -62,6 +62,15 @@ func (s *step) resizeSurge(op *api.Op) {
 		s.out.Slots = append(s.out.Slots, slot)
 	}
 	s.markDone(op)
+}
+
+// countNodesFor returns on how many nodes a surge of a global service could run. A node has room for only one surge.
+func (s *step) countNodesFor(group string) int {
+	hasOtherSurge := map[string]bool{} // by node name
+	for _, slot := range s.surgeSlots() {
+		hasOtherSurge[state.SlotNode(slot)] = slot.Group != group
+	}
+	return len(filter(s.regularSlots(), func(slot *api.Slot) bool { return !hasOtherSurge[state.SlotNode(slot)] }))
 }
 
 // whySurgeIsRefused returns why the rollout's surges may not have this many tasks in total, or "".
