@@ -42,3 +42,26 @@ func TestRebalanceKeepsMinAvailable(t *testing.T) {
 	apply("1")
 	require.False(t, state.Serving(w.State.View().Task(task)), w.Show())
 }
+
+// A move that starts its new task first waits while a task that was scaled away uses up max_surge.
+func TestRebalanceKeepsMaxSurge(t *testing.T) {
+	w := simtest.New()
+	scale := func(replicas int32) {
+		svc := mounting("web", replicas)
+		svc.Update = &api.RolloutPolicy{Order: api.OrderStartFirst, MaxSurge: "1"}
+		_, err := w.Apply(stackWith(svc), "run")
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(time.Minute))
+	}
+	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
+	scale(4)
+	require.NoError(t, w.NodeUp(&api.Node{Id: "b"}))
+	_, err := w.Rebalance()
+	require.NoError(t, err)
+	w.Committed = func(v state.View, _ []state.Delta) error {
+		require.LessOrEqual(t, v.LiveOn("a")+v.LiveOn("b"), 4)
+		return nil
+	}
+	scale(3)
+	require.Equal(t, 1, w.State.View().LiveOn("b"))
+}

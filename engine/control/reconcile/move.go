@@ -77,7 +77,7 @@ func (s *service) planMoves(slots []*api.Slot) {
 	}
 	isMarked := func(t *api.Task) bool { return state.ShouldMove(t) && state.Live(t) }
 	if slices.ContainsFunc(s.Tasks, isMarked) && s.isSteady(slots) && s.view.Settled(s.svc) {
-		s.Spare = 1 // one at a time; planRebalancing checks min_available for the tasks that stop first
+		s.Spare = 1 // one at a time; planRebalancing checks the bounds
 		s.planRebalancing(slots)
 	}
 }

@@ -47,6 +47,9 @@ func (s *service) planRebalancing(slots []*api.Slot) {
 		if stopFirst && !s.canSpare(from) {
 			continue // the mark stays until min_available lets the task stop
 		}
+		if !stopFirst && s.budget.extraTasks <= 0 {
+			continue // likewise for max_surge, which tasks that were just scaled away may use up
+		}
 		hasMove[from.NodeId] = true
 		s.Moves = append(s.Moves, Move{
 			From: from, Next: next, Why: phrase.Of(from.Move, from.MovePhrase),
