@@ -83,9 +83,7 @@ func UnneededRecords(c *api.Certificate) []*api.DnsRecord {
 
 // mayWithdrawElseWake reports whether a name has an unneeded TXT record whose removal isn't waiting for a retry.
 func (p *planner) mayWithdrawElseWake(c *api.Certificate) bool {
-	return slices.ContainsFunc(UnneededRecords(c), func(r *api.DnsRecord) bool {
-		return p.hasPassedElseWake(r.Failure.GetRetryAt())
-	})
+	return slices.ContainsFunc(UnneededRecords(c), func(r *api.DnsRecord) bool { return p.mayRetryElseWake(r.Failure) })
 }
 
 // Published returns the row of a name after the record of its order was created.

@@ -47,6 +47,10 @@ func TestNextByDNS(t *testing.T) {
 			stuck(c)
 			c.UnusedSince = at(0)
 		})},
+		"not removed while the clock was ahead": {want: "withdraw *.shop.test", rows: row(func(c *api.Certificate) {
+			ended(c)
+			c.Records[0].Failure = &api.CertificateFailure{At: at(48 * time.Hour), RetryAt: at(49 * time.Hour)}
+		})},
 		"unused, removed": {unused: true, want: "remove *.shop.test",
 			rows: row(func(c *api.Certificate) { c.Order, c.Records, c.UnusedSince = nil, nil, at(0) })},
 	} {
