@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // Statuses returns the states of the certificates of all host names.
@@ -40,7 +41,7 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 		s.Digest = sum[:]
 	}
 	needsCertificate := !isIssued(c) || !c.RenewsAt.AsTime().After(now)
-	last, retryAt := lastFailure(v, c, issuerIDs)
+	last := lastFailure(v, c, issuerIDs)
 	o := c.GetOrder()
 	// A failure is only shown until the next order is placed.
 	isFailing := last != nil && (o == nil || last.At.AsTime().After(o.CreatedAt.AsTime()))
@@ -51,8 +52,8 @@ func status(v state.View, name, source string, now time.Time) *api.CertificateSt
 	case isFailing:
 		s.State = api.CertificateFailing
 		s.Reason = fmt.Sprintf("%s: %s", CA(last.Issuer), last.Reason)
-		if retryAt.AsTime().After(now) {
-			s.RetryAt = retryAt
+		if retryAt := nextAttempt(v, c, issuerIDs, now); retryAt.After(now) {
+			s.RetryAt = timestamppb.New(retryAt)
 		}
 	case isIssued(c) && c.ExpiresAt.AsTime().After(now):
 		s.State = api.CertificateValid
@@ -82,34 +83,41 @@ func orderText(name string, o *api.CertificateOrder) string {
 	}
 }
 
-// lastFailure returns the last failure on the way to a certificate, and the time of the next attempt; unset: now.
-func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (
-	last *api.CertificateFailure, retryAt *timestamppb.Timestamp,
-) {
-	mayRetryNow := false
+// failuresWith returns the failures that delay a name's next attempt with an issuer: the failed registration of the
+// account, and the name's own. c may be nil.
+func failuresWith(v state.View, c *api.Certificate, issuer string) (all []*api.CertificateFailure) {
+	// With an account, only a change of its contact has failed, which delays no order.
+	if i := v.Issuer(issuer); i.GetAccount() == "" && i.GetFailure() != nil {
+		all = append(all, i.Failure)
+	}
+	if f := failureWith(c, issuer); f != nil {
+		all = append(all, f)
+	}
+	return all
+}
+
+// lastFailure returns the newest failure on the way to a certificate, or nil.
+func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (last *api.CertificateFailure) {
 	for _, id := range issuerIDs {
-		i := v.Issuer(id)
-		f := failureWith(c, id)
-		if i.GetAccount() == "" && i.GetFailure() != nil {
-			f = i.Failure // the registration has failed
-		}
-		if f.GetRetryAt() == nil { // the issuer hasn't failed, or an operator has asked for a retry
-			mayRetryNow = true
-		}
-		if f == nil {
-			continue
-		}
-		if last == nil || f.At.AsTime().After(last.At.AsTime()) {
-			last = f
-		}
-		if retryAt == nil || f.RetryAt.AsTime().Before(retryAt.AsTime()) {
-			retryAt = f.RetryAt
+		for _, f := range failuresWith(v, c, id) {
+			if last == nil || f.At.AsTime().After(last.At.AsTime()) {
+				last = f
+			}
 		}
 	}
-	if mayRetryNow {
-		retryAt = nil
+	return last
+}
+
+// nextAttempt returns when the first of the issuers may be asked again, or now if one may be asked already.
+func nextAttempt(v state.View, c *api.Certificate, issuerIDs []string, now time.Time) (earliest time.Time) {
+	for _, id := range issuerIDs {
+		pausedUntil := now
+		for _, f := range failuresWith(v, c, id) {
+			pausedUntil = span.Later(pausedUntil, f.RetryAt.AsTime()) // unset after `orch route retry`
+		}
+		earliest = span.Earlier(earliest, pausedUntil)
 	}
-	return last, retryAt
+	return earliest
 }
 
 // CA returns the name of an issuer for people: the host of its directory.
