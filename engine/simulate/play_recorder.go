@@ -27,6 +27,7 @@ type recorder struct {
 // ServicePlayed.Unavailable counts what is missing below it, and Surge what runs above it.
 type expectedReplicas struct {
 	min, max         int
+	slotsBefore      []string // the regular ones when the release began
 	isInBothReleases bool
 }
 
@@ -42,21 +43,31 @@ func newRecorder(p *Play, w *World) *recorder {
 	}
 	for _, s := range []*api.StackSpec{p.Before.Spec, p.After.Spec} {
 		for _, svc := range s.Services {
+			id := spec.ServiceID(s.Name, svc.Name)
 			n := int(svc.Replicas)
 			// With autoscale, the count is in the service's row and not in its spec.
-			if row := w.State.View().Service(spec.ServiceID(s.Name, svc.Name)); row != nil && svc.Autoscale != nil {
+			if row := w.State.View().Service(id); row != nil && svc.Autoscale != nil {
 				n = int(state.Replicas(row))
 			}
 			if before := r.expected[svc.Name]; before != nil {
 				before.include(n)
 				before.isInBothReleases = true
 			} else {
-				r.expected[svc.Name] = &expectedReplicas{min: n, max: n}
+				r.expected[svc.Name] = &expectedReplicas{min: n, max: n, slotsBefore: regularSlots(w.State.View(), id)}
 				r.result.Services[svc.Name] = &ServicePlayed{}
 			}
 		}
 	}
 	return r
+}
+
+func regularSlots(v state.View, service string) (ids []string) {
+	for _, slot := range v.SlotsOf(service) {
+		if state.IsRegular(slot) {
+			ids = append(ids, slot.Id)
+		}
+	}
+	return ids
 }
 
 // note records one entry that was committed.
@@ -107,22 +118,38 @@ func (r *recorder) addNotifications(v state.View, d state.Delta) {
 
 // updatePeaks raises Unavailable and Surge to their current values.
 func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service, expected *expectedReplicas) {
-	declared := map[string]bool{} // ids of slots
-	for _, slot := range v.SlotsOf(svc.Id) {
-		if state.IsRegular(slot) {
-			declared[slot.Id] = true
-		}
-	}
 	if svc.Spec.Autoscale != nil { // scaling is neither an outage nor a surge
 		expected.include(int(state.Replicas(svc)))
 	}
-	needed, allowed := expected.min, expected.max
-	// A global service declares no count: it has a slot on each node that fits.
-	if svc.Spec.Mode == api.ModeGlobal {
-		needed, allowed = len(declared), len(declared)
+	runningTasks, serving := tasksOnUpNodes(v, svc)
+	unavailable := expected.min - len(serving)
+	allowed := expected.max
+	if svc.Spec.Mode == api.ModeGlobal { // it declares no count: it has a slot on each node that fits
+		unavailable = unavailableOfGlobal(v, svc, expected.slotsBefore, serving)
+		allowed = v.CountRegular(svc.Id)
 	}
+	if expected.isInBothReleases { // a service that is new or removed is never unavailable
+		s.Unavailable = max(s.Unavailable, unavailable)
+	}
+	s.Surge = max(s.Surge, runningTasks-allowed)
+}
 
-	var runningTasks, servingSlots int
+// unavailableOfGlobal returns how many slots of a global service are unavailable. Its start on further nodes is like
+// scaling up, and no outage. But a task there doesn't make up for one that is missing on a node that the service keeps.
+func unavailableOfGlobal(v state.View, svc *api.Service, slotsBefore []string, serving map[string]bool) int {
+	interrupted := 0
+	for _, slot := range slotsBefore {
+		if state.IsRegular(v.Slot(slot)) && !serving[slot] {
+			interrupted++
+		}
+	}
+	needed := min(len(slotsBefore), v.CountRegular(svc.Id)) // even if it moves to other nodes
+	return max(interrupted, needed-len(serving))
+}
+
+// tasksOnUpNodes returns how many tasks of a service run, and which of its regular slots have one that serves.
+func tasksOnUpNodes(v state.View, svc *api.Service) (runningTasks int, serving map[string]bool) {
+	serving = map[string]bool{}
 	for _, t := range v.TasksOf(svc.Id) {
 		if v.Node(t.NodeId).GetStatus() != api.NodeUp {
 			continue
@@ -130,15 +157,11 @@ func (s *ServicePlayed) updatePeaks(v state.View, svc *api.Service, expected *ex
 		if hasProcess(t.Status.GetState()) {
 			runningTasks++
 		}
-		if slot := servedSlot(v, t); declared[slot] && state.Serving(t) {
-			delete(declared, slot) // a slot counts once, even if two of its tasks serve
-			servingSlots++
+		if slot := servedSlot(v, t); state.Serving(t) && state.IsRegular(v.Slot(slot)) {
+			serving[slot] = true
 		}
 	}
-	if expected.isInBothReleases { // a service that is new or removed is never unavailable
-		s.Unavailable = max(s.Unavailable, needed-servingSlots)
-	}
-	s.Surge = max(s.Surge, runningTasks-allowed)
+	return runningTasks, serving
 }
 
 // servedSlot returns the id of the slot that a task serves for. That is its own, except for an adopted twin such as

@@ -116,6 +116,21 @@ func TestANewServiceIsNeverUnavailable(t *testing.T) {
 	}
 }
 
+func TestAGlobalServiceOnMoreNodesIsNotUnavailable(t *testing.T) {
+	p := newPlay()
+	p.Before, p.After = stack("web:1", 0), stack("web:1", 0)
+	before, after := p.Before.Spec.Services[0], p.After.Spec.Services[0]
+	before.Mode, after.Mode = api.ModeGlobal, api.ModeGlobal
+	before.Placement = &api.Placement{Constraints: []string{"node.labels.web == yes"}}
+	p.Nodes[0].Labels = map[string]string{"web": "yes"}
+	web := run(t, p).Services["web"]
+	require.Len(t, web.Tasks, 2)
+	require.Zero(t, web.Unavailable)
+
+	after.Task.Image, after.Update.Order = "web:2", api.OrderStopFirst
+	require.Equal(t, 1, run(t, p).Services["web"].Unavailable, "when its old task stops first")
+}
+
 func TestLeaderOfAPlayDies(t *testing.T) {
 	p := newPlay()
 	want := run(t, p)
