@@ -14,54 +14,67 @@ import (
 // overlap is how far the log of one task may lag behind the others, by its node's clock or its connection.
 const overlap = time.Minute
 
+// Special values of a request's tail.
+const (
+	allLines     = -1
+	onlyNewLines = 0
+)
+
 // Cursor is how far logs were read. It is for one goroutine.
 type Cursor struct {
 	since   *timestamppb.Timestamp // as in the original request
 	tail    int32                  // as in the original request
 	started time.Time              // when the original request was last sent
-	read    map[source]time.Time   // the time of the newest line that was read
-	skip    map[source]time.Time   // read as it was at the last Open; lines up to these times are repeats
+	newest  map[source]time.Time   // of the lines that were read
+	// repeatsUntil is newest as it was at the last Open. Comparing with newest itself would drop the second of two
+	// lines with the same time.
+	repeatsUntil map[source]time.Time
 }
 
 type source struct{ task, stream string }
 
 // New returns the cursor of a request; tail is negative for all lines.
 func New(since *timestamppb.Timestamp, tail int32) *Cursor {
-	return &Cursor{since: since, tail: tail, read: map[source]time.Time{}}
+	return &Cursor{since: since, tail: tail, newest: map[source]time.Time{}}
 }
 
 // Open returns the arguments for the next request: at first the original ones, and after an interruption those that
 // cover all lines that may be missing.
 func (c *Cursor) Open(now time.Time) (since *timestamppb.Timestamp, tail int32) {
-	c.skip = maps.Clone(c.read)
-	onlyNewLines := c.tail == 0
+	c.repeatsUntil = maps.Clone(c.newest)
+	isFirst := c.started.IsZero()
 	// Until a line has arrived, the original request can be repeated. But one for only new lines would miss those that
 	// were written during the interruption.
-	canRepeat := len(c.read) == 0 && !onlyNewLines
-	if c.started.IsZero() || canRepeat {
+	canRepeat := len(c.newest) == 0 && c.tail != onlyNewLines
+	if isFirst || canRepeat {
 		c.started = now
 		return c.since, c.tail
 	}
-	// Request all lines from the latest of these bounds on. Advance drops those that arrive twice.
+	return timestamppb.New(c.earliestMissing()), allLines
+}
+
+// earliestMissing returns the time from which lines may be missing. If the newest line of any task is from 12:05, all
+// others have delivered theirs up to 12:04. It never returns a time that the original request has excluded.
+func (c *Cursor) earliestMissing() time.Time {
 	bounds := []time.Time{c.since.AsTime()}
-	if onlyNewLines {
+	if c.tail == onlyNewLines {
 		bounds = append(bounds, c.started)
 	}
-	for _, at := range c.read {
+	for _, at := range c.newest {
 		bounds = append(bounds, at.Add(-overlap))
 	}
-	return timestamppb.New(slices.MaxFunc(bounds, time.Time.Compare)), -1
+	return slices.MaxFunc(bounds, time.Time.Compare)
 }
 
 // Advance removes the lines from a batch that were read before.
 func (c *Cursor) Advance(b *api.LogBatch) {
 	b.Lines = slices.DeleteFunc(b.Lines, func(l *api.LogLine) bool {
 		from, at := source{l.TaskId, l.Stream}, l.Time.AsTime()
-		if last, known := c.skip[from]; known && !at.After(last) {
+		if last, known := c.repeatsUntil[from]; known && !at.After(last) {
 			return true
 		}
-		if at.After(c.read[from]) { // the lines of an earlier task with the same id may arrive late
-			c.read[from] = at
+		if at.After(c.newest[from]) { // the lines of an earlier task with the same id may arrive late
+			c.newest[from] = at
 		}
 		return false
 	})

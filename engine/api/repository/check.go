@@ -24,44 +24,57 @@ func WithCheck(
 		return backUp()
 	}
 	snapshots, damage, err := listAndRepair(ctx, repo, run)
-	if err != nil && !errors.Is(err, restic.ErrNoRepository) { // a missing repository is left to the backup
+	if err != nil && !errors.Is(err, restic.ErrNoRepository) { // the backup creates a missing repository
 		return nil, err
 	}
-	// check.Whole has the backups that the engine believes to be intact, and check.Broken those known to lack data.
-	readable, unreadable := splitByReadability(check.Whole, damage.Corrupt)
-	corrupt := damage.Corrupt[:min(len(damage.Corrupt), maxCorrupt)]
 
 	work, err := backUp()
 	if err != nil {
-		if len(corrupt) > 0 {
+		if corrupt := firstCorruptFiles(damage); len(corrupt) > 0 { // restic can't remove them by itself
 			err = fmt.Errorf("%w; move these corrupt files out of %s: %s", err, repo.URL, strings.Join(corrupt, ", "))
 		}
 		return work, err
 	}
 	// If the repository has lost a backup that the engine knows, the engine needs to learn which ones are left.
-	if !hasAllBackups(snapshots, slices.Concat(check.Whole, check.Broken)) {
-		work.Remaining = append(snapshots, work.Snapshot)
+	knownToEngine := slices.Concat(check.Whole, check.Broken)
+	if !hasAllBackups(snapshots, knownToEngine) {
+		work.Remaining = append(snapshots, work.Snapshot) // the list is from before the backup
 	}
 	if damage.Found == "" {
 		return work, nil
 	}
-
-	// Only now look for backups that lack data, because the new one may have saved that data again. While there is
-	// corrupt data, any backup may depend on it, so none is singled out.
-	var broken []string
-	if !api.HasCorruptData(corrupt) { // a corrupt snapshot file only affects its own backup
-		broken, err = repo.Broken(ctx, append(readable, work.Snapshot))
-		if err != nil {
-			return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)
-		}
-		if slices.Contains(broken, work.Snapshot) {
-			return nil, fmt.Errorf("%w even after a repair (restic: %s): check the target's disk",
-				restic.ErrDamaged, damage.Found)
-		}
+	// This comes after the backup, which may have saved again what the older ones were lacking.
+	work.Damage, err = assessDamage(ctx, repo, damage, check.Whole, work.Snapshot)
+	if err != nil {
+		return nil, err
 	}
-	work.Damage = &api.RepositoryDamage{Found: damage.Found, Corrupt: corrupt, Broken: append(broken, unreadable...)}
 	return work, nil
 }
+
+// assessDamage finds out which of the backups that were intact can't be restored after a repair. It is an error if that
+// includes the new backup.
+func assessDamage(
+	ctx context.Context, repo restic.Repository, damage restic.Damage, wereIntact []string, newBackup string,
+) (*api.RepositoryDamage, error) {
+	// A corrupt snapshot file only affects its own backup.
+	readable, unreadable := splitByReadability(wereIntact, damage.Corrupt)
+	result := &api.RepositoryDamage{Found: damage.Found, Corrupt: firstCorruptFiles(damage), Broken: unreadable}
+	if api.HasCorruptData(result.Corrupt) {
+		return result, nil // any backup may depend on a corrupt data file, so none is singled out
+	}
+	lackingData, err := repo.Broken(ctx, append(readable, newBackup))
+	if err != nil {
+		return nil, fmt.Errorf("cannot check the backups after a repair of the repository: %w", err)
+	}
+	if slices.Contains(lackingData, newBackup) {
+		return nil, fmt.Errorf("%w even after a repair (restic: %s): check the target's disk",
+			restic.ErrDamaged, damage.Found)
+	}
+	result.Broken = append(lackingData, unreadable...)
+	return result, nil
+}
+
+func firstCorruptFiles(d restic.Damage) []string { return d.Corrupt[:min(len(d.Corrupt), maxCorrupt)] }
 
 // listAndRepair returns the full ids of a repository's snapshots, and then checks and repairs it as a run asks.
 func listAndRepair(ctx context.Context, repo restic.Repository, run *api.BackupRun) ([]string, restic.Damage, error) {

@@ -28,6 +28,9 @@ func (r Replacement) isOf(id string, generation uint64) bool {
 	return r.ID == id && r.Generation == generation
 }
 
+// isTentative reports whether the node has yet to learn if the move that would replace the copy was committed.
+func (r Replacement) isTentative() bool { return r.Move != "" }
+
 // Replacements is all that a node remembers. Its methods don't modify it.
 type Replacements []Replacement
 
@@ -44,9 +47,11 @@ func (old Replacements) After(rows Rows) Replacements {
 			continue
 		}
 		if r.Purging && rows.Trashed(r.ID, r.Generation) == nil {
-			continue // the purge is complete
+			continue // the purge is complete, so there is no copy left to warn of
 		}
-		r.Move = "" // the copy is no longer current, so any move has been committed
+		// The copy is no longer current, so the record is final. If it stayed tentative, a restored cluster that shows
+		// the move as ended would undo it.
+		r.Move = ""
 		next = append(next, r)
 	}
 	for _, row := range rows.All {
@@ -63,9 +68,9 @@ func (old Replacements) After(rows Rows) Replacements {
 
 // replacementIn returns what a node has to remember if a row says that its copy was replaced, or is about to be.
 func replacementIn(row *api.Volume) (r Replacement, found bool) {
-	// An unowned volume is on the disk even though the cluster has never created it.
-	if row.InTrash() && !row.Exists && !row.Unowned {
-		return Replacement{}, false // there is no copy, and a new row may get its generation
+	isOnDisk := row.Exists || row.Unowned // an unowned volume was found there, and never created
+	if row.InTrash() && !isOnDisk {
+		return Replacement{}, false // a record would block a new row that gets the same generation
 	}
 	r = Replacement{ID: row.Id, Generation: row.Generation}
 	if row.InTrash() && IsManaged(row) {
@@ -73,10 +78,11 @@ func replacementIn(row *api.Volume) (r Replacement, found bool) {
 		r.Purging = row.Trash.Purge
 		return r, true
 	}
-	// A move is already noted in its last step before the commit. After the commit, the row of a folder is no longer in
+	// A move gets a tentative record in its last step before the commit. After that, a folder's row is no longer in
 	// this node's orders, so there would be no second chance. If the move fails, isUndone drops the record.
 	op := row.Operation
-	isMovingAway := row.Busy() && op.Target != row.NodeId && !volumeop.Of(op).KeepsData // as a backup does
+	isBackup := volumeop.Of(op).KeepsData // it has a last pass too, but replaces nothing
+	isMovingAway := row.Busy() && op.Target != row.NodeId && !isBackup
 	if isMovingAway && op.Step == api.VolumeLastPass {
 		r.At = op.StepAt.AsTime()
 		r.Move = op.Id
@@ -90,7 +96,7 @@ func (r Replacement) isUndone(row *api.Volume) bool {
 	if row.ChosenAt.AsTime().After(r.At) {
 		return true // it was chosen again, as by an undelete
 	}
-	if r.Move == "" {
+	if !r.isTentative() {
 		return false
 	}
 	// The row is still on this node, so the move has failed if it has ended, or if a later operation has begun.
@@ -104,8 +110,9 @@ func (old Replacements) At(rows Rows, id string, generation uint64) time.Time {
 		if !r.isOf(id, generation) {
 			continue
 		}
-		// Had the move ended, After would have dropped the record or cleared r.Move.
-		isStillMoving := r.Move != "" && rows.Current(id).GetOperation().GetId() == r.Move
+		// After drops a tentative record when its move fails. If the row doesn't know the move at all, the cluster was
+		// restored from before it, and the record counts: the move may have been committed.
+		isStillMoving := r.isTentative() && rows.Current(id).GetOperation().GetId() == r.Move
 		if !isStillMoving {
 			return r.At
 		}

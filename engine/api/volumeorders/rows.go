@@ -9,7 +9,7 @@ import (
 	"orch/engine/api/volumeop"
 )
 
-// Rows are the orders of a node: the rows of the copies on it, and of those that an operation (a move, an import or a
+// Rows are the orders of a node: the rows of the copies on it, and of any that an operation (a move, an import or a
 // restore) is bringing to it. Each row (api.Volume) is the cluster's record of one copy of a volume.
 //
 // A managed volume gets a new generation whenever its data is replaced or moved. The generation is part of its name on
@@ -116,10 +116,13 @@ func (r Rows) MayPurge(runtime, id string, generation uint64, unowned bool) bool
 		if !r.isRowOf(row, id, generation) || !IsManaged(row) || row.Runtime != runtime {
 			continue
 		}
-		if !row.GetTrash().GetPurge() || row.Former != "" {
+		if !row.GetTrash().GetPurge() {
 			return false // a single row that keeps the copy overrules all others
 		}
-		if !unowned || row.Adopted {
+		if row.Former != "" {
+			return false // the row's data is in its former volume, and not in the one with orch's name
+		}
+		if belongsToCluster := !unowned || row.Adopted; belongsToCluster {
 			purge = true
 		}
 	}

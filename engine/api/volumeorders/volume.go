@@ -4,7 +4,7 @@ import "slices"
 
 // Volume is a volume as its runtime has it.
 type Volume struct {
-	ID         string // "stack/name"; empty: it is neither the cluster's nor unowned
+	ID         string // "stack/name"; empty for any other volume of the runtime, such as an external one
 	Generation uint64
 	Unowned    bool // it has the name of a managed volume, but no cluster's labels
 	OnRemove   string
@@ -18,7 +18,7 @@ type Volume struct {
 // GenerationIn finds a generation of a managed volume in a list of volumes, or returns nil.
 func (r Rows) GenerationIn(found []Volume, id string, generation uint64) *Volume {
 	if former, isFormer := r.FormerIn(found, id, generation); isFormer {
-		return former
+		return former // even if it has disappeared, no other volume has its data
 	}
 	// Two volumes may match. If an unowned volume had taken the name, earlier versions of orch created their own volume
 	// under another name. Tasks have been writing to orch's own, so it wins unless an operator has adopted the unowned
@@ -28,8 +28,11 @@ func (r Rows) GenerationIn(found []Volume, id string, generation uint64) *Volume
 		if v.ID != id || v.Generation != generation {
 			continue
 		}
-		wantsUnowned := r.Adopted(id, generation)
-		if match == nil || v.Unowned == wantsUnowned {
+		isPreferred := !v.Unowned
+		if r.Adopted(id, generation) {
+			isPreferred = v.Unowned
+		}
+		if match == nil || isPreferred {
 			match = &found[i]
 		}
 	}
