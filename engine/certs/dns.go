@@ -24,7 +24,7 @@ const (
 	propagationTimeout = 5 * time.Minute
 	// unreachableZoneTimeout replaces it while no server of the zone can be asked from here.
 	unreachableZoneTimeout = 30 * time.Second
-	// maxWithdrawals is how often the removal of a record is tried: for about 18 h.
+	// maxWithdrawals is how often the removal of a record is tried: for about 12 h.
 	maxWithdrawals = 8
 )
 
@@ -51,14 +51,15 @@ func Challenges(s *api.RouteSettings, name string, c *api.Certificate) []string 
 // challengeAfter returns what a name's next order uses after the CA couldn't verify the last one: perhaps only one port
 // is reachable from outside, or the name is in a zone that the cluster can't change.
 func challengeAfter(c *api.Certificate) string {
-	// The type that has failed is the order's. If that has none, it is the name's preferred one, or else HTTP.
-	switch cmp.Or(c.GetOrder().GetChallenge(), c.Challenge, api.ChallengeHTTP) {
+	// The order has no type if it needed no proof, and it is gone if the name has become unused during the step.
+	failed := cmp.Or(c.GetOrder().GetChallenge(), c.Challenge, api.ChallengeHTTP)
+	switch failed {
 	case api.ChallengeDNS:
 		return api.ChallengeHTTP
 	case api.ChallengeHTTP:
 		return api.ChallengeALPN
 	default:
-		return "" // the first one again
+		return "" // all have had their turn, so Challenges starts with its first type again
 	}
 }
 
@@ -153,7 +154,7 @@ func Withdrawn(c *api.Certificate, r *api.DnsRecord, failure error, now time.Tim
 	return c, failure != nil // a failure here was the last attempt
 }
 
-// recordIndex returns the position of a record among those of a name, or -1.
+// recordIndex returns the position of a record among a name's records, or -1.
 func recordIndex(c *api.Certificate, r *api.DnsRecord) int {
 	return slices.IndexFunc(c.Records, func(known *api.DnsRecord) bool { return known.Value == r.Value })
 }

@@ -82,7 +82,7 @@ func Next(v state.View, applied uint64, now time.Time) Plan {
 			p.planUnused(c)
 		}
 	}
-	// First those without a certificate, then the next to expire.
+	// Only maxInProgress names get a step, so those without a certificate come first, and then the next to expire.
 	names := slices.SortedFunc(maps.Keys(wanted), func(a, b string) int {
 		x, y := v.Certificate(a).GetExpiresAt().AsTime(), v.Certificate(b).GetExpiresAt().AsTime()
 		return cmp.Or(x.Compare(y), strings.Compare(a, b))
@@ -134,8 +134,8 @@ func (p *planner) addStep(s Step) {
 	}
 }
 
-// planUnused marks a certificate that no route has any more, and deletes it later. A row outlives its TXT records,
-// because nothing else says that they have to be removed.
+// planUnused takes the row of a name that no route has any more through three stages: it is marked as unused, its TXT
+// records are withdrawn, and it is deleted. The row has to outlive the records, because nothing else remembers them.
 func (p *planner) planUnused(c *api.Certificate) {
 	if p.mayWithdrawElseWake(c) {
 		p.addStep(Step{Kind: Withdraw, Name: c.Name})
@@ -167,6 +167,19 @@ func (p *planner) planContacts() {
 			p.addStep(Step{Kind: Register, Issuer: d.Url})
 		}
 	}
+}
+
+// delayingFailures returns the failures that delay a name's next attempt with an issuer: the failed registration of
+// the account, and the name's own. c may be nil.
+func delayingFailures(v state.View, c *api.Certificate, issuer string) (all []*api.CertificateFailure) {
+	// With an account, only a change of its contact has failed, which delays no order.
+	if i := v.Issuer(issuer); i.GetAccount() == "" && i.GetFailure() != nil {
+		all = append(all, i.Failure)
+	}
+	if f := failureWith(c, issuer); f != nil {
+		all = append(all, f)
+	}
+	return all
 }
 
 // failureWith returns the last failed attempt with an issuer, or nil.

@@ -73,13 +73,16 @@ func (p *planner) mayContinueElseWake(c *api.Certificate, issuers []string) bool
 	if o == nil || !slices.Contains(issuers, o.Issuer) {
 		return false
 	}
-	return p.mayAskElseWake(c, o.Issuer) && p.now.Before(o.CreatedAt.AsTime().Add(orderLife))
+	// An order survives a passing failure, such as a CA that can't be reached. During the pause after that, planName
+	// replaces it if another CA may be asked.
+	isExpired := !p.now.Before(o.CreatedAt.AsTime().Add(orderLife))
+	return p.mayAskElseWake(c, o.Issuer) && !isExpired
 }
 
 // continueOrder plans the next step of a name's order.
 func (p *planner) continueOrder(c *api.Certificate) {
 	o := c.Order
-	needsProof := o.Token != ""
+	needsProof := o.Token != "" // not if the CA still accepts the proof from an earlier order
 	usesDNS := o.Challenge == api.ChallengeDNS
 	// The CA may reach any node, so all of them should know the answer to the challenge first.
 	// They do once they have applied the endpoint table up to c.Epoch, the log entry that last changed the row.
@@ -92,7 +95,7 @@ func (p *planner) continueOrder(c *api.Certificate) {
 	case usesDNS && !o.Visible:
 		p.addStep(Step{Await, c.Name, o.Issuer})
 	case !usesDNS && awaitsNodes:
-		p.wake(p.now.Add(nodePollInterval))
+		p.wake(p.now.Add(nodePollInterval)) // their progress isn't in the log, so no change would wake the loop
 	default:
 		p.addStep(Step{Accept, c.Name, o.Issuer})
 	}
@@ -114,10 +117,12 @@ func (p *planner) planNewOrder(name, issuer string) {
 
 // mayAskElseWake reports whether an issuer may be asked for a certificate now.
 func (p *planner) mayAskElseWake(c *api.Certificate, issuer string) bool {
-	if i := p.view.Issuer(issuer); i.GetAccount() == "" && !p.mayRetryElseWake(i.GetFailure()) {
-		return false // the registration of the account has failed
+	for _, f := range delayingFailures(p.view, c, issuer) {
+		if !p.mayRetryElseWake(f) {
+			return false
+		}
 	}
-	return p.mayRetryElseWake(failureWith(c, issuer))
+	return true
 }
 
 // mayRetryElseWake reports whether the pause after a failure is over, or was set by a clock that was wrong.

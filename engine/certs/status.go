@@ -83,23 +83,10 @@ func orderText(name string, o *api.CertificateOrder) string {
 	}
 }
 
-// failuresWith returns the failures that delay a name's next attempt with an issuer: the failed registration of the
-// account, and the name's own. c may be nil.
-func failuresWith(v state.View, c *api.Certificate, issuer string) (all []*api.CertificateFailure) {
-	// With an account, only a change of its contact has failed, which delays no order.
-	if i := v.Issuer(issuer); i.GetAccount() == "" && i.GetFailure() != nil {
-		all = append(all, i.Failure)
-	}
-	if f := failureWith(c, issuer); f != nil {
-		all = append(all, f)
-	}
-	return all
-}
-
 // lastFailure returns the newest failure on the way to a certificate, or nil.
 func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (last *api.CertificateFailure) {
 	for _, id := range issuerIDs {
-		for _, f := range failuresWith(v, c, id) {
+		for _, f := range delayingFailures(v, c, id) {
 			if last == nil || f.At.AsTime().After(last.At.AsTime()) {
 				last = f
 			}
@@ -112,7 +99,7 @@ func lastFailure(v state.View, c *api.Certificate, issuerIDs []string) (last *ap
 func nextAttempt(v state.View, c *api.Certificate, issuerIDs []string, now time.Time) (earliest time.Time) {
 	for _, id := range issuerIDs {
 		pausedUntil := now
-		for _, f := range failuresWith(v, c, id) {
+		for _, f := range delayingFailures(v, c, id) {
 			pausedUntil = span.Later(pausedUntil, f.RetryAt.AsTime()) // unset after `orch route retry`
 		}
 		earliest = span.Earlier(earliest, pausedUntil)

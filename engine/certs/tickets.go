@@ -68,11 +68,12 @@ func Rotated(v state.View, fresh [][]byte, now time.Time) *api.TicketKeys {
 	if !hasHTTPSRoute(v) {
 		return rotated
 	}
-	if len(old.GetKeys()) < 2 { // these are the first keys
+	if len(old.GetKeys()) < NewTicketKeys { // there are none yet, so both the current and the next key are new
 		rotated.Keys = fresh
 		return rotated
 	}
 	// The keys are in this order: the one that encrypts, the next one, and the previous one, which still decrypts.
+	// So [B, C, A] becomes [C, D, B], and a node that still has the old keys can decrypt the tickets of C.
 	inUse, upcoming := old.Keys[0], old.Keys[1]
 	due := nextRotation(old)
 	if now.Sub(due).Abs() >= ticketRotation {

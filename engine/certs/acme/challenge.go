@@ -90,7 +90,8 @@ func validation(ctx context.Context, client *acme.Client, order *acme.Order) (ce
 			return certs.Progress{}, orderProblem(err)
 		}
 		for _, c := range authz.Challenges {
-			if c.Error == nil || authz.Status == acme.StatusValid || c.Status == acme.StatusValid {
+			hasSucceededSince := authz.Status == acme.StatusValid || c.Status == acme.StatusValid
+			if c.Error == nil || hasSucceededSince {
 				continue
 			}
 			p := describe(c.Error)

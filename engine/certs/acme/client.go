@@ -137,7 +137,7 @@ func (c Client) Complete(
 	if err != nil {
 		return certs.Progress{}, orderProblem(err)
 	}
-	// The argument true of the calls below asks for the whole chain, and not only the name's certificate.
+	const wholeChain = true
 	var chain [][]byte
 	switch order.Status {
 	case acme.StatusPending:
@@ -145,14 +145,14 @@ func (c Client) Complete(
 	case acme.StatusReady: // the name is validated, and the CA waits for the certificate request
 		ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 		defer cancel()
-		chain, _, err = client.CreateCertFromOrder(ctx, order, request, true)
+		chain, _, err = client.CreateCertFromOrder(ctx, order, request, wholeChain)
 		if ctx.Err() != nil {
-			return certs.Progress{}, nil // a later call fetches the certificate
+			return certs.Progress{}, nil // a slow CA hasn't failed; the next call continues from the order's status
 		}
 	case acme.StatusProcessing:
 		return certs.Progress{}, nil // the CA is issuing the certificate
 	case acme.StatusValid:
-		chain, err = client.FetchCert(ctx, order.CertURL, true)
+		chain, err = client.FetchCert(ctx, order.CertURL, wholeChain)
 	default: // the order has failed; a failed challenge explains that better than the order does
 		if _, err := validation(ctx, client, order); err != nil {
 			return certs.Progress{}, err // the CA's reason

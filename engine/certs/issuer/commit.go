@@ -28,13 +28,12 @@ func (l *Loop) commitFailure(ctx context.Context, step certs.Step, p *certs.Prob
 		return ctx.Err() // this engine no longer leads; the CA has refused nothing
 	}
 	l.Logger.Warn("a CA refused a step towards a certificate", "host", step.Name, "ca", step.Issuer, "reason", p.Reason)
-	// A failed registration concerns only the issuer's row. An account that the CA doesn't know concerns both rows.
-	isRegistration := step.Name == ""
-	if isRegistration || p.NoAccount {
-		err := l.changeIssuer(ctx, step.Issuer, func(i *api.Issuer) *api.Issuer {
-			return certs.Unregistered(i, p, time.Now())
-		})
-		if err != nil || isRegistration {
+	failAccount := func(i *api.Issuer) *api.Issuer { return certs.Unregistered(i, p, time.Now()) }
+	if step.Name == "" { // a registration, which isn't for any one name
+		return l.changeIssuer(ctx, step.Issuer, failAccount)
+	}
+	if p.NoAccount { // the CA has lost the account, so it has to be registered again
+		if err := l.changeIssuer(ctx, step.Issuer, failAccount); err != nil {
 			return err
 		}
 	}

@@ -92,10 +92,6 @@ func (l *Loop) await(ctx context.Context, step certs.Step) (pause time.Duration,
 			"record", r.Name, "error", err)
 	}
 	return 0, l.changeCertificate(ctx, step.Name, func(c *api.Certificate) (*api.Certificate, error) {
-		// The row may have changed during the lookup, so the decision is made again for the current one.
-		if certs.AwaitsRecord(c.Order, propagation, time.Now()) {
-			return c, nil
-		}
 		return certs.Awaited(c), nil
 	})
 }

@@ -99,7 +99,7 @@ func (l *Loop) attempt(ctx context.Context, step certs.Step) (pause time.Duratio
 // is committed before it is registered so that no account is lost. The cluster's own CA also gets its root certificate.
 func (l *Loop) createIssuer(ctx context.Context, id string) error {
 	if l.Store.View().Issuer(id) != nil {
-		return nil
+		return nil // it was created after this step was planned
 	}
 	i := &api.Issuer{Id: id}
 	key, err := ca.NewKey()
