@@ -27,8 +27,8 @@ type CI struct {
 	jobs sync.Map // what each job changes of the claims, by its request token
 }
 
-// GitHubActions starts GitHub's issuer; the default job is a push to main of repository 74. The claims are those
-// of https://docs.github.com/actions/reference/security/oidc, with the types and the lifetime of the example token in
+// GitHubActions starts GitHub's issuer; the default job is a push to main of repository 74. The claims come
+// from https://docs.github.com/actions/reference/security/oidc, with the types and the lifetime of the example token in
 // https://docs.github.com/actions/concepts/security/openid-connect: all ids are strings.
 func GitHubActions() (ci *CI, stop func()) {
 	return startCI("/.well-known/jwks", 5*time.Minute, func() claims {
@@ -43,8 +43,8 @@ func GitHubActions() (ci *CI, stop func()) {
 	})
 }
 
-// GitLabCI starts a GitLab instance's issuer; the default job is a push to main of project 20. The claims are those
-// of doc/ci/secrets/id_token_authentication.md and lib/gitlab/ci/jwt.rb in gitlabhq/gitlabhq: runner_id is a number,
+// GitLabCI starts a GitLab instance's issuer; the default job is a push to main of project 20. The claims come
+// from doc/ci/secrets/id_token_authentication.md and lib/gitlab/ci/jwt.rb in gitlabhq/gitlabhq: runner_id is a number,
 // other ids and the booleans are strings, and a token lasts as long as its job may.
 func GitLabCI() (ci *CI, stop func()) {
 	return startCI("/oauth/discovery/keys", time.Hour, func() claims {
@@ -93,7 +93,7 @@ func (ci *CI) Token(audience string, changed map[string]any) string {
 }
 
 // ActionsEnv returns the variables with which a job of GitHub Actions requests tokens that have some claims changed.
-// The protocol is that of packages/core/src/oidc-utils.ts in actions/toolkit: the URL already has a query.
+// The protocol follows packages/core/src/oidc-utils.ts in actions/toolkit: the URL already has a query.
 func (ci *CI) ActionsEnv(changed map[string]any) []string {
 	secret := rand.Text()
 	ci.jobs.Store(secret, changed)

@@ -11,7 +11,7 @@ type Mode struct {
 	anyPort []string // hosts whose redirect URIs are registered without a port, and accepted with any
 	anyPath bool     // those need no registration at all
 	atHash  bool     // the ID token has the hash of its access token
-	// claims returns those of the ID token and of userinfo, given the client's optional claims and the scopes.
+	// claims returns the content of the ID token and of userinfo, given the client's optional claims and the scopes.
 	claims func(a Account, optional, scopes []string) (token, userinfo claims)
 }
 
