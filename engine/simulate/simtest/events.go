@@ -193,7 +193,8 @@ func RandomEvent(t *rapid.T, w *simulate.World) error {
 		}
 	case taskEnd:
 		if tasks := v.Tasks(); len(tasks) > 0 {
-			w.EndTask(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
+			task := rapid.SampledFrom(tasks).Draw(t, "task")
+			w.EndTask(task.Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
 		}
 	case rolloutSignal:
 		if all := v.Services(); len(all) > 0 {

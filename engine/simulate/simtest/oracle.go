@@ -64,7 +64,7 @@ type history struct {
 	// These last until a task starts on the copy.
 	isGivenUp          bool // it was replaced, removed or abandoned, so its writes may be lost
 	isMoveSource       bool // of a committed move
-	isUnusedMoveResult bool
+	isUnusedMoveResult bool // a committed move has filled it
 }
 
 // NewOracle returns an oracle that is the witness of a world. Pass it each entry with Committed.
@@ -135,7 +135,10 @@ func (d *dataset) dropSlot(slot string) {
 // it.
 func (d *dataset) isContainedIn(c *simulate.Copy) bool {
 	n := len(d.writes)
-	return n > 0 && len(c.Writes) >= n && c.Writes[n-1] == d.writes[n-1]
+	if n == 0 {
+		return true
+	}
+	return len(c.Writes) >= n && c.Writes[n-1] == d.writes[n-1]
 }
 
 // isRequired reports whether a task must not do without the data.
@@ -154,9 +157,7 @@ func (o *Oracle) Wrote(c *simulate.Copy) {
 		}
 		d.writes = c.Writes // the world never changes such a slice in place
 		h.isProtected = true
-		// Writes that may be lost don't postpone the time at which it may be erased. The start of
-		// a task does (noteUse), whatever the data.
-		if !d.mayBeLost {
+		if !d.mayBeLost { // writes that may be lost needn't stay on the disk for trashTime
 			h.lastUse = o.world.Now
 		}
 	}
@@ -166,7 +167,7 @@ func (o *Oracle) Wrote(c *simulate.Copy) {
 func (o *Oracle) Reported(host string, r *api.VolumeReport) {
 	for _, held := range r.Held {
 		if held.Unowned || held.Empty {
-			continue
+			continue // an unowned copy only counts as the cluster's data once an operator has chosen it
 		}
 		for _, d := range o.datasets {
 			if d.copy.Host == host && d.copy.Name == held.Place {

@@ -58,11 +58,14 @@ func (o *Oracle) checkOtherData(first *firstPlacement, d *dataset) {
 			o.failf("%s began empty on %s, but it shares %s with %s", first.slot, first.host, where(d.copy), user)
 		}
 	}
-	if isUsed || !d.isRequired() || !slices.Contains(first.passedOver, d) {
+	if isUsed || !d.isRequired() {
 		return
 	}
-	if first.hadWaitingReplica || o.isOutOfReach(first.slot, d) {
-		return
+	if !slices.Contains(first.passedOver, d) || o.isOutOfReach(first.slot, d) {
+		return // the slot couldn't have had this data
+	}
+	if first.hadWaitingReplica {
+		return // the data may have been kept for that replica
 	}
 	o.failf("%s began empty on %s, and nobody uses the data of %s", first.slot, first.host, where(d.copy))
 }

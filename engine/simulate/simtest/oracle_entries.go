@@ -26,7 +26,6 @@ func (c rowChange) commitsOperation() bool {
 
 // Committed takes note of an entry. isAsked reports whether the change of a row is what an operator has asked for.
 func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool) {
-	var dropped, current []rowChange
 	rollsDataBack := false
 	for _, d := range deltas {
 		o.noteDelta(d)
@@ -36,15 +35,8 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 			o.checkRollback(before)
 			rollsDataBack = true
 		}
-		if isCurrent(after) {
-			current = append(current, rowChange{before, after})
-		} else if before != nil || after != nil {
-			dropped = append(dropped, rowChange{before, after})
-		}
 	}
-	// One entry may replace a copy by another with the same content. The old copy has to be given up before the new one
-	// is chosen, so the dropped rows come first.
-	for _, c := range slices.Concat(dropped, current) {
+	for _, c := range rowChanges(deltas) {
 		switch {
 		case c.commitsOperation() && c.after.Operation.Kind == api.OperationMove:
 			o.checkMove(c.before, c.after)
@@ -61,6 +53,21 @@ func (o *Oracle) Committed(deltas []state.Delta, isAsked func(*api.Volume) bool)
 	if slices.ContainsFunc(deltas, removesService) {
 		clear(o.isPlacedByCurrentPlaybook)
 	}
+}
+
+// rowChanges returns an entry's changes to copies. It may replace a copy by another with the same name, and the old one
+// has to be given up before the new one is chosen. So the rows that end up deleted or in the trash come first.
+func rowChanges(deltas []state.Delta) []rowChange {
+	var dropped, current []rowChange
+	for _, d := range deltas {
+		before, after := rowsOf[*api.Volume](d)
+		if isCurrent(after) {
+			current = append(current, rowChange{before, after})
+		} else if before != nil || after != nil {
+			dropped = append(dropped, rowChange{before, after})
+		}
+	}
+	return slices.Concat(dropped, current)
 }
 
 func removesService(d state.Delta) bool {
@@ -83,7 +90,8 @@ func (o *Oracle) noteDelta(d state.Delta) {
 	if stack := stackWithChangedPlaybook(d); stack != "" {
 		// The playbook has changed, so earlier placements can no longer be judged by it: neither a slot's choice of its
 		// first copy, nor whom a task replaces.
-		o.exemptPlacements(api.VolumeID(stack, ""))
+		allVolumes := api.VolumeID(stack, "") // the prefix of their ids
+		o.exemptPlacements(allVolumes)
 		clear(o.isPlacedByCurrentPlaybook)
 	}
 	if before, after := rowsOf[*api.Task](d); after.GetNodeId() != "" && before.GetNodeId() == "" {
@@ -99,7 +107,8 @@ func (o *Oracle) noteDelta(d state.Delta) {
 func stackWithChangedPlaybook(d state.Delta) string {
 	if before, after := rowsOf[*api.Release](d); after != nil {
 		endsBadly := before.GetOutcome() != after.Outcome && after.Outcome != api.OutcomeSucceeded
-		if before.GetPhase() != after.Phase || endsBadly {
+		beginsOrTurnsBack := before.GetPhase() != after.Phase
+		if beginsOrTurnsBack || endsBadly {
 			return after.Stack
 		}
 	}
@@ -129,7 +138,7 @@ func (o *Oracle) noteRemovedHost(host string) {
 }
 
 // allowLossOfGlobalFolders notes that services or nodes have changed. The cluster may then forget the folders that only
-// global services have used.
+// global services have used, because those return to every node anyway.
 func (o *Oracle) allowLossOfGlobalFolders() {
 	for _, d := range o.datasets {
 		if isUnmanaged(d.copy) && !slices.ContainsFunc(d.slots, isNumberedSlot) {

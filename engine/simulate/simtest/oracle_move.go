@@ -17,8 +17,10 @@ func (o *Oracle) checkMove(from, to *api.Volume) {
 		}
 		// The slots of a global service stay on their nodes, so they no longer count as users of data that has moved.
 		d.slots = slices.DeleteFunc(d.slots, isGlobalSlot)
+		// A test may have destroyed the result between the last pass and the commit. The move has lost nothing then, so
+		// destroyed copies count too.
 		for _, c := range o.Named(to.NodeName, NameOnDisk(to)) {
-			if d.isContainedIn(c) || len(d.writes) == 0 {
+			if d.isContainedIn(c) {
 				d.copy = c
 			}
 		}
@@ -38,7 +40,7 @@ func (o *Oracle) checkMove(from, to *api.Volume) {
 func (o *Oracle) checkRollback(snapshot *api.Volume) {
 	for _, d := range o.datasetsOf(snapshot.Id) {
 		if d.copy.Host != snapshot.NodeName {
-			continue
+			continue // a snapshot only replaces the copy on its own node
 		}
 		// A snapshot has a generation of its own, so its name identifies one copy.
 		inSnapshot := o.Named(snapshot.NodeName, NameOnDisk(snapshot))[0].Writes

@@ -67,7 +67,8 @@ func (o *Oracle) GiveUp(host, name string) {
 func (o *Oracle) acceptDecision(c rowChange) {
 	before, after := c.before, c.after
 	wasInTrash := before.GetTrash() != nil
-	if !wasInTrash || isCurrent(after) { // a change within the trash doesn't affect who uses what
+	onlyChangesTrash := wasInTrash && !isCurrent(after) // as a purge does
+	if !onlyChangesTrash {
 		// The operator may leave a copy unused, so CheckAtRest no longer judges the volume's placements up to now.
 		o.exemptPlacements(cmp.Or(before, after).Id)
 	}
@@ -113,12 +114,14 @@ func (c rowChange) choosesCopy() bool {
 	return wasUnusable || isAdopted || c.after.Generation != c.before.Generation
 }
 
+// leavesCopyToGlobalServices reports whether replicas no longer use a copy that a global service keeps (PerNode), as
+// after an operator has adopted another one for them.
 func (c rowChange) leavesCopyToGlobalServices() bool {
 	return isCurrent(c.after) && c.after.PerNode && !c.before.GetPerNode()
 }
 
-// abandonOnRemovedHosts lets the slots of an abandoned row do without their data on removed hosts. The row may name
-// another host, which the cluster has taken for the one with the data.
+// abandonOnRemovedHosts lets the slots of an abandoned row do without their data on removed hosts. GiveUp isn't enough
+// for that: if the cluster has mistaken a new host for the removed one, the row no longer names the host with the data.
 func (o *Oracle) abandonOnRemovedHosts(row *api.Volume) {
 	isOfRow := func(slot string) bool { return slices.Contains(row.Slots, slot) }
 	for _, d := range o.datasetsOf(row.Id) {

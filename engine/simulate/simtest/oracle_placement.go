@@ -12,7 +12,7 @@ import (
 // firstPlacement is where a slot was placed while it had no data of a volume. CheckAtRest judges it.
 type firstPlacement struct {
 	slot, volume, host string
-	passedOver         []*dataset // was on other hosts then
+	passedOver         []*dataset // the data on other hosts that it could have had
 	opensCopy          bool       // the host had no copy, and no other slot had begun there
 	// hadWaitingReplica is set if another replica without a copy was waiting. The data may have been kept for that one.
 	hadWaitingReplica bool
@@ -34,7 +34,7 @@ func (o *Oracle) notePlacement(t *api.Task) {
 	slot := regularSlot(t.SlotId)
 	host := v.Node(t.NodeId).GetName()
 	for _, volume := range o.volumesAtPlacement[t.Id] {
-		if isNumberedSlot(slot) {
+		if isNumberedSlot(slot) { // first drop the ties between slots and data that this placement rightly ends
 			o.takeOverFromRenamedSlots(slot, volume, host, o.playbookOf(t))
 			o.leaveDispensableCopy(slot, volume, host)
 		}
@@ -128,7 +128,7 @@ func (o *Oracle) awaitsRemoval(slot string, playbook *api.StackSpec) bool {
 }
 
 // leaveDispensableCopy lets a slot count as new if it may leave its copy on another host. Either that copy is empty, or
-// the operator's constraints choose the one that the service has used while it was global.
+// the operator chooses another one: db was global on a and b, db.1 has got the copy on a, and a constraint now names b.
 func (o *Oracle) leaveDispensableCopy(slot, volume, host string) {
 	own := o.datasetOfSlot(slot, volume)
 	if own == nil || own.copy.Host == host {

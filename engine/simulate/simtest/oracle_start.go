@@ -33,11 +33,10 @@ func (o *Oracle) isHostConfiguration(t *api.Task, u simulate.Use) bool {
 // checkData checks that a task starts with the data that it should have.
 func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 	c := u.Copy
-	h := o.history(c)
 	isManaged := u.Kind == api.VolumeManaged // a folder has no generations, so its path is used again
 	isForgotten := o.removedHosts[c.Host]    // the cluster no longer knows what was in this host's trash
 
-	hasDiscardedData := h.isGivenUp && len(c.Writes) > 0
+	hasDiscardedData := o.history(c).isGivenUp && len(c.Writes) > 0
 	if isManaged && hasDiscardedData && !isForgotten {
 		o.failf("%s starts on %s, which an operator has given up", t.Id, where(c))
 	}
@@ -45,11 +44,15 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 		o.failf("%s starts on %s with %d writes, but its data is %s with %d",
 			t.Id, where(c), len(c.Writes), where(own.copy), len(own.writes))
 	}
-	if o.datasetInCopy(u) != nil {
-		return
+	if o.datasetInCopy(u) == nil {
+		o.checkNewDataset(t, u)
 	}
+}
 
-	// The copy has none of the volume's current data. CheckAtRest judges that for the data on other hosts.
+// checkNewDataset checks a start on a copy that has none of the volume's current data. That is wrong if the same host
+// has such data, or if a move has left the copy behind. CheckAtRest judges the data on other hosts.
+func (o *Oracle) checkNewDataset(t *api.Task, u simulate.Use) {
+	c := u.Copy
 	sets := o.datasetsOf(u.ID)
 	for _, d := range sets {
 		if d.isRequired() && d.copy.Host == c.Host {
@@ -58,8 +61,8 @@ func (o *Oracle) checkData(t *api.Task, u simulate.Use) {
 		}
 	}
 	// A removed host may bring back the source of a move. That may only be used if no newer data is left.
-	isAllThatIsLeft := isForgotten && !slices.ContainsFunc(sets, (*dataset).isRequired)
-	if isManaged && h.isMoveSource && !isAllThatIsLeft {
+	isAllThatIsLeft := o.removedHosts[c.Host] && !slices.ContainsFunc(sets, (*dataset).isRequired)
+	if u.Kind == api.VolumeManaged && o.history(c).isMoveSource && !isAllThatIsLeft {
 		o.failf("%s starts on %s, which is outdated", t.Id, where(c))
 	}
 }

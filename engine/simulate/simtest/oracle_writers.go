@@ -31,7 +31,7 @@ func (w writer) sharesSlotWith(t *api.Task) bool {
 
 // checkOtherWriters checks that a task doesn't start to write while one that it replaces still does.
 func (o *Oracle) checkOtherWriters(t *api.Task, u simulate.Use) {
-	if u.ReadOnly || IsTemporary(u.ID) {
+	if u.ReadOnly || IsTemporary(u.ID) { // a temporary volume may lose its data
 		return
 	}
 	for _, other := range o.writersOf(u.ID) {
@@ -84,10 +84,10 @@ func (o *Oracle) splitsData(t *api.Task, other writer) bool {
 	if o.history(other.Copy).isLeftToGlobalServices && isNumberedSlot(t.SlotId) {
 		return false
 	}
-	// A slot only leaves a copy with writes if the operator's constraints send it to another one, which its service
-	// used while it was global (leaveDispensableCopy). That split is the operator's choice.
-	isChosenByConstraint := len(other.Copy.Writes) > 0 && o.datasetOfSlot(regularSlot(t.SlotId), other.ID) == nil
-	return !isChosenByConstraint
+	// The oracle has untied the slot from data that it had, as when the operator's constraints send it to another copy
+	// (leaveDispensableCopy). An empty copy is no excuse, because the other task may still write to it.
+	isOperatorsChoice := len(other.Copy.Writes) > 0 && o.datasetOfSlot(regularSlot(t.SlotId), other.ID) == nil
+	return !isOperatorsChoice
 }
 
 // isSurgeBeside reports whether a slot is in a surge of the rollout of a task's service, or was when the task was
@@ -111,7 +111,7 @@ func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
 // changes its mode. Replicas, and services that are declared together, may write to the same copy.
 func (o *Oracle) replacesAcrossSlots(t, other *api.Task) bool {
 	if other == nil || !o.isPlacedByCurrentPlaybook[t.Id] {
-		return false
+		return false // the engine has deleted the other task, or has placed t before the playbook last changed
 	}
 	if other.ServiceId != t.ServiceId {
 		return o.world.State.View().Service(other.ServiceId).GetRemoved()

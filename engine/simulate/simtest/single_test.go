@@ -120,7 +120,8 @@ func disturbSingles(t *rapid.T, w *simulate.World, stack *api.StackSpec) error {
 		return w.SetStack("app", rapid.SampledFrom([]string{"start", "stop", "start", "remove"}).Draw(t, "action"))
 	case event == 8:
 		if tasks := w.State.View().Tasks(); len(tasks) > 0 {
-			w.EndTask(rapid.SampledFrom(tasks).Draw(t, "task").Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
+			task := rapid.SampledFrom(tasks).Draw(t, "task")
+			w.EndTask(task.Id, rapid.SampledFrom([]string{"", "broke"}).Draw(t, "end"))
 		}
 	case event == 9: // refused while a run is in progress
 		_, _ = w.Propose(&api.Command{Kind: &api.Command_StartRun{StartRun: &api.StartRun{ServiceId: "app/once"}}})

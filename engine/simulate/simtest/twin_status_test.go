@@ -54,7 +54,8 @@ func TestAPlayCountsATwinThatStandsIn(t *testing.T) {
 		return simulate.Source{Spec: proto.CloneOf(r.playbook)}
 	}
 	play := &simulate.Play{
-		Before: withImage("v1"), After: withImage("v2"), Strategy: r.Strategy, Nodes: []*api.Node{{Id: "a"}}, SendsAllSignals: true,
+		Before: withImage("v1"), After: withImage("v2"), Strategy: r.Strategy, Nodes: []*api.Node{{Id: "a"}},
+		SendsAllSignals: true,
 	}
 	steady, err := play.Steady(t.Context())
 	require.NoError(t, err)
