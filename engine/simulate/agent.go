@@ -52,7 +52,7 @@ func (a *agent) step(w *World) (needsAnotherRound bool, err error) {
 func (a *agent) advanceTasks(w *World) (changed []*api.TaskStatus) {
 	v := w.State.View()
 	a.stopGivenUp(w, v) // first, so that no task starts on data that a replaced one still writes to
-	seen := map[string]bool{}
+	tracked := map[string]bool{}
 	for _, t := range v.TasksOn(a.nodeID) {
 		if !state.Live(t) {
 			continue
@@ -60,13 +60,13 @@ func (a *agent) advanceTasks(w *World) (changed []*api.TaskStatus) {
 		if w.skipsServingTasks && !state.Changing(t) {
 			continue // advanceTask takes its status from the row again once it changes
 		}
-		seen[t.Id] = true
+		tracked[t.Id] = true
 		if st := a.advanceTask(w, v, t); !proto.Equal(st, t.Status) {
 			changed = append(changed, proto.CloneOf(st))
 		}
 	}
 	for id := range a.actual {
-		if !seen[id] {
+		if !tracked[id] {
 			delete(a.actual, id)
 		}
 	}
@@ -85,7 +85,7 @@ func (a *agent) advanceTask(w *World, v state.View, t *api.Task) *api.TaskStatus
 	for {
 		current := a.actual[t.Id]
 		next := a.nextStatus(w, v, t, current)
-		if next == current {
+		if next == current { // the same pointer means no change
 			return current
 		}
 		a.writeOnTransition(w, t.Id, current.State, next.State)

@@ -42,7 +42,8 @@ func (w *World) AddTarget(name string, every time.Duration) error {
 	return w.commit(&api.Command{Kind: &api.Command_PutBackupTarget{PutBackupTarget: t}})
 }
 
-// TargetFault makes the work on a target fail with a message, or never end if that is Hangs; "" repairs it.
+// TargetFault makes the work on a target fail with a message, unless that is Hangs or Stalls. "" repairs the target,
+// but a step that hangs already goes on hanging.
 func (w *World) TargetFault(name, message string) { putInMap(&w.targets.faults, name, message) }
 
 // Damage makes a backup unreadable.

@@ -25,9 +25,9 @@ func (leaderHost) storeOutput(w *World, run *api.BackupRun, p *runProgress) erro
 
 // readInput implements backupHost for the volumes of a node.
 func (a *agent) readInput(w *World, run *api.BackupRun, p *runProgress) error {
-	if run.Step == api.BackupUpload { // it uploads what the last pass has read
+	if run.Step == api.BackupUpload { // it uploads what the last pass has read, and run.Work is that pass's result
 		p.result.TakenAt = run.Work.GetTakenAt()
-		if p.previousStep != api.BackupLastPass {
+		if p.previousStep != api.BackupLastPass { // a restart has dropped its progress, and p.content with it
 			return errors.New("the agent was restarted after the last pass")
 		}
 		return nil
@@ -86,7 +86,8 @@ func (w *World) finishOnTarget(run *api.BackupRun, p *runProgress) error {
 	return nil
 }
 
-// fill gives a generation of a row's volume its content. by is the id of the run or the operation that does it.
+// fill gives a generation of a row's volume its content. by is the id of the run or the operation that does it, which
+// may overwrite its own earlier attempt. fill takes the size from result, and adds the copy's mark to it.
 func (a *agent) fill(
 	w *World, row *api.Volume, generation uint64, by string, content []Write, result *api.BackupWork,
 ) error {

@@ -66,10 +66,12 @@ func (b *backupWorker) advance(w *World, host backupHost, runs []*api.BackupRun)
 		if run.Step == api.BackupStop {
 			continue // the leader stops the tasks
 		}
-		if !p.isWorking || p.step != run.Step {
+		hasBegun := p.isWorking && p.step == run.Step
+		if !hasBegun {
 			p.beginStep(w, host, run)
 		}
-		if !p.ends.IsZero() && !w.Now.Before(p.ends) {
+		hangs := p.ends.IsZero()
+		if !hangs && !w.Now.Before(p.ends) {
 			p.endStep(w, host, run)
 			run = proto.CloneOf(run)
 			run.Work = p.result
@@ -119,7 +121,7 @@ func (p *runProgress) beginStep(w *World, host backupHost, run *api.BackupRun) {
 func (p *runProgress) endStep(w *World, host backupHost, run *api.BackupRun) {
 	p.isWorking = false
 	p.result.Took = durationpb.New(p.ends.Sub(p.begun))
-	// Any fault that the target has by now fails the step, even Hangs.
+	// A fault that has begun during the step fails it now. For Hangs and Stalls, their name is then the message.
 	p.result.Error = cmp.Or(p.result.Error, w.targets.faultFor(run))
 	if p.result.Error != "" {
 		readsBackup := run.Kind == api.RunVerify || run.Kind == api.RunRestore

@@ -29,12 +29,14 @@ type Copy struct {
 	Unowned    bool    // it has no cluster's labels
 	Writes     []Write // its content, oldest first
 
-	runtime       string    // empty for a folder
-	mark          string    // tells it from an earlier copy of the same name
-	onRemove      string    // as in api.Volume
-	uncommittedOp string    // id of the operation or backup run that has written all of it
-	copiedAt      time.Time // when the newest pass into it began
-	writtenAt     time.Time // of the newest write
+	runtime   string    // empty for a folder
+	mark      string    // tells it from an earlier copy of the same name
+	onRemove  string    // as in api.Volume
+	copiedAt  time.Time // when the newest pass into it began
+	writtenAt time.Time // of the newest write
+	// uncommittedOp is the id of the operation or backup run that is filling the copy, and may overwrite it. purge
+	// clears it once the agent sees the commit.
+	uncommittedOp string
 }
 
 func (c *Copy) isManaged() bool { return c.ID != "" }
@@ -49,7 +51,7 @@ func (c *Copy) hasForeignData(operation string) bool {
 // disk is what a host stores.
 type disk struct {
 	copies   map[location]*Copy
-	free     uint64                    // bytes
+	free     uint64                    // bytes; only SetFree changes it, as writes take no room
 	replaced volumeorders.Replacements // the agent's record of the copies that are no longer their volume's data
 }
 
@@ -58,7 +60,7 @@ type location struct{ runtime, name string }
 
 // locate returns where a generation of a volume is. Only managed volumes have a location for each generation.
 func locate(kind, runtime, id string, generation uint64) location {
-	_, name, _ := strings.Cut(id, "/")
+	_, name, _ := strings.Cut(id, "/") // "STACK/NAME"; a folder's name is its path
 	switch kind {
 	case api.VolumeFolder:
 		return location{"", name}

@@ -36,7 +36,7 @@ const (
 // due returns when a task's fate changes its status next after now, or zero.
 func (f Fate) due(st *api.TaskStatus, now time.Time) (at time.Time) {
 	consider := func(change time.Time) {
-		if change.After(now) { // a task that has turned sick may still have its crash ahead
+		if change.After(now) { // a task that has turned unhealthy may still have its crash ahead
 			at = span.Earlier(at, change)
 		}
 	}

@@ -20,14 +20,14 @@ func (a *agent) admit(w *World, v state.View, t *api.Task, task *api.TaskSpec, m
 	if err != nil {
 		return err
 	}
-	// An unowned volume has a managed volume's name, but not the cluster's labels. The guard only notices that if the
-	// volume has a row. Docker's runtime checks it in any case, and so does this loop.
+	// The guard only notices an unowned volume that has a row. Docker's runtime refuses it in any case, as this does.
 	for _, u := range mounts {
 		c := a.copyFor(w, u, task.Runtime, t.Generations[u.ID])
-		// A volume that is mounted under another id, as an external or former one, is not checked here.
-		isUnowned := c != nil && c.Unowned && c.ID == u.ID
+		if c == nil || c.ID != u.ID {
+			continue // it will be created; or it is a folder, or an external or former volume, which needs no labels
+		}
 		mayBeUnowned := claims[u.name].Adopted || claims[u.name].Incoming // Incoming: an operation will fill it
-		if isUnowned && !mayBeUnowned {
+		if c.Unowned && !mayBeUnowned {
 			return volumeorders.Unowned(u.ID, c.Name)
 		}
 	}
@@ -68,7 +68,7 @@ func (a *agent) guard(w *World, v state.View, t *api.Task, task *api.TaskSpec, m
 	d := w.disk(a.host)
 	g := volumeorders.Guard{
 		Rows: a.rows(), Stack: v.Service(t.ServiceId).GetStack(), Spec: state.NamesOf(v, t).FillSpec(task),
-		Generations: t.Generations, Starting: !t.Hold,
+		Generations: t.Generations, Starting: !t.Hold, // a held task is only prepared
 		ReplacedAt: func(id string, generation uint64) time.Time { return d.replaced.At(a.rows(), id, generation) },
 		List:       func() ([]volumeorders.Volume, error) { return d.list(task.Runtime), nil },
 		Folder: func(row *api.Volume) (*volumeorders.Volume, error) {

@@ -78,9 +78,7 @@ func (w *World) startAgent(n *api.Node) {
 // NodeDown disconnects a node; its tasks run on.
 func (w *World) NodeDown(name string) error {
 	w.Disconnect(name)
-	// Its host may have reported the same volumes under a new id. This only queues the reports, so they are evaluated
-	// after the change below.
-	w.replayReports()
+	w.requeueReports()
 	return w.NodeSet(name, &api.SetNode{Status: api.NodeDown, StatusReasonPhrase: phrase.HeartbeatsEnded})
 }
 
@@ -95,7 +93,7 @@ func (w *World) dropAgents(deltas []state.Delta) {
 		if gone, ok := d.Before.(*api.Node); ok && d.After == nil {
 			delete(w.agents, gone.Id)
 			putInMap(&w.removedNodes, gone.Id, true)
-			w.replayReports()
+			w.requeueReports()
 		}
 	}
 }

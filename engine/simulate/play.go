@@ -34,8 +34,8 @@ type Play struct {
 	// their traffic are then answered by Measure, or by MeasureValue for a policy of autoscale.
 	Load                  map[string]Curve
 	Measure, MeasureValue Measure
-	// Signals are those that an operator sends a minute after a rollout began to wait for them; All
-	// sends any.
+	// Signals are those that an operator sends a minute after a rollout began to wait for them. With
+	// SendsAllSignals, the operator sends whichever one is awaited.
 	Signals         []string
 	SendsAllSignals bool
 	// Down is when nodes go down, by name: how long after the release began, or, if negative, once

@@ -48,12 +48,12 @@ func (r *playRun) failOverIfKilled(err error) error {
 		return err
 	}
 	for _, s := range r.scalers {
-		s.readState(r.world)
+		s.readState(r.world)      // for the tasks that serve requests meanwhile
 		s.scaler = scale.Scaler{} // its measurements were only in the old leader's memory
 	}
 	for end := r.world.Now.Add(failoverTime); r.world.Now.Before(end); {
 		r.serveRequests(end)
 	}
-	r.isDisturbed = true
+	r.mustSettleAgain = true
 	return nil
 }

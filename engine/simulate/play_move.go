@@ -79,6 +79,7 @@ func (r *playRun) requestMove(m Move) error {
 	r.requests.lastAt = r.world.Now
 
 	result := r.recorder.result
+	// If Move starts an operation, that gets this id, and noteMove adds it to the result when its entry is committed.
 	id := r.world.nextOperationID()
 	err := r.world.Move(m)
 	if i := result.indexOfMove(id); i >= 0 { // it has begun, even if err is errKilled

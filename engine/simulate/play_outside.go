@@ -14,23 +14,29 @@ const signalAfter = time.Minute
 // takeNodesDown disconnects the nodes in Play.Down whose time has come. nextDue is zero if none is scheduled.
 func (r *playRun) takeNodesDown() (nextDue time.Time, err error) {
 	for _, name := range sortedKeys(r.play.Down) {
-		// A negative time means: as soon as the first task of the release is ready. From then on, it is overdue below.
-		after := r.play.Down[name]
-		awaitsReadyTask := after < 0 && !r.hadReadyFreshTask
-		if r.nodesTakenDown[name] || awaitsReadyTask {
+		due, isKnown := r.whenDown(name)
+		if !isKnown || r.nodesTakenDown[name] {
 			continue
 		}
-		if due := r.started.Add(after); r.world.Now.Before(due) {
+		if r.world.Now.Before(due) {
 			nextDue = span.Earlier(nextDue, due)
 			continue
 		}
 		r.nodesTakenDown[name] = true
-		r.isDisturbed = true
+		r.mustSettleAgain = true
 		if err := r.failOverIfKilled(r.world.NodeDown(name)); err != nil {
 			return nextDue, err
 		}
 	}
 	return nextDue, nil
+}
+
+// whenDown returns when a node in Play.Down is due to go down.
+func (r *playRun) whenDown(name string) (due time.Time, isKnown bool) {
+	if after := r.play.Down[name]; after >= 0 {
+		return r.started.Add(after), true
+	}
+	return r.world.Now, r.hadReadyFreshTask // as soon as the first task of the release is ready
 }
 
 // sendSignals sends each of the Play's signals for which a rollout has waited for signalAfter.
@@ -48,7 +54,7 @@ func (r *playRun) sendSignals() (nextDue time.Time, err error) {
 			nextDue = span.Earlier(nextDue, due)
 			continue
 		}
-		r.isDisturbed = true
+		r.mustSettleAgain = true
 		if err := r.failOverIfKilled(r.world.Signal(svc.Id, op.Text)); err != nil {
 			return nextDue, err
 		}

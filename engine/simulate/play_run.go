@@ -33,8 +33,8 @@ type playRun struct {
 	alerts            map[string]*alert.Watch // by "SERVICE:ALERT"
 	requests          operatorRequests
 	watchUntil        time.Time // the end of the last phase; zero until that has begun
-	// isDisturbed is set by a signal, a lost node or a new leader. The cluster must react before the clock moves.
-	isDisturbed bool
+	// mustSettleAgain is set by a signal, a lost node or a new leader, so that the clock waits for the reaction.
+	mustSettleAgain bool
 }
 
 // Run plays the release on a copy of a steady world, until it has ended or waits for an operator.
@@ -83,7 +83,7 @@ func newPlayRun(p *Play, steady *World) *playRun {
 // startRelease commits the release, and records all entries from then on.
 func (r *playRun) startRelease(ctx context.Context) error {
 	r.recorder = newRecorder(r.play, r.world)
-	r.world.Committed = r.noteEntry // without the check of ctx below, so that a timeout isn't reported as a refusal
+	r.world.Committed = r.noteEntry // without the check of ctx below, or a timeout would be reported as a refusal
 	result, err := r.world.ApplySource(r.play.After, "run")
 	if err := r.failOverIfKilled(err); err != nil {
 		return fmt.Errorf("the release is refused: %w", err)
@@ -107,6 +107,9 @@ func (r *playRun) startRelease(ctx context.Context) error {
 // isFresh reports whether a task was created since the release began.
 func (r *playRun) isFresh(t *api.Task) bool { return !t.CreatedAt.AsTime().Before(r.started) }
 
+// beginWatching enters the last phase. Without Play.Watch, that takes no time.
+func (r *playRun) beginWatching() { r.watchUntil = r.world.Now.Add(r.play.Watch) }
+
 func (r *playRun) isWatching() bool { return !r.watchUntil.IsZero() }
 
 func (r *playRun) isWatchingAutoscale() bool { return r.isWatching() && len(r.scalers) > 0 }
@@ -126,21 +129,21 @@ func (r *playRun) takeTurn(ctx context.Context) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if r.isDisturbed {
-		r.isDisturbed = false
+	if r.mustSettleAgain {
+		r.mustSettleAgain = false
 		return false, nil
 	}
 	next := span.Earlier(nextInside, span.Earlier(nextNodeDown, nextSignal))
 
+	// A release that is stuck, as on a signal that nobody sends, gives way to the operator like one that has ended.
 	isStuck := next.IsZero() || next.Sub(r.started) > maxLookAhead
-	isOperatorsTurn := !r.isWatching() && (r.isReleaseOver() || isStuck)
-	if isOperatorsTurn {
+	if !r.isWatching() && (r.isReleaseOver() || isStuck) {
 		requested, err := r.makeNextRequest()
 		if requested || err != nil {
 			return false, r.failOverIfKilled(err)
 		}
 		if !r.isOperatorWaiting(next) {
-			r.watchUntil = r.world.Now.Add(r.play.Watch) // without Watch, passTime ends the run at once
+			r.beginWatching()
 		}
 	}
 
@@ -185,11 +188,12 @@ func (r *playRun) isReleaseOver() bool {
 	halted := 0
 	for _, s := range rel.GetSteps() {
 		if s.State != api.StepBegun && s.State != api.StepRestoring {
-			continue
+			continue // it has ended, or waits for another step
 		}
 		svc := v.Service(spec.ServiceID(rel.Stack, s.Service))
 		ro := v.Rollout(svc.GetRolloutId())
-		if ro.GetRelease() != rel.Number || !state.Halted(ro) {
+		hasRollout := ro.GetRelease() == rel.Number // not if the step only creates or scales its service
+		if !hasRollout || !state.Halted(ro) {
 			return false
 		}
 		halted++

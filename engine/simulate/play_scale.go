@@ -132,8 +132,8 @@ func (r *playRun) autoscale() error {
 		}
 		rate, _ := r.play.Load[s.name].at(r.world.Now.Sub(r.started))
 		hasRequests := rate+s.queue.backlog > 0
-		if s.situation.Count == 0 && hasRequests { // the count is from before decide, so wakeUp checks it again
-			if err := r.wakeUp(s.id); err != nil {
+		if s.situation.Count == 0 && hasRequests {
+			if err := r.wakeIfAsleep(s.id); err != nil {
 				return err
 			}
 		}
@@ -141,12 +141,14 @@ func (r *playRun) autoscale() error {
 	return nil
 }
 
-// wakeUp wakes a service, as the first node that is up would.
-// Any node may receive the request; its name only appears in the reason.
-func (r *playRun) wakeUp(service string) error {
+// wakeIfAsleep wakes a service for a request.
+func (r *playRun) wakeIfAsleep(service string) error {
 	v := r.world.State.View()
+	if !state.IsAsleep(v.Service(service)) {
+		return nil // its policy may have woken it at this very tick
+	}
 	for _, n := range v.Nodes() {
-		if n.Status == api.NodeUp && state.IsAsleep(v.Service(service)) {
+		if n.Status == api.NodeUp { // any node may receive the request; its name only appears in the reason
 			return r.world.commit(scale.Wake(service, phrase.ScaleRequest(n.Name)))
 		}
 	}

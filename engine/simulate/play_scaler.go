@@ -28,7 +28,7 @@ type serviceScaler struct {
 	scaler   scale.Scaler
 	result   Scaled
 
-	// Most ticks commit nothing, so they share what readState has found.
+	// readState caches these, because most ticks commit nothing. playRun.advance calls it again after each commit.
 	situation   scale.Situation
 	policy      scale.Policy
 	readySince  []time.Time   // of each task that serves
@@ -60,8 +60,8 @@ func (s *serviceScaler) readState(w *World) {
 // decide does what the leader does at a tick: it measures the load, asks the policy for its wish, and commits the count
 // that the scaler makes of it.
 func (s *serviceScaler) decide(r *playRun, probers scale.Probers) (err error) {
-	// NotDown is the reason why the service may not scale down now. If that is a node that has gone down, it expires
-	// after a while without any entry in the log, so the cached situation has to be read again.
+	// A node that has gone down prevents scaling down for a while. That ends without an entry in the log, so the cached
+	// situation has to be read again.
 	if s.situation.WhyNotDown != "" && r.world.State.View().NodesDown() > 0 {
 		s.readState(r.world)
 	}

@@ -68,7 +68,8 @@ func TestFates(t *testing.T) {
 			"rolled_back", 40 * time.Second, "exited with code 1",
 		},
 		"sick": {
-			simulate.Fate{UnhealthyAfter: d(8 * time.Second)}, "rolled_back", 320 * time.Second, "its health check fails",
+			simulate.Fate{UnhealthyAfter: d(8 * time.Second)},
+			"rolled_back", 320 * time.Second, "its health check fails",
 		},
 	} {
 		p := newPlay()

@@ -30,8 +30,8 @@ func (a *agent) isCommitted(c *Copy) bool {
 		if !row.InTrash() {
 			return true
 		}
-		// Folders and external volumes have one location for all generations, so a row in the trash may be about
-		// earlier data. It only counts if this operation has moved it here.
+		// A folder may have been moved here and put in the trash before this agent saw the commit. It must not be
+		// emptied then. But a row in the trash from another operation is about earlier data at the same path.
 		return !volumeorders.IsManaged(row) && row.Operation.GetId() == c.uncommittedOp
 	}
 	return a.rows().First(describesCopy) != nil

@@ -25,7 +25,7 @@ func (w *World) Reboot(name string) {
 	w.RestartAgent(name)
 }
 
-// Disconnect disconnects a node before the leader notices; NodeDown is when it does. NodeUp ends either.
+// Disconnect cuts a node off before the leader notices; NodeDown is when it does. NodeUp ends either.
 func (w *World) Disconnect(name string) { w.agents[w.nodeID(name)].isDisconnected = true }
 
 // reconnect starts a new session: what was on its way is lost, and the agent gets its orders again.
@@ -36,9 +36,9 @@ func (a *agent) reconnect(w *World) {
 	w.needsTurn[a.nodeID] = true
 }
 
-// replayReports has the leader evaluate the nodes' last reports again, as it does when a node is down or removed. Its
-// host may have joined again under a new id, and reported the same volumes.
-func (w *World) replayReports() {
+// requeueReports has the leader evaluate the nodes' last reports again when the world next settles, as it does once a
+// node is down or removed. Its host may have joined again under a new id, and reported the same volumes.
+func (w *World) requeueReports() {
 	for _, a := range w.agents {
 		if a.volumes.lastDelivered != nil && len(a.volumes.unsent) == 0 { // otherwise a newer report is on its way
 			a.volumes.unsent = append(a.volumes.unsent, a.volumes.lastDelivered)

@@ -11,8 +11,8 @@ import (
 	"orch/internal/span"
 )
 
-// maxPasses bounds the passes at one instant in which no rollout advances; more mean that the cluster never comes to
-// rest. It is not a user's limit.
+// maxPasses bounds the control loop's passes at one instant in which no rollout advances; more mean that the cluster
+// never comes to rest. It is not a user's limit.
 const maxPasses = 3000
 
 // errNeverSettles means that the leader never came to rest.
@@ -47,10 +47,10 @@ func (newest newestOps) advance(changes []*api.Changes) (advanced bool) {
 }
 
 // settle repeats rounds of the control loop, the leader's other loops and the agents until none of them does anything.
-// It gives up after maxPasses rounds without progress.
+// It gives up after maxPasses rounds in a row in which makesProgress finds none in the control loop's changes.
 func (w *World) settle(makesProgress func([]*api.Changes) bool) error {
 	for _, a := range w.agents {
-		a.stopOverdue(w)
+		a.stopOverdue(w) // once is enough, as the clock stands still below
 	}
 	for left := maxPasses; left > 0; left-- {
 		changes, err := w.pass()

@@ -63,44 +63,57 @@ func (s taskStep) stop() *api.TaskStatus {
 func (s taskStep) afterPreparing(a *agent, v state.View) *api.TaskStatus {
 	w := s.world
 	if fault := w.hostFaults[a.nodeID]; fault != "" {
-		if s.current.HostFaultSince != nil {
-			return s.current
-		}
-		next := proto.CloneOf(s.current)
-		next.HostFaultSince, next.Message = timestamppb.New(w.Now), fault
-		return next
+		return s.withHostFault(fault)
 	}
-
-	// The host works, so each new status below also ends an earlier fault.
 	mounts := declaredMounts(v, s.task, s.spec)
 	if err := a.admit(w, v, s.task, s.spec, mounts); err != nil {
-		if s.current.HostFaultSince == nil && s.current.Message == err.Error() {
-			return s.current
-		}
-		next := proto.CloneOf(s.current)
-		next.HostFaultSince, next.Message = nil, err.Error()
-		next.PreparedAt = nil // the engine must no longer count on it to start
-		return next
+		return s.withRefusal(err.Error())
 	}
-	isHeldByTest := w.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_STARTING)
 	if s.task.Hold { // the engine wants it prepared, but not started yet, as while its predecessor still runs
-		if isHeldByTest || s.current.PreparedAt != nil {
-			return s.current
-		}
-		next := proto.CloneOf(s.current)
-		next.HostFaultSince, next.Message = nil, ""
-		next.PreparedAt = timestamppb.New(w.Now)
-		return next
+		return s.finishPreparing()
 	}
+	// The volumes are created first, so a test can hold a task whose volumes exist and have never been written to.
 	for i, u := range mounts {
 		mounts[i].Copy = a.ensureCopy(w, u, s.spec.Runtime, s.task.Generations[u.ID])
 	}
-	if isHeldByTest {
+	if w.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_STARTING) {
 		return s.current
 	}
 	a.mount(w, s.task, mounts)
 	next := s.enter(api.TaskState_TASK_STATE_STARTING)
 	next.HostFaultSince = nil
+	return next
+}
+
+func (s taskStep) withHostFault(message string) *api.TaskStatus {
+	if s.current.HostFaultSince != nil {
+		return s.current
+	}
+	next := proto.CloneOf(s.current)
+	next.HostFaultSince, next.Message = timestamppb.New(s.world.Now), message
+	return next
+}
+
+// withRefusal returns the status of a task on a working host that has to wait for its data.
+func (s taskStep) withRefusal(message string) *api.TaskStatus {
+	if s.current.HostFaultSince == nil && s.current.Message == message {
+		return s.current
+	}
+	next := proto.CloneOf(s.current)
+	next.HostFaultSince, next.Message = nil, message
+	next.PreparedAt = nil // the engine must no longer count on it to start
+	return next
+}
+
+// finishPreparing reports that the task could start. A test that keeps it from starting stands for a slow pull, and so
+// delays this too.
+func (s taskStep) finishPreparing() *api.TaskStatus {
+	if s.current.PreparedAt != nil || s.world.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_STARTING) {
+		return s.current
+	}
+	next := proto.CloneOf(s.current)
+	next.HostFaultSince, next.Message = nil, ""
+	next.PreparedAt = timestamppb.New(s.world.Now)
 	return next
 }
 

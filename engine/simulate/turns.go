@@ -26,7 +26,7 @@ func (w *World) giveTurns(deltas []state.Delta) {
 			}
 		}
 		// Agents get no orders until the cluster has recorded its volumes, which this entry may have done.
-		if before, ok := d.Before.(*api.Cluster); ok && before != nil && !before.VolumesRecorded {
+		if before, ok := d.Before.(*api.Cluster); ok && !before.VolumesRecorded {
 			for host := range w.disks {
 				w.markDiskChanged(host)
 			}
@@ -62,7 +62,7 @@ func (w *World) collectTurns() []string {
 		return sortedKeys(w.agents)
 	}
 	// Copying ends with time and not with an entry, so the nodes that do it get a turn in every round.
-	if w.hasHadVolumes {
+	if w.hasHadVolumes { // without volumes, no node copies anything
 		for _, row := range w.State.View().BusyVolumes() {
 			w.needsTurn[row.Operation.Target] = true
 		}

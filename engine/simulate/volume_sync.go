@@ -32,13 +32,14 @@ func (a *agent) syncVolumes(w *World) (worked bool, err error) {
 	if a.volumes.needsOrders || needsFirstOrders {
 		a.takeOrders(w)
 	}
-	if a.volumes.isReportDue { // whatever has changed may call for a purge or a new transfer
-		a.purge(w)
-		a.advanceTransfers(w)
-	} else if len(a.volumes.transfers) > 0 {
-		a.advanceTransfers(w) // one of them may end now, which makes a report due
+	hasChanged := a.volumes.isReportDue
+	if hasChanged {
+		a.purge(w) // first, or a new transfer would find the remains of a failed one in its way
 	}
-	if a.volumes.isReportDue {
+	if hasChanged || len(a.volumes.transfers) > 0 {
+		a.advanceTransfers(w)
+	}
+	if a.volumes.isReportDue { // also if a transfer has just ended
 		a.volumes.unsent = append(a.volumes.unsent, a.report(w))
 		a.volumes.isReportDue = false
 	}
@@ -122,9 +123,11 @@ func (a *agent) report(w *World) *api.VolumeReport {
 
 // findThroughRow describes a row's folder, external volume or Docker volume from before the cluster, or returns nil.
 func (a *agent) findThroughRow(w *World, row *api.Volume) *api.HostVolume {
-	const noGeneration = 0
-	if c := w.disk(a.host).copies[locateRow(row, noGeneration)]; c != nil && !volumeorders.IsManaged(row) {
-		return c.asReported(row.Id, row.Kind, row.Runtime)
+	if !volumeorders.IsManaged(row) {
+		const noGeneration = 0
+		if c := w.disk(a.host).copies[locateRow(row, noGeneration)]; c != nil {
+			return c.asReported(row.Id, row.Kind, row.Runtime)
+		}
 	}
 	former := a.formerCopy(w, row.Id, row.Generation)
 	if former == nil {
