@@ -105,20 +105,28 @@ func checkWebhookURL(v state.View, key seal.Key, holders []string, address *url.
 	})
 }
 
-// releasesInEffect returns the releases whose playbooks may be in effect. The newest one always is, because its
-// webhooks replace the earlier ones when it starts, and stay even if it is rolled back. Once it has ended, the stable
-// release counts too, as a failure may have returned the stack to it. While it is in progress, older releases only
-// matter for the probes of services that still run them, and Probe adds those.
+// releasesInEffect returns the releases whose playbooks may be in effect.
 func releasesInEffect(v state.View, stack string) []*api.Release {
 	newest := v.Release(stack, v.Stack(stack).GetRelease())
 	if newest == nil {
 		return nil
 	}
-	stable := v.Release(stack, v.Stack(stack).StableRelease)
-	if stable != nil && newest.Outcome != "" {
-		return []*api.Release{newest, stable}
+	all := []*api.Release{newest} // even if it is queued, its secrets are stored already
+	// A release replaces the stack's webhooks when it begins, and they stay even if it is rolled back.
+	lastBegun := newest
+	if newest.Phase == api.PhaseQueued {
+		for _, r := range v.Releases(stack) { // oldest first
+			if r.Phase != api.PhaseQueued {
+				lastBegun = r
+			}
+		}
+		all = append(all, lastBegun)
 	}
-	return []*api.Release{newest}
+	// Once that release has ended, a failure may have returned the stack to the stable one.
+	if stable := v.Release(stack, v.Stack(stack).StableRelease); stable != nil && lastBegun.Outcome != "" {
+		all = append(all, stable)
+	}
+	return all
 }
 
 // holdersOf returns the holders that releases are confined to.

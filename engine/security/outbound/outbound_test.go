@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"orch/engine/api"
 	"orch/engine/security/outbound"
 	"orch/engine/security/seal"
@@ -13,6 +15,11 @@ import (
 
 // cluster has the stack a-shop of the operator team-a, and the stack b of an admin.
 func cluster(t *testing.T, grants ...string) state.View {
+	t.Helper()
+	return clusterState(t, grants...).View()
+}
+
+func clusterState(t *testing.T, grants ...string) *state.State {
 	t.Helper()
 	s := state.New()
 	release := func(stack, holder string) *api.Command {
@@ -35,7 +42,7 @@ func cluster(t *testing.T, grants ...string) state.View {
 			t.Fatal(i, r.Err)
 		}
 	}
-	return s.View()
+	return s
 }
 
 func TestProbe(t *testing.T) {
@@ -83,5 +90,33 @@ func TestWebhook(t *testing.T) {
 			err != nil && (!strings.Contains(err.Error(), c.refusal) || strings.Contains(err.Error(), "token")) {
 			t.Errorf("%v, %s: got %v, want %q", c.hook, c.address, err, c.refusal)
 		}
+	}
+}
+
+// The webhooks of a confined release stay until an admin's release begins, and so does their confinement.
+func TestAQueuedReleaseDoesNotEndConfinement(t *testing.T) {
+	s := clusterState(t)
+	deploy := func(image, holder string) *api.Release {
+		web := &api.ServiceSpec{
+			Name: "web", Mode: api.ModeReplicated, Replicas: 1, Task: &api.TaskSpec{Image: image},
+			Update: &api.RolloutPolicy{Supersede: api.SupersedeQueue},
+		}
+		stack := &api.StackSpec{Name: "a-shop", Services: []*api.ServiceSpec{web}}
+		r := s.Apply(s.View().Index()+1, &api.Command{
+			Version: state.CommandSet, Kind: &api.Command_PutRelease{PutRelease: &api.PutRelease{
+				Release:     &api.Release{Stack: stack.Name, ConfinedTo: holder, Spec: stack},
+				BaseRelease: s.View().Stack(stack.Name).Release, Versions: map[string]string{"web": image},
+			}},
+		})
+		require.NoError(t, r.Err)
+		return s.View().Release(stack.Name, r.Release)
+	}
+	deploy("web:1", "team-a")
+	deploy("web:2", "team-a")
+	hook := &api.Webhook{Stack: "a-shop", Declared: true}
+	address := &url.URL{Scheme: "https", Host: "chat.example.com"}
+	for _, image := range []string{"web:3", "web:4"} { // the second one supersedes the first in the queue
+		require.Equal(t, api.PhaseQueued, deploy(image, "").Phase)
+		require.ErrorContains(t, outbound.Webhook(s.View(), seal.Key{}, hook, address), "not allowed")
 	}
 }
