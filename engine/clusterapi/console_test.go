@@ -86,3 +86,12 @@ func TestATeamOnlyEntersItsOwnConsole(t *testing.T) {
 	d.release(stackOf("s", container("app")))
 	require.ErrorContains(t, enter(d, d.console(d.ci, 0)), noEngine)
 }
+
+func TestExplainAConsoleWithoutASlot(t *testing.T) {
+	d, s := newOwnDesk(t), stackOf("s", container("app"))
+	s.Services[0].Replicas = 0
+	d.release(s)
+	r, err := d.Explain(t.Context(), connect.NewRequest(&api.ExplainRequest{Id: d.console(t.Context(), 0).Id}))
+	require.NoError(t, err)
+	require.Equal(t, "s/app", r.Msg.Service)
+}

@@ -45,16 +45,14 @@ func (s *Server) Explain(
 // findExplained returns the service that an id belongs to and, if the id names a slot or a task, that slot.
 func findExplained(v state.View, id string) (*api.Service, *api.Slot, error) {
 	slot := v.Slot(id)
+	serviceID := cmp.Or(slot.GetServiceId(), id)
 	if strings.Contains(id, "#") { // a task, such as shop/web.1#3
 		t := v.Task(id)
 		if t == nil {
 			return nil, nil, notFound(v, "task", id)
 		}
-		slot = v.Slot(t.SlotId)
-	}
-	serviceID := id
-	if slot != nil {
-		serviceID = slot.ServiceId
+		serviceID = t.ServiceId
+		slot = v.Slot(t.SlotId) // nil for the console of a service without replicas
 	}
 	svc := v.Service(serviceID)
 	if svc == nil {
