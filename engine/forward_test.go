@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,14 @@ import (
 	"orch/engine/membership/datadir"
 	"orch/engine/security/ca"
 )
+
+// forward sends the engine a request in the name of another engine's local admin.
+func (h *host) forward(client *http.Client) error {
+	r := connect.NewRequest(&api.ListOperatorsRequest{})
+	ca.ForwardIdentity(r.Header(), ca.Identity{Role: ca.Operator, ID: "root", Verified: true, Local: true})
+	_, err := apiconnect.NewClusterServiceClient(client, "https://"+h.Address()).ListOperators(h.Context(), r)
+	return err
+}
 
 // An engine's certificate outlives its membership, and so may its connection to the leader.
 func TestAFormerEngineCannotForward(t *testing.T) {
@@ -40,19 +49,12 @@ func TestAFormerEngineCannotForward(t *testing.T) {
 			m := joined.Msg
 			wallet, err := ca.NewWallet(ca.Credentials{Key: key, Certificate: m.Certificate, Roots: m.Roots})
 			require.NoError(t, err)
-			forward := func(client *http.Client) error {
-				r := connect.NewRequest(&api.ListOperatorsRequest{})
-				ca.ForwardIdentity(r.Header(), ca.Identity{Role: ca.Operator, ID: "root", Verified: true, Local: true})
-				leader := apiconnect.NewClusterServiceClient(client, "https://"+h.Address())
-				_, err := leader.ListOperators(t.Context(), r)
-				return err
-			}
 			connected := h.http(wallet)
-			require.NoError(t, forward(connected), "an engine forwards before it has a vote")
+			require.NoError(t, h.forward(connected), "an engine forwards before it has a vote")
 
 			require.NoError(t, depart())
 			for _, client := range []*http.Client{connected, h.http(wallet)} {
-				err := forward(client)
+				err := h.forward(client)
 				require.ErrorContains(t, err, "is not an engine")
 				require.Equal(t, api.ReasonAgain, apiconnect.ReasonOf(err))
 			}
@@ -82,4 +84,34 @@ func TestANewEngineForwardsItsOwnDemotion(t *testing.T) {
 	_, err = follower.local.UpdateNode(t.Context(), connect.NewRequest(demote))
 	require.NoError(t, err)
 	require.Equal(t, api.RoleAgent, leader.View().Node(folder.ID).Role)
+}
+
+// An engine is known by its key, which neither a renewal nor a new CA changes.
+func TestAnEngineForwardsAfterARotation(t *testing.T) {
+	h := found(t, t.TempDir())
+	port := httptest.NewServer(http.NotFoundHandler())
+	defer port.Close()
+	key, csr := request(t)
+	roots := h.wallet.Credentials().Roots // without a daemon, the leader keeps its own certificate
+	clientOf := func(r *connect.Response[api.Membership], err error) *http.Client {
+		require.NoError(t, err)
+		wallet, err := ca.NewWallet(ca.Credentials{Key: key, Certificate: r.Msg.Certificate, Roots: roots})
+		require.NoError(t, err)
+		return h.http(wallet)
+	}
+	old := clientOf(h.local.Admit(t.Context(), connect.NewRequest(&api.AdmitRequest{
+		Csr: csr, NodeId: "n2-id", Name: "n2", Role: api.RoleEngine, EngineAddress: port.Listener.Addr().String(),
+	})))
+	require.NoError(t, h.forward(old))
+
+	signingCA := func() string { return ca.Digest(h.wallet.Credentials().Roots[0]) }
+	oldCA := signingCA()
+	_, err := h.local.RotateCA(t.Context(), connect.NewRequest(&api.RotateCARequest{}))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { return signingCA() != oldCA }, 20*time.Second, 10*time.Millisecond)
+	require.NoError(t, h.forward(old), "on the open connection")
+
+	nodes := apiconnect.NewNodeServiceClient(old, "https://"+h.Address())
+	renewed := clientOf(nodes.Renew(t.Context(), connect.NewRequest(&api.RenewRequest{Csr: csr})))
+	require.NoError(t, h.forward(renewed))
 }
