@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -20,9 +21,9 @@ type taskLogReader struct {
 	onlyNode string // an id, or "" for all nodes
 	logs     *logMerger
 
-	seen                map[taskKey]bool // the tasks that have ever been queued
-	queue               []queuedTask     // the tasks that aren't being read yet
-	queueAwaitsOpenLogs bool             // the newest open logs include an ended attempt of the requested slot
+	seen    map[taskKey]bool // the tasks that have ever been queued
+	queue   []queuedTask     // the tasks that aren't being read yet
+	awaited []*nodeLog       // of the slot's earlier attempts; the queue waits until they are sent
 }
 
 // allLines is the tail that reads a log from its first line.
@@ -39,8 +40,7 @@ func (r *taskLogReader) run(
 ) error {
 	w := r.server.Watch()
 	defer w.Stop()
-	r.startReading(removed, logRange{tail: r.request.Tail})
-	r.queueAwaitsOpenLogs = namesSlot(r.request)
+	r.startReading(removed, readMode{tail: r.request.Tail, blocksQueue: namesSlot(r.request)})
 	r.enqueueNewTasks(v, r.request.Tail)
 	r.advanceQueue()
 	for {
@@ -108,37 +108,43 @@ func (r *taskLogReader) advanceQueue() {
 	if r.request.Follow || namesRun(r.request) {
 		r.enqueueNewTasks(r.server.Store.View(), allLines)
 	}
-	if r.queueAwaitsOpenLogs && r.logs.openLogs > 0 {
+	r.awaited = slices.DeleteFunc(r.awaited, func(l *nodeLog) bool { return l.isSent })
+	if len(r.awaited) > 0 {
 		return
 	}
-	r.queueAwaitsOpenLogs = false
-	byTail := map[int32][]loggedTask{} // a request to a node has one tail for all of its tasks
-	for len(r.queue) > 0 && !r.queueAwaitsOpenLogs {
+	byMode := map[readMode][]loggedTask{} // a request to a node has one mode for all of its tasks
+	for len(r.queue) > 0 {
 		t := r.queue[0]
 		r.queue = r.queue[1:]
-		byTail[t.tail] = append(byTail[t.tail], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
-		// The queue doesn't stop at a running attempt, because its log may never end.
-		r.queueAwaitsOpenLogs = namesSlot(r.request) && state.Ended(t.Status.GetState())
+		hasEnded := state.Ended(t.Status.GetState())
+		// Nothing waits for a followed task that still runs. After failed updates, web.1#3 outlives #4 and #5.
+		logWillEnd := hasEnded || !r.request.Follow
+		mode := readMode{tail: t.tail, follow: r.request.Follow, blocksQueue: namesSlot(r.request) && logWillEnd}
+		byMode[mode] = append(byMode[mode], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
+		if namesSlot(r.request) && hasEnded {
+			break
+		}
 	}
-	for tail, tasks := range byTail {
-		r.startReading(tasks, logRange{tail: tail, follow: r.request.Follow})
+	for mode, tasks := range byMode {
+		r.startReading(tasks, mode)
 	}
 }
 
-// logRange is the part of a log to read: a number of old lines, and perhaps all new ones.
-type logRange struct {
-	tail   int32
-	follow bool
+// readMode is how the log of a task is read.
+type readMode struct {
+	tail        int32
+	follow      bool
+	blocksQueue bool
 }
 
 // startReading starts to read the logs of tasks, with one request to each of their nodes.
-func (r *taskLogReader) startReading(tasks []loggedTask, lines logRange) {
+func (r *taskLogReader) startReading(tasks []loggedTask, mode readMode) {
 	byNode := map[string]*api.LogRequest{}
 	for _, t := range tasks {
 		request := byNode[t.node]
 		if request == nil {
 			request = &api.LogRequest{
-				Follow: lines.follow, Tail: lines.tail, Since: r.request.Since, Filter: r.request.Filter,
+				Follow: mode.follow, Tail: mode.tail, Since: r.request.Since, Filter: r.request.Filter,
 			}
 			byNode[t.node] = request
 		}
@@ -146,16 +152,19 @@ func (r *taskLogReader) startReading(tasks []loggedTask, lines logRange) {
 		request.Created = append(request.Created, t.created)
 	}
 	wait := finiteLogWait
-	if lines.follow {
+	if mode.follow {
 		wait = liveLogWait
 	}
 	for node, request := range byNode {
-		r.logs.add(wait, func(ctx context.Context, emit func(*api.LogBatch) error) error {
+		opened := r.logs.add(wait, func(ctx context.Context, emit func(*api.LogBatch) error) error {
 			err := r.server.readNodeLogs(ctx, node, request, emit)
 			if errors.Is(err, context.Canceled) {
 				return nil // the request is over, which run notices by itself
 			}
 			return err
 		})
+		if mode.blocksQueue {
+			r.awaited = append(r.awaited, opened)
+		}
 	}
 }

@@ -28,9 +28,12 @@ type logEntry struct {
 	at      time.Time
 	line    *api.LogLine
 	problem string
-	end     bool
+	endOf   *nodeLog
 	err     error // of the end
 }
+
+// nodeLog is a log that was added to a logMerger.
+type nodeLog struct{ isSent bool }
 
 // These limit how long followed lines are held back, in case another log has older ones.
 const (
@@ -79,7 +82,10 @@ func (m *logMerger) close() {
 }
 
 // add adds the log of a node, which read passes to emit. wait is finiteLogWait or liveLogWait.
-func (m *logMerger) add(wait time.Duration, read func(ctx context.Context, emit func(*api.LogBatch) error) error) {
+func (m *logMerger) add(
+	wait time.Duration, read func(ctx context.Context, emit func(*api.LogBatch) error) error,
+) *nodeLog {
+	added := &nodeLog{}
 	m.openLogs++
 	s := m.merge.AwaitedStream(wait)
 	m.running.Go(func() {
@@ -97,8 +103,9 @@ func (m *logMerger) add(wait time.Duration, read func(ctx context.Context, emit 
 			}
 			return s.Put(m.ctx, logEntry{at: last, problem: b.Error})
 		})
-		_ = s.Put(m.ctx, logEntry{at: last, end: true, err: err}) // it fails if nobody reads any more
+		_ = s.Put(m.ctx, logEntry{at: last, endOf: added, err: err}) // it fails if nobody reads any more
 	})
+	return added
 }
 
 // send sends entries in as few batches as possible, and counts the logs that end. It stops at one that has ended with
@@ -118,7 +125,8 @@ func (m *logMerger) send(all []logEntry, out func(*api.LogBatch) error) error {
 			lines = append(lines, e.line)
 			continue
 		}
-		if e.end {
+		if e.endOf != nil {
+			e.endOf.isSent = true
 			m.openLogs--
 		}
 		if err := flush(e.problem); err != nil {
