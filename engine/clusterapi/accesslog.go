@@ -82,9 +82,10 @@ func (s *Server) readAccessLog(
 	// last is the time of the newest line that was passed on, or else of the request. A connection that ends without
 	// a line leaves it alone, because the node may have lines that it didn't get to send.
 	last := time.Now()
+	withoutTasks := map[string][]string{node: nil} // an access log belongs to the node
 	for {
 		agentHasAccessLogs := false
-		err := s.LogSource.Logs(ctx, map[string][]string{node: nil}, request, func(b *api.LogBatch) error {
+		err := s.LogSource.Logs(ctx, withoutTasks, request, func(b *api.LogBatch) error {
 			agentHasAccessLogs = agentHasAccessLogs || b.Access
 			for _, l := range b.Lines {
 				last = l.Time.AsTime()
@@ -94,8 +95,9 @@ func (s *Server) readAccessLog(
 		if err != nil || !request.Follow {
 			return err
 		}
+		// An older agent doesn't confirm the request. Neither does a node that is away, but that is worth waiting for.
 		if !agentHasAccessLogs && isConnected(s.LogSource, node) {
-			return nil // an older agent, which hasn't understood the request
+			return nil
 		}
 		// The log has ended because the node's session has. Wait for the next one, however long that takes.
 		if !s.LogSource.AwaitConnected(ctx, node) {

@@ -19,7 +19,7 @@ const stateBackupTimeout = 10 * time.Minute
 
 // WatchBackupRun streams a run with its progress, until it has ended. All that it needs is in the state, so a client
 // can continue with another leader. After a volume's backup, it goes on until a backup of the cluster's state knows of
-// it: see addRecording.
+// it, and sets Recording meanwhile.
 func (s *Server) WatchBackupRun(
 	ctx context.Context, r *connect.Request[api.WatchBackupRunRequest], out *connect.ServerStream[api.BackupRunStatus],
 ) error {
@@ -77,22 +77,22 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 	case run.Kind == api.RunBackup && run.Outcome == api.OutcomeSucceeded:
 		status.Backup = v.Backup(run.Subject, run.Work.Snapshot) // a backup only succeeds once Work names a snapshot
 		if run.Subject != api.ClusterSubject {
-			addRecording(v, status, now)
+			addWaitForState(v, status, now)
 		}
 	}
 	return status
 }
 
-// addRecording says whether a volume's new backup still waits to be recorded in a backup of the cluster's state.
+// addWaitForState says whether a volume's new backup still waits to be recorded in a backup of the cluster's state.
 // Until then, a cluster that is restored from the target wouldn't know it.
-func addRecording(v state.View, status *api.BackupRunStatus, now time.Time) {
+func addWaitForState(v state.View, status *api.BackupRunStatus, now time.Time) {
 	run := status.Run
-	isOver, failure := backup.IsInSavedState(v, run)
-	if !isOver && now.Sub(run.EndedAt.AsTime()) >= stateBackupTimeout {
-		isOver = true
+	isWaitOver, failure := backup.IsInSavedState(v, run)
+	if !isWaitOver && now.Sub(run.EndedAt.AsTime()) >= stateBackupTimeout {
+		isWaitOver = true
 		failure = phrase.RunTimedOut(stateBackupTimeout)
 	}
-	status.Recording = !isOver
+	status.Recording = !isWaitOver
 	if failure != nil {
 		status.Warning = fmt.Sprintf("a cluster that is restored from %q would not know this backup yet, because "+
 			"the backup of the cluster's state failed: %s", run.Target, phrase.Text(failure))

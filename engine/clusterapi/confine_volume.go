@@ -73,19 +73,22 @@ func mayCopyData(ctx context.Context, v state.View, row *api.Volume) error {
 		return nil
 	}
 	name := row.Name()
-	// Find the declarations that the row may come from: data-1 may be declared as "data-" and a placeholder. The test
-	// by prefix is looser than MayName, which can only make more grants necessary.
-	all := c.appendVolumeReaches(nil, row.Stack(), func(vol *api.VolumeSpec) bool {
-		if spec.MayName(vol.Name, name) {
-			return true
-		}
-		prefix, _, hasPlaceholder := strings.Cut(vol.Name, "${")
-		return hasPlaceholder && strings.HasPrefix(name, prefix)
-	})
+	all := c.appendVolumeReaches(nil, row.Stack(), func(vol *api.VolumeSpec) bool { return couldDeclare(vol, name) })
 	if strings.HasPrefix(name, "/") { // the row of a bind mount is named after its path
 		all = append(all, &api.Reach{Grant: "bind:" + name, What: fmt.Sprintf("keeps data in the node's %q", name)})
 	}
 	return c.refuse(fmt.Sprintf("export, import or move %q", row.Id), c.checkReaches(all))
+}
+
+// couldDeclare reports whether a row's name may come from a declaration, as data-1 does from data-{slot}. A wrong yes
+// only asks for another grant, while a wrong no could expose a host's folder.
+func couldDeclare(vol *api.VolumeSpec, name string) bool {
+	if spec.MayName(vol.Name, name) {
+		return true
+	}
+	// If a rename has given the slot other data, MayName no longer matches the replaced row data-1. The prefix does.
+	prefix, _, hasPlaceholder := strings.Cut(vol.Name, "${")
+	return hasPlaceholder && strings.HasPrefix(name, prefix)
 }
 
 // mayAdopt returns an error if the caller is confined, and has no grant for a Docker volume that rows take over. Its

@@ -16,12 +16,10 @@ import (
 
 // removeListedCopies removes a volume in a cluster that may be partly upgraded. There, a copy may have no row, or an
 // agent that knows no trash. So it asks the nodes for their copies, and has them delete such ones at once.
-//
-// rowsErr is why volume.Remove refuses the request, or nil. It doesn't apply to copies without rows.
 func (s *Server) removeListedCopies(
-	ctx context.Context, v state.View, r *api.VolumeRequest, rowsErr error,
+	ctx context.Context, v state.View, r *api.VolumeRequest,
 ) (*api.RemoveVolumeResponse, error) {
-	plan, err := s.planRemoval(ctx, v, r, rowsErr)
+	plan, err := s.planRemoval(ctx, v, r)
 	if err != nil {
 		return nil, err
 	}
@@ -67,9 +65,10 @@ type removal struct {
 }
 
 // planRemoval decides how to remove the copies that a request selects. It fails if one of them can't be removed.
-func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeRequest, rowsErr error) (removal, error) {
-	// For a volume without any rows, an unknown node is reported before the nodes are asked.
-	if r.Node != "" && rowsErr != nil && len(v.Copies(r.Volume)) == 0 {
+func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeRequest) (removal, error) {
+	// Only a row can be on a removed node. Without rows, an unknown node is a mistake, and nobody has to be asked.
+	hasAnyRow := len(v.Copies(r.Volume)) > 0
+	if r.Node != "" && !hasAnyRow {
 		if _, err := findNode(v, r.Node); err != nil {
 			return removal{}, err
 		}
@@ -82,16 +81,16 @@ func (s *Server) planRemoval(ctx context.Context, v state.View, r *api.VolumeReq
 	if err != nil {
 		return removal{}, err
 	}
-	if plan.hasRows && rowsErr != nil {
-		return removal{}, refusedOrUnavailable(rowsErr)
+	if plan.hasRows {
+		return plan, checkRowRemoval(v, r) // before any node deletes data
 	}
-	if plan.hasRows || len(plan.deleteOn) > 0 {
+	if len(plan.deleteOn) > 0 {
 		return plan, nil
 	}
 
-	// The request selects no copy. If the volume has rows on other nodes or in the trash, rowsErr explains that.
-	if v.Cluster().GetVolumesRecorded() && len(v.Copies(r.Volume)) > 0 {
-		return removal{}, refusedOrUnavailable(rowsErr)
+	// The request selects no copy.
+	if v.Cluster().GetVolumesRecorded() && hasAnyRow {
+		return removal{}, checkRowRemoval(v, r) // it says that the rows are on other nodes, or in the trash
 	}
 	return removal{}, connect.NewError(connect.CodeNotFound, noVolume(r, listed.Volumes))
 }

@@ -82,10 +82,8 @@ func archiveQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 	}
 	q.StackCreatedAt = stack.CreatedAt // this excludes an earlier stack with the same name
 	if job := jobOf(v, m); job != nil {
-		newest := newestRun(job, v.TasksOf(job.Id))
-		wantsNewest := !namesRun(m) || m.Run == newest
-		if newest > 0 && wantsNewest { // newest is 0 if the state has no run in progress and no tasks
-			return nil // the state has the tasks of that run
+		if hasRunInState(v, job, m) {
+			return nil
 		}
 		q.Run = m.Run
 	}
@@ -93,6 +91,15 @@ func archiveQuery(v state.View, m *api.LogsRequest) *api.LogsQuery {
 		q.PerSlot = maxTailedTasks
 	}
 	return q
+}
+
+// hasRunInState reports whether a request is for the newest run of a job, and the state still has that run's tasks.
+func hasRunInState(v state.View, job *api.Service, m *api.LogsRequest) bool {
+	newest := newestRun(job, v.TasksOf(job.Id))
+	if newest == 0 {
+		return false // no run is in progress, and no tasks are left
+	}
+	return !namesRun(m) || m.Run == newest
 }
 
 // listLogs asks all nodes, or the one with the id onlyNode, which of a request's tasks they have logs of. It also

@@ -105,7 +105,7 @@ func (r *taskLogReader) enqueueNewTasks(v state.View, tail int32) {
 
 // advanceQueue opens the logs whose turn it is. Tasks that are newer than the request are read from their first line.
 func (r *taskLogReader) advanceQueue() {
-	if r.request.Follow || namesRun(r.request) {
+	if r.request.Follow || namesRun(r.request) { // a selected run includes the tasks that it starts meanwhile
 		r.enqueueNewTasks(r.server.Store.View(), allLines)
 	}
 	r.awaited = slices.DeleteFunc(r.awaited, func(l *nodeLog) bool { return l.isSent })

@@ -57,6 +57,7 @@ func (s *Server) sendTaskLogs(
 	if len(archive.tasks) == 0 {
 		subjectErr = checkLogSubject(v, m)
 	}
+	// "There is no such task" could be wrong, because its log may be on a node that didn't answer.
 	isUnknownTask := connect.CodeOf(subjectErr) == connect.CodeNotFound && (m.Task != "" || namesSlot(m))
 	if isUnknownTask && len(silentNodes) > 0 {
 		return connect.NewError(connect.CodeNotFound,

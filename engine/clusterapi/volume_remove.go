@@ -23,13 +23,21 @@ func (s *Server) RemoveVolume(
 	if err := access.MayChange(v, ca.From(ctx), stackOfVolume(request.Volume)); err != nil {
 		return nil, err
 	}
-	_, rowsErr := volume.Remove(v, request, "", time.Now()) // a dry run
 	allNodesHaveTrash := len(v.NodesBefore(state.RecordsVolumes)) == 0
-	if rowsErr == nil && allNodesHaveTrash {
+	if allNodesHaveTrash && checkRowRemoval(v, request) == nil {
 		return respond(s.removeRows(ctx, request))
 	}
 	// "There is no such volume" would be wrong for a copy without a row, so the nodes are asked before a refusal.
-	return respond(s.removeListedCopies(ctx, v, request, rowsErr))
+	return respond(s.removeListedCopies(ctx, v, request))
+}
+
+// checkRowRemoval is a dry run of removeRows. It also fails if the request selects no row outside the trash.
+func checkRowRemoval(v state.View, r *api.VolumeRequest) error {
+	const byNobody = ""
+	if _, err := volume.Remove(v, r, byNobody, time.Now()); err != nil {
+		return refusedOrUnavailable(err)
+	}
+	return nil
 }
 
 // removeRows commits the removal of a volume's rows. The nodes delete the data later.

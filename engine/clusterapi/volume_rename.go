@@ -128,18 +128,21 @@ func resolveBackupDeletion(v state.View, m *api.DeleteBackupsRequest) error {
 		return nil // no volume was renamed to this name
 	}
 	replacedHasBackups := len(v.BackupsOf(replacedID)) > 0
-	deletesAll := len(m.Ids) == 0
-	switch {
-	case deletesAll && !replacedHasBackups && len(v.BackupsOf(renamedID)) > 0:
+	if deletesAll := len(m.Ids) == 0; deletesAll {
 		// --all deletes the backups of the replaced volume. If it is repeated, it must not go on to the renamed one's.
-		return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all", m.Subject, renamedID)
-	case deletesAll:
+		if !replacedHasBackups && len(v.BackupsOf(renamedID)) > 0 {
+			return fmt.Errorf("the backups of %q are stored as %q: use that name to delete them all",
+				m.Subject, renamedID)
+		}
 		return nil
-	case !replacedHasBackups: // look the ids up where ListBackups has shown them
-		m.Subject = resolveVolume(v, m.Subject)
-	case !hasBackup(v, replacedID, m.Ids[0]): // the handler checks the other ids
-		// ListBackups shows the renamed volume's ids under this name, so the operator may have mistaken them for the
-		// replaced volume's.
+	}
+	if !replacedHasBackups {
+		m.Subject = resolveVolume(v, m.Subject) // look the ids up where ListBackups has shown them
+		return nil
+	}
+	// ListBackups shows the renamed volume's ids under this name, and the operator may have mistaken them for the
+	// replaced volume's. So, unlike a restore, a deletion doesn't fall back to the renamed volume.
+	if !hasBackup(v, replacedID, m.Ids[0]) { // the handler checks the other ids
 		return fmt.Errorf("%s is not one of the backups that are stored as %q, which belong to a volume that a "+
 			"rename has replaced: --all deletes those. The volume that has the name now is stored as %q",
 			m.Ids[0], replacedID, renamedID)

@@ -108,7 +108,8 @@ func describeCopies(r *api.VolumeRequest, out *api.VolumeResponse) string {
 	var nodes []string
 	all := slices.Concat(out.Volumes, out.Forgotten)
 	for _, row := range all {
-		// If the first copy comes into use, as after an undelete, those in the trash have only made room for it.
+		// A change starts with a copy that the request has chosen. If an undelete brings back the copy on n1, and
+		// trashes the one on n2 to make room for it, only n1 is named.
 		isReplaced := row.InTrash() && !all[0].InTrash()
 		if row.Id == r.Volume && !isReplaced && !slices.Contains(nodes, row.NodeName) {
 			nodes = append(nodes, row.NodeName)
