@@ -19,7 +19,7 @@ func mayChangeOwnSecret(ctx context.Context, v state.View, stack, name string) e
 	if c == nil || draft.RunningSecret(v, stack, name) == nil {
 		return nil
 	}
-	// Grants for the cluster's secrets aren't required. Otherwise a team whose stack uses two of them without a grant
+	// Grants for the cluster's secrets aren't required. Otherwise a stack that uses two of them without a grant
 	// could never replace the first one with its own value.
 	c.grants = append(c.grants, "secret:*") // c is only used for this check
 	action := fmt.Sprintf("change a secret of stack %q", stack)

@@ -41,6 +41,7 @@ func (s *Server) mayReadSources(ctx context.Context, v state.View, r *api.Releas
 	}
 	secrets := s.drafts().SecretValues(v, r.Spec)
 	for _, f := range b.Files {
+		// Playbooks and libraries only count through the configs that they declare, which were checked above.
 		isPlaybook := f.Path == b.Root || path.Ext(f.Path) == ".star" || spec.IsLibrary(f.Path)
 		if !isPlaybook && private.HasSource(f, secrets) {
 			return refuse(f.Path)

@@ -121,16 +121,28 @@ func (s *Server) RemoveSecret(
 	if err := mayChangeOwnSecret(ctx, v, stack, name); err != nil {
 		return nil, err
 	}
-	// Only the removal of a stack's own value can be forced.
-	remove := &api.RemoveSecret{Id: state.SecretID(stack, name), Force: r.Msg.Force && stack != wholeCluster}
-	const noDigest = "" // rotate = False forbids a removal like any other change
-	if isPlaybookSecret(v, stack, name) {
-		remove.Force = true // the stack keeps the value as its playbook's, so no task loses anything
-	} else if err := draft.CheckFixed(v, stack, name, noDigest); err != nil {
+	remove, err := secretRemoval(v, stack, name, r.Msg)
+	if err != nil {
 		return nil, s.draftError(err)
 	}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_RemoveSecret{RemoveSecret: remove}}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&api.RemoveSecretResponse{Note: removedNote(v, stack, name)}), nil
+}
+
+// secretRemoval returns the command that removes a value. Unless it has Force, Apply refuses it for a value in use.
+func secretRemoval(v state.View, stack, name string, r *api.RemoveSecretRequest) (*api.RemoveSecret, error) {
+	id := state.SecretID(stack, name)
+	// An operator has set the value, but the running playbook declares the secret without `external`. The stack then
+	// keeps the value as its playbook's, so no task loses anything.
+	if isPlaybookSecret(v, stack, name) {
+		return &api.RemoveSecret{Id: id, Force: true}, nil
+	}
+	const noDigest = "" // rotate = False forbids a removal like any other change
+	if err := draft.CheckFixed(v, stack, name, noDigest); err != nil {
+		return nil, err
+	}
+	// --force lets a stack return to the cluster's value. For the cluster's value, there is no such fallback.
+	return &api.RemoveSecret{Id: id, Force: r.Force && stack != wholeCluster}, nil
 }

@@ -79,16 +79,17 @@ func whyNotOverwrite(v state.View, stack, name string, replace bool) string {
 // other copy of it, and data such as a database may need it.
 func whyKeepReleasedValue(v state.View, old *api.SecretValue, replace bool) string {
 	declared := draft.RunningSecret(v, old.Stack, old.Name) // nil if the playbook no longer has the secret
-	expectsOperatorValue := declared.GetExternal()
-	isStillGenerated := declared.GetGenerate() > 0
 	switch {
-	case expectsOperatorValue && (replace || !wasGenerated(v, old)):
-		return "" // the old value is left over from an earlier playbook
-	case isStillGenerated:
+	case declared.GetExternal(): // the playbook now expects an operator's value, and the old one is left over
+		if !wasGenerated(v, old) {
+			return "" // whoever has deployed it has a copy
+		}
+	case declared.GetGenerate() > 0:
 		return "it was generated, and only `orch secret rotate` gives it a new value"
-	case old.OpensVolumes && !expectsOperatorValue: // such as the password of a database that was removed
+	case old.OpensVolumes: // such as the password of a database that was removed
 		return "it was generated, and the stack's volumes may need it; choose another name"
-	case replace:
+	}
+	if replace {
 		return ""
 	}
 	return "the stack has it from a release, and its data may need it; --replace overwrites it"

@@ -53,12 +53,15 @@ func (s *Server) RotateSecret(
 		stacks = []string{r.Msg.Stack}
 	}
 	dryRun := isDryRun(r.Msg)
-	// If no stack uses the secret, there is no release that could bring the value or be rolled back.
-	if len(stacks) == 0 && value.Digest != old.Digest && !dryRun {
-		value.Replaces = "" // the value that a rollback would return to
-		if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}}); err != nil {
-			return nil, err
+	isNewValue := value.Digest != old.Digest
+	if len(stacks) == 0 { // no release could bring the value, so it is stored by itself
+		if isNewValue && !dryRun {
+			_, err = s.propose(ctx, &api.Command{Kind: &api.Command_PutSecret{PutSecret: value}})
 		}
+		return respond(out, err)
+	}
+	if isNewValue {
+		value.Replaces = old.Digest // a rollback of the release makes that value current again
 	}
 	// After an error, the stacks so far keep their releases. A new request with the same value skips them.
 	for _, stack := range stacks {
@@ -123,7 +126,9 @@ func (s *Server) newSecretValue(
 		}
 	case len(r.Value) > 0:
 		value, err = s.drafts().Seal(old.Stack, old.Name, r.Value)
-		if err == nil && originOf(old) == setForCluster { // check all stacks before the first is released
+		// A draft only checks the routes of its own stack. For the cluster's secret, a later stack must not refuse the
+		// value after the first has been released.
+		if err == nil && originOf(old) == setForCluster {
 			err = s.drafts().CheckUsers(wholeCluster, old.Name, r.Value)
 		}
 	default:
@@ -136,9 +141,6 @@ func (s *Server) newSecretValue(
 	}
 	if err != nil {
 		return nil, s.draftError(err)
-	}
-	if value.Digest != old.Digest {
-		value.Replaces = old.Digest // a rollback of the release makes that value current again
 	}
 	return value, nil
 }
@@ -157,7 +159,7 @@ func (s *Server) rotateIn(
 		return out, nil
 	}
 	// The stack has the value already. Nothing is committed even if its newest release has failed, because trying that
-	// again is left to `orch run`.
+	// again is left to `orch deploy`.
 	if len(d.Changes) == 0 {
 		return &api.ApplyResponse{Stack: stack, Release: d.Base, Stopped: d.KeepStopped}, nil
 	}
