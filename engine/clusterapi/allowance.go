@@ -67,13 +67,13 @@ func findHolder(v state.View, name string) (string, error) {
 	if o == nil && v.CiRule(name) != nil {
 		holder = state.CiHolder(name)
 	}
-	patterns, exists := v.HolderStacks(holder)
+	patterns, isHolder := v.HolderStacks(holder)
 	switch {
 	case len(patterns) > 0:
 		return holder, nil
-	case !exists && state.Holder(o) != "": // it has logged in, so its trust rule or login role is the holder
+	case !isHolder && state.Holder(o) != "": // such as ann, who has logged in and shares her group's allowance
 		return "", invalid("operator %q has the grants and limits of %s: use that name", name, state.Holder(o))
-	case exists || o != nil: // the name is known, but has no patterns of stacks
+	case isHolder || o != nil: // such as an admin, or a trust rule with the role view
 		return "", blocked("%s isn't limited to stacks, so "+
 			"grants and limits don't apply to it; only the role deploy with stacks is confined", holder)
 	}

@@ -10,6 +10,7 @@ import (
 	"orch/engine/clusterapi/draft"
 	"orch/engine/security/ca"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 // RollbackStack deploys an earlier release of a stack again, if asked with the data that it has last run on.
@@ -134,7 +135,7 @@ func (s *Server) SetStack(
 	}
 	// CheckRemoval refuses to break other stacks' references to its services, and suggests --force. If they still use
 	// its networks, that wouldn't help, so Apply is left to refuse the removal with a message of its own.
-	if r.Msg.Action == api.StackRemove && !r.Msg.Force && v.StillUsed(r.Msg.Name, nil) == "" {
+	if r.Msg.Action == api.StackRemove && !r.Msg.Force && !hasNetworksInUse(v, r.Msg.Name) {
 		if err := draft.CheckRemoval(v, r.Msg.Name); err != nil {
 			return nil, s.draftError(err)
 		}
@@ -148,3 +149,6 @@ func (s *Server) SetStack(
 	})
 	return respond(out, err)
 }
+
+// hasNetworksInUse reports whether other stacks would lose a network if a stack had none.
+func hasNetworksInUse(v state.View, stack string) bool { return v.StillUsed(stack, nil) != "" }

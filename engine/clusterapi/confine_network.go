@@ -20,7 +20,8 @@ func mayFindNetwork(ctx context.Context, v state.View, n *api.Network) bool {
 	if isConfinedCaller && access.MayChange(v, ca.From(ctx), n.Stack) == nil {
 		return true // it belongs to one of the caller's own stacks
 	}
-	// A confined operator could name a network so as to attract the services of other stacks.
+	// Nobody else finds a confined operator's network. By calling it "proxy", that operator could otherwise attract the
+	// services of every Compose file that joins an external network "proxy".
 	isConfinedRelease := func(r *api.Release) bool { return r.ConfinedTo != "" }
 	if slices.ContainsFunc(v.Releases(n.Stack), isConfinedRelease) {
 		return false
@@ -38,7 +39,8 @@ func (c *confinement) withActualSharing(next *api.StackSpec) *api.StackSpec {
 	next = proto.CloneOf(next)
 	for _, n := range next.Networks {
 		if n.External { // another stack's network has its id, STACK/NAME, as its name here
-			// Names on a network that only the caller uses need no grants.
+			// Package confine takes any other stack's network for an open one, and asks for grants for aliases on it.
+			// Those aren't needed if only the caller's stacks can be there.
 			if c.isPrivateToCaller(c.view.Network(n.Name), next.Name) {
 				leaveNetwork(next, n.Name)
 			}

@@ -40,7 +40,8 @@ func (d *desk) keeping(image string, mounts ...*api.Mount) *api.ApplyResponse {
 func (d *desk) keeps(want ...string) {
 	d.Helper()
 	stack := d.View().ReleaseInForce("s").Spec
-	if got := spec.ImageVolumePaths(stack.Services[0].Task); !slices.Equal(got, want) || len(stack.Volumes) != len(want) {
+	got := spec.ImageVolumePaths(stack.Services[0].Task)
+	if !slices.Equal(got, want) || len(stack.Volumes) != len(want) {
 		d.Errorf("it keeps %q in %v, want %q", got, stack.Volumes, want)
 	}
 }

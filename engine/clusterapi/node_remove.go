@@ -117,6 +117,7 @@ func removedNodeID(v state.View, name string) string {
 // sleepingServiceOn returns the id of a sleeping service that can only wake on a node, or "".
 func sleepingServiceOn(v state.View, n *api.Node) string {
 	for _, svc := range v.AutoscaledServices() {
+		// With a Problem, it can't wake there either, so the removal takes nothing away.
 		if next := control.NextStart(v, svc, time.Now()); next.GetNode() == n.Name && next.Problem == "" {
 			return svc.Id
 		}

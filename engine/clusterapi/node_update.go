@@ -83,6 +83,7 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 }
 
 // mayDemote returns an error if the other engines need a node for their quorum, or for its images.
+// If the node leads, it hands over first.
 func (s *Server) mayDemote(ctx context.Context, n *api.Node) error {
 	err := s.Engines.PrepareToLeave(n.Id)
 	if err == nil {
@@ -116,7 +117,7 @@ func (s *Server) CreateToken(
 	return respond(s.Enroll.Token(ctx, r.Msg, ca.From(ctx).ID))
 }
 
-// Admit makes a host a node without a join token.
+// Admit makes a host a node without a join token. Unlike UpdateNode, it only accepts the roles "engine" and "agent".
 func (s *Server) Admit(
 	ctx context.Context, r *connect.Request[api.AdmitRequest],
 ) (*connect.Response[api.Membership], error) {

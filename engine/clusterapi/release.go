@@ -50,8 +50,8 @@ func (s *Server) Apply(
 		return nil, s.draftError(err)
 	}
 	// Two things need the operator's consent: undoing a change that was made without the playbook, such as a scale, and
-	// starting a service without the data that it has now. If the client offers to confirm them, nothing is
-	// committed, and it asks the operator before it sends the request again.
+	// starting a service without the data that it has now. With Confirm, the client wants to ask about both, and with
+	// GuardData, about the data. Then nothing is committed, and it sends the request again once the operator agrees.
 	reverts := d.Reverts(s.Store.View(), time.Now())
 	detached := s.findDetachedData(ctx, d, withSizes)
 	emptyStarts := draft.EmptyStarts(detached)

@@ -43,6 +43,8 @@ type LogSource interface {
 // Engines is the cluster's engines, as this engine knows them.
 type Engines interface {
 	Engines() []*api.EngineStatus
+	// PrepareToLeave returns an error if the other engines need a node for their quorum. If that node leads, it hands
+	// over, and the error has the request repeated at its successor.
 	PrepareToLeave(node string) error
 	// Unfit returns why engines can't do their work, by node id.
 	Unfit() map[string]string

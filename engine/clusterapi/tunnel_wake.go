@@ -89,8 +89,9 @@ func isWaking(v state.View, svc *api.Service, now time.Time) bool {
 	return true
 }
 
-// wakeDependencies is wakeFor for all that a service depends on, and returns the last error. It skips the services
-// that the caller may not enter: they wake once the service's console exists.
+// wakeDependencies is wakeFor for all that a service depends on. It goes on after an error, which is usually
+// tunnel.Waking, so that they all wake at the same time. It skips the services that the caller may not enter: they wake
+// once the service's console exists.
 func (s *Server) wakeDependencies(ctx context.Context, v state.View, svc *api.Service, purpose string) (lastErr error) {
 	for _, id := range appendDependencies(nil, v, svc) {
 		if err := s.wakeFor(ctx, v, id, purpose); err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
