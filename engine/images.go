@@ -82,9 +82,9 @@ func (e *Engine) keptImages(
 	return connect.NewResponse(keep.OnNodes(e.store.View())), nil
 }
 
-// mayLeaveWithImages returns an error if the cluster can't spare an engine yet, either for its quorum or for its
-// layers. It is for an engine that leaves of its own accord, and so can wait for its layers to be copied.
-func (e *Engine) mayLeaveWithImages(node string) error {
+// prepareToLeave returns an error if the cluster can't spare an engine yet, either for its quorum or for its layers.
+// It is for an engine that leaves of its own accord, and so can wait for its layers to be copied.
+func (e *Engine) prepareToLeave(node string) error {
 	if err := e.Member.PrepareToLeave(node); err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func (e *Engine) assemble() {
 		LacksImages: e.images.IsBehind, Note: e.history.Note, Ready: e.markReady, Changed: e.cfg.Membership,
 		Clock: fitness.OpenClock(filepath.Join(e.cfg.Folder.Dir, datadir.Clock), e.cfg.Wallet.Leaf(), e.cfg.Logger),
 	}
-	e.Member.Enroll = e.enrollThrough(e.store)
+	e.Member.Enroll = e.enrollThrough(e.store) // for this engine's own loops, which aren't audited
 	exporter := e.newExporter()
 	operators := e.operatorsAPI(exporter)
 	e.examiner = e.newExaminer(operators)

@@ -123,7 +123,9 @@ func (e *Engine) authorize(r *http.Request) error {
 	if !isForwarded {
 		return nil
 	}
-	if !e.store.Replayed() { // an old snapshot may still list a removed engine
+	// Authorize admits metrics and reports of a damaged log before the state is loaded. But an old snapshot may still
+	// list a removed engine, so they only count if they come directly.
+	if !e.store.Replayed() {
 		return connect.NewError(connect.CodeUnavailable, errors.New("the engine is still reading its log"))
 	}
 	return access.Forward(e.store.View(), peer, e.isRaftMember)

@@ -25,6 +25,7 @@ import (
 // localServices returns the handler that serves requests on this engine, except for the sessions of agents. It has no
 // access control.
 func (e *Engine) localServices(operators *clusterapi.Server) http.Handler {
+	// Nodes and operators share one enroll.Server, whose lock lets engines depart one at a time.
 	nodes := membership.NodeService{Server: operators.Enroll, Member: e.Member}
 
 	audited := connect.WithInterceptors(audit.Interceptor{}) // needed by every service that uses the gate
@@ -112,7 +113,7 @@ func (e *Engine) openTunnel(ctx context.Context, r *api.OpenTunnelRequest) (*api
 // enrollThrough returns a server for nodes that makes its changes in a store.
 func (e *Engine) enrollThrough(store enroll.Store) *enroll.Server {
 	return &enroll.Server{
-		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, PrepareToLeave: e.mayLeaveWithImages,
+		Store: store, Key: e.key, Announced: e.Member.NoteAnnouncement, PrepareToLeave: e.prepareToLeave,
 		AwaitRemoval: e.Member.AwaitRemoval,
 	}
 }
