@@ -106,15 +106,14 @@ func checkOperator(v state.View, id ca.Identity, need api.MethodPolicy_Caller) e
 		if need == api.MethodPolicy_DEPLOYER {
 			needed = api.RoleDeploy
 		}
-		return deny("operator %q may only %s; this requires the %s role",
-			o.Name, o.Role, needed)
+		return deny("operator %q may only %s; this requires the %s role", o.Name, o.Role, needed)
 	}
 	return nil
 }
 
 // checkOperatorKey returns an error unless the caller has a key that still counts for an operator. o is nil if the
-// cluster has no such operator. Keys that can't be renewed only count until their certificates expire: that of a CI
-// job, and those of an operator's other logins.
+// cluster has no such operator. Keys that can't be renewed only count until their certificates expire: a CI job's
+// key, and the keys of an operator's other logins.
 func checkOperatorKey(o *api.Operator, id ca.Identity) error {
 	isCIJob := strings.HasPrefix(id.ID, state.CiHolder(""))
 	if isCIJob && (o == nil || !id.Verified) {
@@ -133,15 +132,13 @@ func checkOperatorKey(o *api.Operator, id ca.Identity) error {
 		return nil
 	}
 	if o.Login != "" {
-		return deny(
-			"operator %q has logged in elsewhere since: `orch login`", o.Name)
+		return deny("operator %q has logged in elsewhere since: `orch login`", o.Name)
 	}
 	return refuseUnknownOperator(id)
 }
 
 func refuseUnknownOperator(id ca.Identity) error {
-	return deny(
-		"operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
+	return deny("operator %q is not, or no longer, known to the cluster: an admin can `orch operator add` it", id.ID)
 }
 
 // highestPolicy returns the most that an operator's role allows. Each of the three includes those with lower numbers.
@@ -179,7 +176,8 @@ func Raft(v state.View, id ca.Identity) error {
 }
 
 // Forward returns an error if a peer with an engine's certificate may not forward requests for other callers. Unlike
-// Raft, it makes no allowance for a stale state, because requests are only forwarded to the leader.
+// Raft, it makes no allowance for a stale state, because requests are only forwarded to the leader. That has an
+// engine's row before it signs the first certificate, and the key stays the same through renewals and new CAs.
 //
 // A demoted engine may forward until it has left raft's configuration. `orch node demote` may be connected to that very
 // engine while it waits.

@@ -80,6 +80,7 @@ func possibleClaims(v state.View, st *api.Stack) (all []claim) {
 		return nil
 	}
 	all = declaredClaims(st.Name, v.PossibleSpecs(st.Name)...)
+	// PossibleSpecs leaves out the releases that have ended. A retry can reopen the newest, and roll back from there.
 	for _, r := range v.Releases(st.Name) {
 		if r.Number == st.Release || r.Number == st.StableRelease {
 			all = append(all, declaredClaims(st.Name, r.Spec.GetServices()...)...)

@@ -83,24 +83,18 @@ func imageNames(s *api.StackSpec) (names []string) {
 // isChosenWithoutLimit reports whether an operator who isn't limited to stacks has put the name of an image into one of
 // a stack's releases: with a playbook, or with an update of a service, which leaves the stack confined.
 func isChosenWithoutLimit(v state.View, releases []*api.Release, name string) bool {
-	namedBefore := false
-	for i, r := range releases {
-		if !slices.Contains(imageNames(r.Spec), name) {
-			continue
-		}
-		if r.ConfinedTo == "" {
-			return true
-		}
-		// An update copies the other services from the release before it, so its author has only chosen the names that
-		// are new. For the oldest release that is stored, it isn't known which those are.
-		introducesName := !namedBefore && i > 0
-		isUpdate := r.CausePhrase.GetCode() == phrase.Update("", "").Code
-		if introducesName && isUpdate && isByUnlimited(v, r) {
-			return true
-		}
-		namedBefore = true
+	hasName := func(r *api.Release) bool { return slices.Contains(imageNames(r.Spec), name) }
+	if slices.ContainsFunc(releases, func(r *api.Release) bool { return r.ConfinedTo == "" && hasName(r) }) {
+		return true
 	}
-	return false
+	// An update copies the other services from the release before it, so its author has only chosen the names that are
+	// new. For the oldest release that is stored, it isn't known which those are.
+	first := slices.IndexFunc(releases, hasName)
+	if first <= 0 {
+		return false
+	}
+	isUpdate := releases[first].CausePhrase.GetCode() == phrase.Update("", "").Code
+	return isUpdate && isByUnlimited(v, releases[first])
 }
 
 // isByUnlimited reports whether a release is known to be from an operator who isn't limited to stacks.

@@ -13,7 +13,8 @@ import (
 // listedReaches is how many reaches a refusal describes.
 const listedReaches = 20
 
-// CheckReaches returns an error with a line for each reach that grants don't allow, and the command that allows it; or nil.
+// CheckReaches returns an error with a line for each reach that grants don't allow, and the command that allows it.
+// It returns nil if all are allowed.
 func CheckReaches(holder string, grants []string, reaches []*api.Reach) error {
 	var lines []string
 	for _, r := range reaches {

@@ -62,17 +62,18 @@ func (u Upgrade) Allowance(v state.View, holder string) *api.Allowance {
 func (u Upgrade) missingGrants(v state.View, holder string, granted []string) []string {
 	ownPatterns, _ := v.HolderStacks(holder)
 	var needed, ownStacks []string
-	// A trust rule also inherits the registries, but nothing else, of the other rules for its repository.
+	// Both steps inherit registries. A trust rule also gets the ones that the other rules for its repository use.
 	for _, stack := range matchingStacks(v, slices.Concat(ownPatterns, repositoryStacks(v, holder))) {
 		needed = append(needed, usedRegistries(v, stack)...)
 	}
+	// Only the first step inherits the rest. The second would bring back the grants that an admin has revoked since.
 	if !v.Cluster().GetGrantsRecorded() {
 		for _, stack := range matchingStacks(v, ownPatterns) {
 			ownStacks = append(ownStacks, stack.Name)
 			needed = append(needed, u.usedGrants(v, stack, holder)...)
 		}
 	}
-	allowed := append(confine.MutualGrants(ownStacks), granted...)
+	allowed := append(confine.MutualGrants(ownStacks), granted...) // its stacks may use one another anyway
 	return slices.DeleteFunc(sorted(needed), func(grant string) bool { return confine.Allows(allowed, grant) })
 }
 

@@ -45,9 +45,11 @@ func earlierVolumes(v state.View, r *api.Release) (all []*api.Reach) {
 }
 
 // releasesInUse returns the unconfined releases that a stack runs, is about to run, or would automatically roll back
-// to. If it has none left, the holder's own take their place, as they were checked against the inherited grants.
+// to.
 func releasesInUse(v state.View, st *api.Stack, holder string) []*api.Release {
 	all := releasesConfinedTo(v, st.Name, unconfined)
+	// If the holder deploys often during the upgrade, the unconfined releases are pruned. Then its own take their
+	// place, as they were checked against the inherited grants.
 	if len(all) == 0 {
 		all = releasesConfinedTo(v, st.Name, holder)
 	}

@@ -35,7 +35,7 @@ func Probe(v state.View, service, address string) error {
 	if reach == nil {
 		return nil
 	}
-	// Without the key, a probe can't use the grants that an upgrade in progress derives from webhooks.
+	// The key only matters during an upgrade to grants, to inherit the URLs of webhooks. Probes inherit their own.
 	return checkGrants(v, seal.Key{}, holdersOf(releases), reach)
 }
 
