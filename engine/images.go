@@ -88,5 +88,5 @@ func (e *Engine) prepareToLeave(node string) error {
 	if err := e.Member.PrepareToLeave(node); err != nil {
 		return err
 	}
-	return e.images.PrepareToLeave(context.Background(), node)
+	return e.images.CheckCopiesElsewhere(context.Background(), node)
 }

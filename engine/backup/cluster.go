@@ -113,10 +113,10 @@ func OtherWriter(v state.View, target string) string {
 	return ""
 }
 
-// IsInSavedState tells `orch backup run` when to stop waiting after its run has ended. The wait is over once a saved
+// StateSaveOutcome tells `orch backup run` when to stop waiting after its run has ended. The wait is over once a saved
 // state on the same target includes the new backup, or once an attempt to save one has failed. failure is that
 // attempt's reason.
-func IsInSavedState(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
+func StateSaveOutcome(v state.View, run *api.BackupRun) (over bool, failure *api.Phrase) {
 	if newestState(v, run.Target).GetIndex() >= run.Epoch { // it includes the entry that has ended the run
 		return true, nil
 	}

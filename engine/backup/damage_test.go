@@ -145,9 +145,9 @@ func TestAllBackupsCanBeGivenUpOnceTheirKeysAreLost(t *testing.T) {
 	_, err := backup.Delete(w.view(), data, nil, w.Now)
 	require.ErrorContains(t, err, "is still being backed up")
 	w.report(api.RunBackup, &api.BackupWork{Error: restic.ErrKeyless.Error()})
-	require.True(t, w.view().HasBackups(data, "offsite"))
+	require.True(t, w.view().HasBackupsOnTarget(data, "offsite"))
 	w.must(w.ChangeBackups(backup.Delete(w.view(), data, nil, w.Now)))
-	require.False(t, w.view().HasBackups(data, "offsite"))
+	require.False(t, w.view().HasBackupsOnTarget(data, "offsite"))
 }
 
 func TestTheCodeOfAnErrorCountsAndNotItsWording(t *testing.T) {

@@ -51,7 +51,7 @@ func TestLeaderKilledAtEveryStep(t *testing.T) {
 			_, isThere := w.ResticSnapshot(b.Id)
 			require.True(t, isThere)
 		}
-		over, failure := backup.IsInSavedState(w.view(), st.Runs[0])
+		over, failure := backup.StateSaveOutcome(w.view(), st.Runs[0])
 		require.True(t, over && failure == nil, "killed after entry %d, the state's backup lacks the volume's", killAt)
 		return w.Entries - begun
 	}

@@ -87,7 +87,7 @@ func runStatus(v state.View, run *api.BackupRun, progress *api.BackupWork, now t
 // Until then, a cluster that is restored from the target wouldn't know it.
 func addWaitForState(v state.View, status *api.BackupRunStatus, now time.Time) {
 	run := status.Run
-	isWaitOver, failure := backup.IsInSavedState(v, run)
+	isWaitOver, failure := backup.StateSaveOutcome(v, run)
 	if !isWaitOver && now.Sub(run.EndedAt.AsTime()) >= stateBackupTimeout {
 		isWaitOver = true
 		failure = phrase.RunTimedOut(stateBackupTimeout)

@@ -30,7 +30,7 @@ type Images interface {
 	) (layers []*api.Layer, missing []string, err error)
 	Holders(ctx context.Context, images []*api.Image) [][]string
 	Available(ctx context.Context, images []*api.Image) error
-	PrepareToLeave(ctx context.Context, engine string) error
+	CheckCopiesElsewhere(ctx context.Context, engine string) error
 }
 
 // maxSourceLength is the length in bytes of the longest source of an image.

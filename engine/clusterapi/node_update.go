@@ -87,7 +87,7 @@ func (s *Server) mayBecome(ctx context.Context, n *api.Node, role ca.Role) error
 func (s *Server) mayDemote(ctx context.Context, n *api.Node) error {
 	err := s.Engines.PrepareToLeave(n.Id)
 	if err == nil {
-		err = s.Images.PrepareToLeave(ctx, n.Id)
+		err = s.Images.CheckCopiesElsewhere(ctx, n.Id)
 	}
 	if err != nil {
 		return fmt.Errorf("node %q can't be demoted: %w", n.Name, err)

@@ -69,7 +69,7 @@ func (d *Dispatcher) backupOrder(v state.View, run *api.BackupRun, t *api.Backup
 	if o.Repository, err = d.Repository(t, run.Subject); err != nil {
 		return nil, err
 	}
-	o.Repository.HasBackups = v.HasBackups(run.Subject, t.Name)
+	o.Repository.HasBackups = v.HasBackupsOnTarget(run.Subject, t.Name)
 	err = builder{v, d.Open, d.Logger}.addScratchTasks(o)
 	return o, err
 }

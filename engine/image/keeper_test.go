@@ -137,7 +137,7 @@ func TestADemotedEngineIsNoHolder(t *testing.T) {
 	c := newCluster(t)
 	c.store(newLayer(1), c.b, c.c)
 	c.apply(&api.Command{Kind: &api.Command_SetNode{SetNode: &api.SetNode{Id: "b", Role: api.RoleAgent}}})
-	if c.a.PrepareToLeave(t.Context(), "c") == nil {
+	if c.a.CheckCopiesElsewhere(t.Context(), "c") == nil {
 		t.Error("the last holder may leave")
 	}
 }
@@ -145,14 +145,14 @@ func TestADemotedEngineIsNoHolder(t *testing.T) {
 func TestTheOnlyHolderStays(t *testing.T) {
 	c := newCluster(t)
 	c.store(newLayer(1), c.b)
-	err := c.a.PrepareToLeave(t.Context(), "b")
+	err := c.a.CheckCopiesElsewhere(t.Context(), "b")
 	if err == nil || !strings.Contains(err.Error(), "too few other engines") {
 		t.Errorf("the only holder may leave: %v", err)
 	}
-	c.must(c.a.PrepareToLeave(t.Context(), "c"))
+	c.must(c.a.CheckCopiesElsewhere(t.Context(), "c"))
 	c.b.dead.Store(true)
-	c.must(c.a.PrepareToLeave(t.Context(), "b"))
+	c.must(c.a.CheckCopiesElsewhere(t.Context(), "b"))
 	c.b.dead.Store(false)
 	c.must(c.pass(c.c))
-	c.must(c.a.PrepareToLeave(t.Context(), "b"))
+	c.must(c.a.CheckCopiesElsewhere(t.Context(), "b"))
 }

@@ -33,9 +33,9 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 	return len(lost) < len(lacking)
 }
 
-// PrepareToLeave returns an error if an engine has layers that a majority of the other voters might lack. It copies
-// nothing, as their keepers do that. An engine that doesn't answer may always leave, as keeping it would save nothing.
-func (s *Service) PrepareToLeave(ctx context.Context, engine string) error {
+// CheckCopiesElsewhere returns an error if an engine has layers that a majority of the other voters might lack.
+// It copies nothing, as their keepers do that. An engine that doesn't answer may always leave, as keeping it would save nothing.
+func (s *Service) CheckCopiesElsewhere(ctx context.Context, engine string) error {
 	images := s.View().Images()
 	if len(images) == 0 || !slices.ContainsFunc(s.Engines(), func(e Engine) bool { return e.ID == engine }) {
 		return nil

@@ -62,13 +62,16 @@ func (a *agent) storeOutput(w *World, run *api.BackupRun, p *runProgress) error 
 			return errBackupDamaged
 		}
 		return a.fill(w, v.Volume(run.VolumeKey), run.Generation, run.Operation, w.targets.snapshots[id], p.result)
+	default:
+		return w.finishOnTarget(run, p)
 	}
-	return w.finishOnTarget(run, p)
 }
 
 // finishOnTarget ends a step that writes to no volume.
 func (w *World) finishOnTarget(run *api.BackupRun, p *runProgress) error {
 	switch run.Kind {
+	case api.RunRestore, api.RunSnapshot:
+		panic("simulate: only a node can fill a volume")
 	case api.RunBackup:
 		if usesTarget(run) { // the last pass only copies on the node; the upload stores the result
 			p.result.Snapshot = w.targets.store(p.content)

@@ -40,8 +40,8 @@ func (v View) BackupsOf(subject string) []*api.Backup {
 		func(a, b *api.Backup) int { return b.TakenAt.AsTime().Compare(a.TakenAt.AsTime()) })
 }
 
-// HasBackups reports whether a subject has backups on a target that haven't expired.
-func (v View) HasBackups(subject, target string) bool {
+// HasBackupsOnTarget reports whether a subject has backups on a target that haven't expired.
+func (v View) HasBackupsOnTarget(subject, target string) bool {
 	return slices.ContainsFunc(list[*api.Backup](v, backupTable, api.BackupKey(subject, "")),
 		func(b *api.Backup) bool { return b.Target == target && b.ExpiredAt == nil })
 }

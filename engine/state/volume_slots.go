@@ -8,12 +8,12 @@ import (
 // The volumes on a node as its slots tell them. Before the command set RecordsVolumes, a slot's node was the only
 // record of where its data is. The rows of volumes (volume_rows.go) have that now, also for data without a slot.
 
-// HeldVolume is a volume on a node that holds the data of a slot.
-type HeldVolume struct{ Volume, Slot string }
+// SlotVolume is a volume on a node that holds the data of a slot.
+type SlotVolume struct{ Volume, Slot string }
 
 // HeldVolumesOn lists each slot that a volume binds to a node once, with its first volume as an example. Volumes that
 // are no longer declared don't count.
-func (v View) HeldVolumesOn(node string) []HeldVolume {
+func (v View) HeldVolumesOn(node string) []SlotVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) []*api.Mount {
 		if m := spec.FirstVolume(t); m != nil {
 			return []*api.Mount{m}
@@ -23,7 +23,7 @@ func (v View) HeldVolumesOn(node string) []HeldVolume {
 }
 
 // MountedOn is like HeldVolumesOn, but returns all volumes of each slot.
-func (v View) MountedOn(node string) []HeldVolume {
+func (v View) MountedOn(node string) []SlotVolume {
 	return v.heldVolumes(node, func(t *api.TaskSpec) (all []*api.Mount) {
 		for _, m := range t.GetMounts() {
 			if m.Type == api.MountVolume {
@@ -35,7 +35,7 @@ func (v View) MountedOn(node string) []HeldVolume {
 }
 
 // heldVolumes returns the volumes of the slots that are bound to a node. mounts selects which of them count.
-func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) (all []HeldVolume) {
+func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) (all []SlotVolume) {
 	for _, svc := range v.Services() {
 		if svc.Removed {
 			continue
@@ -49,7 +49,7 @@ func (v View) heldVolumes(node string, mounts func(*api.TaskSpec) []*api.Mount) 
 				continue
 			}
 			for _, m := range mounts(v.Version(svc.Id, slot.Version).GetTask()) {
-				all = append(all, HeldVolume{SlotNames(v, slot).Fill(m.Source), slot.Id})
+				all = append(all, SlotVolume{SlotNames(v, slot).Fill(m.Source), slot.Id})
 			}
 		}
 	}

@@ -42,7 +42,10 @@ func (s *scenario) fates() error {
 		return err
 	}
 	if err := s.each("unhealthy", func(name string, after *time.Duration) error {
-		return s.befall("unhealthy", name, false, func(f *simulate.Fate) { f.UnhealthyAfter, f.NeverReady = after, after == nil })
+		return s.befall("unhealthy", name, false, func(f *simulate.Fate) {
+			f.UnhealthyAfter = after
+			f.NeverReady = after == nil
+		})
 	}); err != nil {
 		return err
 	}

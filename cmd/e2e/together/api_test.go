@@ -175,8 +175,8 @@ type layers struct{ clusterapi.Images }
 func (layers) Holders(_ context.Context, all []*api.Image) [][]string {
 	return make([][]string, len(all))
 }
-func (layers) Available(context.Context, []*api.Image) error { return nil }
-func (layers) PrepareToLeave(context.Context, string) error  { return nil }
+func (layers) Available(context.Context, []*api.Image) error      { return nil }
+func (layers) CheckCopiesElsewhere(context.Context, string) error { return nil }
 
 func (layers) Replicate(context.Context, []string, func(int, int)) ([]*api.Layer, []string, error) {
 	return nil, nil, nil

@@ -41,7 +41,8 @@ func (l *Loop) openRepository(targetName string) (restic.Repository, error) {
 	if err != nil {
 		return restic.Repository{}, err
 	}
-	opened.HasBackups = v.HasBackups(api.ClusterSubject, t.Name) // then the repository must not be created again
+	// A repository that should have backups must not be created again.
+	opened.HasBackups = v.HasBackupsOnTarget(api.ClusterSubject, t.Name)
 	return repository.Open(opened, l.CacheDir), nil
 }
 
