@@ -34,7 +34,8 @@ func (s *Service) IsBehind(ctx context.Context, engine string) bool {
 }
 
 // CheckCopiesElsewhere returns an error if an engine has layers that a majority of the other voters might lack.
-// It copies nothing, as their keepers do that. An engine that doesn't answer may always leave, as keeping it would save nothing.
+// It copies nothing, as their keepers do that. An engine that doesn't answer may always leave, as keeping it
+// would save nothing.
 func (s *Service) CheckCopiesElsewhere(ctx context.Context, engine string) error {
 	images := s.View().Images()
 	if len(images) == 0 || !slices.ContainsFunc(s.Engines(), func(e Engine) bool { return e.ID == engine }) {
