@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/state"
@@ -90,8 +91,7 @@ func (o *Oracle) noteDelta(d state.Delta) {
 	if stack := stackWithChangedPlaybook(d); stack != "" {
 		// The playbook has changed, so earlier placements can no longer be judged by it: neither a slot's choice of its
 		// first copy, nor whom a task replaces.
-		allVolumes := api.VolumeID(stack, "") // the prefix of their ids
-		o.exemptPlacements(allVolumes)
+		o.exemptPlacements(func(volume string) bool { return strings.HasPrefix(volume, stack+"/") })
 		clear(o.isPlacedByCurrentPlaybook)
 	}
 	if before, after := rowsOf[*api.Task](d); after.GetNodeId() != "" && before.GetNodeId() == "" {

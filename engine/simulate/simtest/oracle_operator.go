@@ -70,7 +70,7 @@ func (o *Oracle) acceptDecision(c rowChange) {
 	onlyChangesTrash := wasInTrash && !isCurrent(after) // as a purge does
 	if !onlyChangesTrash {
 		// The operator may leave a copy unused, so CheckAtRest no longer judges the volume's placements up to now.
-		o.exemptPlacements(cmp.Or(before, after).Id)
+		o.exemptPlacements(func(volume string) bool { return volume == cmp.Or(before, after).Id })
 	}
 	// This comes before noteChosenCopy, because both may be about the same folder.
 	if c.givesUpCopy() {

@@ -154,11 +154,10 @@ func (o *Oracle) isMountedByOtherService(d *dataset, service string) bool {
 	return false
 }
 
-// exemptPlacements stops judging the placements so far of the volumes whose ids have a prefix, because an operator has
-// changed who uses them.
-func (o *Oracle) exemptPlacements(prefix string) {
+// exemptPlacements stops judging the placements so far of some volumes, because an operator has changed who uses them.
+func (o *Oracle) exemptPlacements(isAffected func(volume string) bool) {
 	for _, first := range o.firstPlacements {
-		if strings.HasPrefix(first.volume, prefix) {
+		if isAffected(first.volume) {
 			first.isExempt = true
 		}
 	}
