@@ -45,7 +45,7 @@ func (o *owner) own(n *node) *node {
 
 func (n *node) leaf() bool { return n.children == nil }
 
-// search returns where a key is or belongs: its index in a leaf, or else that of a child.
+// search returns where a key is or belongs: its index in a leaf, or else a child's index.
 func (n *node) search(key string) (i int, found bool) {
 	// A binary search for the first key that is greater.
 	for end := len(n.keys); i < end; {
