@@ -28,69 +28,27 @@ const formerSecretMode = 0o400
 type secretFile struct{ service, name, path string }
 
 // keepSecretModes gives the secrets without a mode the default that their service was deployed with, as its program may
-// refuse a key that others can read. It removes their marks, and returns which ones they are. old may be nil.
+// refuse a key that others can read. It removes their marks, and returns all files that had one, for applyPlannedModes.
+// old is what the stack runs, or nil.
 func (b *Builder) keepSecretModes(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) map[secretFile]bool {
-	services := filter(d.Release.Spec.Services, hasDefaultModes)
-	for _, svc := range services {
-		svc.Task = proto.CloneOf(svc.Task) // its files are changed in place below
-	}
-	b.keepFormerMode(ctx, v, old, d)
-	withoutMode := map[secretFile]bool{}
-	for _, svc := range services {
-		for _, f := range filesWithDefaultMode(svc) {
-			f.DefaultMode = false
-			withoutMode[secretFile{svc.Name, f.Name, f.Path}] = true
-		}
-	}
-	return withoutMode
-}
-
-func hasDefaultModes(svc *api.ServiceSpec) bool { return len(filesWithDefaultMode(svc)) > 0 }
-
-func filesWithDefaultMode(svc *api.ServiceSpec) []*api.FileRef {
-	return filter(svc.Task.Secrets, (*api.FileRef).GetDefaultMode)
-}
-
-// applyPlannedModes gives the former default to all secrets without a mode if the draft carries out a plan that was
-// saved before the upgrade, and would otherwise be stale. A plan only has the hash of its spec, so this tries whether
-// the former default gives that hash. keepFormerMode isn't enough, because the plan may add a service.
-func (d *Draft) applyPlannedModes(withoutMode map[secretFile]bool) {
-	if d.savedPlanHash == "" || len(withoutMode) == 0 {
-		return
-	}
-	giveFormerMode := func(stack *api.StackSpec) {
-		for _, svc := range stack.Services {
-			for _, f := range svc.Task.Secrets {
-				if withoutMode[secretFile{svc.Name, f.Name, f.Path}] {
-					f.Mode = formerSecretMode
-				}
-			}
-		}
-	}
-	trial := &Draft{Release: &api.Release{Spec: proto.CloneOf(d.Release.Spec)}, newSecrets: d.newSecrets}
-	giveFormerMode(trial.Release.Spec)
-	if trial.Hash() == d.savedPlanHash {
-		giveFormerMode(d.Release.Spec)
-	}
-}
-
-// keepFormerMode gives the former default to the files of each service that runs with it, except for files that run
-// with the new default already.
-func (b *Builder) keepFormerMode(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	// This may evaluate a playbook, so it only runs if some service has a file with the former mode.
 	deployed := sync.OnceValue(func() *api.StackSpec { return b.evaluateDeployed(ctx, v, d) })
+	withoutMode := map[secretFile]bool{}
 	var affected []string
 	for _, svc := range filter(d.Release.Spec.Services, hasDefaultModes) {
 		running := taskOf(old, svc.Name)
-		hasFormerDefault := func(f *api.FileRef) bool {
+		// One such file decides for the whole service, including the files that this release adds.
+		hasFormerDefault := slices.ContainsFunc(running.GetSecrets(), func(f *api.FileRef) bool {
 			return f.Mode == formerSecretMode && wasDeclaredWithoutMode(f, taskOf(deployed(), svc.Name), svc.Task)
-		}
-		if !slices.ContainsFunc(running.GetSecrets(), hasFormerDefault) {
-			continue
-		}
+		})
+		svc.Task = proto.CloneOf(svc.Task) // its files are changed in place
 		for _, f := range filesWithDefaultMode(svc) {
-			runsWithNewDefault := sameFile(running, f).GetMode() == f.Mode // evaluation has filled in the new default
-			if !runsWithNewDefault {
+			f.DefaultMode = false
+			withoutMode[secretFile{svc.Name, f.Name, f.Path}] = true
+
+			newDefault := f.Mode // as evaluation has filled it in
+			runsWithNewDefault := sameFile(running, f).GetMode() == newDefault
+			if hasFormerDefault && !runsWithNewDefault {
 				f.Mode = formerSecretMode
 				affected = append(affected, svc.Name)
 			}
@@ -103,6 +61,13 @@ func (b *Builder) keepFormerMode(ctx context.Context, v state.View, old *api.Sta
 				"mode: 0444 or 0400).",
 			prose.First(maxNamed, slices.Compact(affected)))
 	}
+	return withoutMode
+}
+
+func hasDefaultModes(svc *api.ServiceSpec) bool { return len(filesWithDefaultMode(svc)) > 0 }
+
+func filesWithDefaultMode(svc *api.ServiceSpec) []*api.FileRef {
+	return filter(svc.Task.Secrets, (*api.FileRef).GetDefaultMode)
 }
 
 // evaluateDeployed returns what the playbook of the current release declares, with its marks of default modes.
@@ -113,7 +78,8 @@ func (b *Builder) evaluateDeployed(ctx context.Context, v state.View, d *Draft) 
 	}
 	stack, _, err := b.Evaluator.Evaluate(ctx, v.Bundle(r.BundleHash), r.ParamsJson)
 	if err != nil {
-		return d.Release.Spec // the mode is kept, and the note says how to change it
+		// Assume that it gave no mode where the new one gives none. That keeps 0o400, so it exposes no secret.
+		return d.Release.Spec
 	}
 	return stack
 }
@@ -141,4 +107,27 @@ func sameFile(t *api.TaskSpec, f *api.FileRef) (found *api.FileRef) {
 		}
 	}
 	return found
+}
+
+// applyPlannedModes gives the former default to all secrets without a mode if the draft carries out a plan that was
+// saved before the upgrade, and would otherwise be stale. A plan only has the hash of its spec, so this tries whether
+// the former default gives that hash. keepSecretModes isn't enough, because the plan may add a service.
+func (d *Draft) applyPlannedModes(withoutMode map[secretFile]bool) {
+	if d.savedPlanHash == "" || len(withoutMode) == 0 {
+		return
+	}
+	giveFormerMode := func(stack *api.StackSpec) {
+		for _, svc := range stack.Services {
+			for _, f := range svc.Task.Secrets {
+				if withoutMode[secretFile{svc.Name, f.Name, f.Path}] {
+					f.Mode = formerSecretMode
+				}
+			}
+		}
+	}
+	trial := &Draft{Release: &api.Release{Spec: proto.CloneOf(d.Release.Spec)}, newSecrets: d.newSecrets}
+	giveFormerMode(trial.Release.Spec)
+	if trial.Hash() == d.savedPlanHash {
+		giveFormerMode(d.Release.Spec)
+	}
 }

@@ -9,61 +9,66 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// This file chooses the target of a stack's rollback by content (see contentHash), so that a rollback never undoes just
-// a scaling or a restart. Release.Repeats is the target of a rollback of the whole stack, and Release.Origins has the
-// targets of rollbacks of single services. The outcome "rolled back" is something else: the release itself was undone
-// before it succeeded.
-
 // rollbackTarget returns the release that a rollback of a stack deploys if none is named. That is the newest one before
-// the last change that has worked and declares something else.
+// the last change that has worked and has other content (see contentHash). A rollback is a new release, which counts as
+// the release that it repeats. So each further one goes further back, never forward:
 //
-// A rollback counts as the release that it repeats, so each further one goes further back, never forward. After the
-// releases v1, v2 and v3, the first rollback deploys v2, and the second v1.
+//	release  cause              content  target of a rollback after it
+//	1        deploy             A        none
+//	2        deploy             B        1
+//	3        deploy             C        2
+//	4        scale              C        2
+//	5        rollback to 2      B        1, or 2 again unless 5 has succeeded
 func rollbackTarget(v state.View, stack string) (uint64, error) {
 	st := v.Stack(stack)
-	newest := v.Release(stack, st.Release)
-	if newest.GetOutcome() == api.OutcomeRolledBack {
+	if wasAborted(v.Release(stack, st.Release)) { // the stack has gone back already, which may be all that was wanted
 		return 0, refusal(Blocked, fmt.Errorf("release %d was rolled back, and the last good one is %d. To go back "+
 			"further, name the release; `orch stack releases %s` lists them", st.Release, st.StableRelease, stack))
 	}
-	undone := lastChange(v, stack)
-
-	// If the last change is a rollback that is in progress or has failed, this one goes to the same target.
-	if target := v.Release(stack, undone.GetRepeats()); target != nil && !wasReached(v, undone) {
-		if st.StableRelease > 0 && !hasWorked(st, target) {
-			return st.StableRelease, nil // an operator has named a release that has never worked
-		}
-		return target.Number, nil
+	change := lastChange(v, stack)
+	previousTarget := v.Release(stack, change.GetRepeats()) // nil unless it is a rollback to a release that is kept
+	if previousTarget == nil || hasContentSucceededSince(v, change) {
+		return releaseBefore(v, st, change)
 	}
-
-	return releaseBefore(v, st, undone)
+	// The last change is a rollback that is in progress or has failed, so this one tries again.
+	if st.StableRelease > 0 && !hasWorked(st, previousTarget) {
+		return st.StableRelease, nil // an operator had named a release that has never worked
+	}
+	return previousTarget.Number, nil
 }
 
 // releaseBefore returns the newest release that has worked before a change, and declares something else.
-func releaseBefore(v state.View, st *api.Stack, undone *api.Release) (uint64, error) {
+func releaseBefore(v state.View, st *api.Stack, change *api.Release) (uint64, error) {
 	newest := v.Release(st.Name, st.Release)
-	undoneHash := contentHash(v, undone)
-	// If the change is a rollback itself, the search starts below the release that first brought its content.
-	olderThan := originalNumber(v, undone)
+	unwantedContent := contentHash(v, change)
+	olderThan := originalNumber(v, change)
 	for _, r := range slices.Backward(v.Releases(st.Name)) {
-		if r.Number >= olderThan || !hasWorked(st, r) || contentHash(v, r) == undoneHash {
+		if r.Number >= olderThan || !hasWorked(st, r) {
 			continue
 		}
-		if hasWorked(st, newest) && contentHash(v, r) == contentHash(v, newest) {
-			// Release 3 has changed web, and release 4 has rolled web back alone. The stack runs release 2 already, so
-			// the search goes on below that, or below the release that 2 repeats if it is a rollback itself.
-			olderThan = originalNumber(v, r)
+		content := contentHash(v, r)
+		if content == unwantedContent {
 			continue
 		}
-		// If r is a rollback, it counts as the release that it repeats. Otherwise, original is r itself.
-		if original := v.Release(st.Name, originalNumber(v, r)); original != nil {
-			return original.Number, nil
+		original := originalNumber(v, r)
+		// Say release 3 has changed web, and release 4 has rolled web back alone. The last change is still 3, but a
+		// rollback to 2 would do nothing. So the search goes on as if the whole stack had been rolled back to 2.
+		runsAlready := hasWorked(st, newest) && content == contentHash(v, newest)
+		if runsAlready {
+			olderThan = original
+			continue
 		}
-		return r.Number, nil // the release that it repeats is no longer kept
+		if v.Release(st.Name, original) == nil {
+			return r.Number, nil // it repeats a release that is no longer kept
+		}
+		return original, nil
 	}
 	return 0, refusal(Blocked, fmt.Errorf("stack %q has no release before %d that succeeded and differs from it: "+
 		"there is nothing to roll back to", st.Name, olderThan))
 }
+
+// wasAborted reports whether a release was undone before it succeeded.
+func wasAborted(r *api.Release) bool { return r.GetOutcome() == api.OutcomeRolledBack }
 
 // hasWorked reports whether a release has succeeded, or is the stable one, to which a failed release would return. The
 // two only differ for a rollback with data: it is stable from its start, as no other release fits the data.
@@ -71,20 +76,20 @@ func hasWorked(st *api.Stack, r *api.Release) bool {
 	return r.Outcome == api.OutcomeSucceeded || r.Number == st.StableRelease
 }
 
-// wasReached reports whether a release has succeeded, or a later one that declares the same.
-func wasReached(v state.View, release *api.Release) bool {
+// hasContentSucceededSince reports whether a release has succeeded, or a later one that declares the same.
+func hasContentSucceededSince(v state.View, release *api.Release) bool {
 	hash := contentHash(v, release)
 	return slices.ContainsFunc(v.Releases(release.Stack), func(r *api.Release) bool {
 		return r.Number >= release.Number && r.Outcome == api.OutcomeSucceeded && contentHash(v, r) == hash
 	})
 }
 
-// lastChange returns the release that a rollback undoes. Releases that only scaled or restarted services, rotated
-// secrets, or rolled back a single service don't count.
+// lastChange returns the release that a rollback undoes: the newest one that has deployed other content or rolled the
+// whole stack back. If none of the releases that are kept has done so, it is the oldest one that wasn't aborted.
 func lastChange(v state.View, stack string) (last *api.Release) {
 	previousHash := ""
 	for _, r := range v.Releases(stack) {
-		if r.Outcome == api.OutcomeRolledBack {
+		if wasAborted(r) {
 			continue
 		}
 		hash := contentHash(v, r)
@@ -106,10 +111,12 @@ func isMaintenance(r *api.Release) bool {
 	case phrase.Scale(nil).Code, phrase.Restart("").Code, phrase.RotateSecret("").Code:
 		return true
 	}
-	return len(r.Origins) > 0
+	rollsServiceBack := len(r.Origins) > 0
+	return rollsServiceBack
 }
 
-// originalNumber returns the number of the release that r repeats, following repeats of repeats.
+// originalNumber returns the number of the release that r counts as. For a rollback, that is its target, or the
+// target's target and so on, which may no longer be kept. Any other release counts as itself.
 func originalNumber(v state.View, r *api.Release) uint64 {
 	for r.GetRepeats() > 0 {
 		before := v.Release(r.Stack, r.Repeats)

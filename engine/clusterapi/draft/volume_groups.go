@@ -15,7 +15,7 @@ import (
 // A volume is on one node, so the slots that share it have to run there. If web and worker both mount "uploads", their
 // slots form a group (place.Group), and "uploads" is in its Shared. Two things can keep a group from running:
 //   - a misfit: no node suits all of its services, as when web needs zone a and worker needs zone b;
-//   - spread data: its data is on several nodes already.
+//   - spread data: its data is on several nodes already (volume_spread.go).
 //
 // A release that causes such a problem is refused. If the stack runs like that already, it only gets a warning, so that
 // it stays deployable.
@@ -24,27 +24,28 @@ const perNodeAdvice = `for a copy on each node, set copies = "per_node" (Compose
 
 // checkGroup reports a group that can't run on one node, with a single reason.
 func (c *dataCheck) checkGroup(group *place.Group) {
-	old := c.formerGroup(group)
 	misfit := c.misfit(group)
-	// With copies = "one", spread data has its own message, which says how to merge the copies.
-	if misfit == nil && c.reportSeveralCopies(group) {
+	if misfit == nil {
+		// With copies = "one", spread data has its own message, which says how to merge the copies.
+		isReported := c.reportSeveralCopies(group)
+		if !isReported && c.isSpread(group) {
+			c.reportSpreadData(group)
+		}
 		return
 	}
-	rows := c.oneRowPerNode(group)
-	isSpread := len(rows) > 1
-	isChosen := func(name string) bool { return c.nextGroups.Copies(name) != "" }
-	switch {
-	case misfit != nil && slices.ContainsFunc(group.Shared, isChosen):
-		c.reportMisfit(group, old, misfit) // merging the copies wouldn't let the group run
-	case isSpread:
-		c.reportSpreadData(group, old, rows) // a group that is spread already may go on running despite a misfit
-	case misfit != nil:
-		c.reportMisfit(group, old, misfit)
+	// An older release may have run web in zone a and worker in zone b, each with its own copy. They may go on like
+	// that despite the misfit, until the playbook says how many copies it wants.
+	setsCopies := func(name string) bool { return c.nextGroups.Copies(name) != "" }
+	if c.isSpread(group) && !slices.ContainsFunc(group.Shared, setsCopies) {
+		c.reportSpreadData(group)
+		return
 	}
+	c.reportMisfit(group, misfit) // even if the data is spread, since merging it wouldn't let the group run
 }
 
-// reportMisfit refuses a misfit, unless the running group old has one too and the release doesn't add copies = "one".
-func (c *dataCheck) reportMisfit(group, old *place.Group, misfit *spec.Problem) {
+// reportMisfit refuses a misfit. It only warns if the running stack has one too, and copies = "one" isn't being added.
+func (c *dataCheck) reportMisfit(group *place.Group, misfit *spec.Problem) {
+	old := c.formerGroup(group)
 	existsAlready := old != nil && !c.addsCopiesOne(group) && c.misfit(old) != nil
 	c.refuseUnless(existsAlready, misfit.Origin, "%s, but %s, or give each a volume of its own; "+perNodeAdvice+"; "+
 		"if the data is the same on every node, declare it with pin = False (Compose: x-orch-pin: false)",
@@ -89,84 +90,6 @@ func dataNamed(name string) spec.Data {
 		return spec.Data{Kind: api.VolumeFolder, Name: name}
 	}
 	return spec.Data{Name: name}
-}
-
-// oneRowPerNode returns one row for each node that has data of a group. An unused copy only counts if it is the only
-// one: a slot is sure to get that, while of several it may get the one beside the rest of its data.
-func (c *dataCheck) oneRowPerNode(group *place.Group) (rows []*api.Volume) {
-	for _, slot := range group.Members {
-		for _, d := range c.nextGroups.Data(slot) {
-			own, candidates := c.ledger.PredictCopies(c.nextGroups, c.next.Name, slot, d)
-			if len(own) == 0 && len(candidates) == 1 {
-				own = candidates
-			}
-			for _, row := range own {
-				isNodeListed := slices.ContainsFunc(rows, func(r *api.Volume) bool { return r.NodeId == row.NodeId })
-				// A copy doesn't tie the group if its node was removed, or if it still awaits adoption (Unowned).
-				if c.view.Node(row.NodeId) != nil && !row.Unowned && !isNodeListed {
-					rows = append(rows, row)
-				}
-			}
-		}
-	}
-	return rows
-}
-
-// reportSpreadData reports a group whose data is on several nodes, of which rows has one each. That is only a warning
-// if the group existed before, since an older release may have placed it like that.
-func (c *dataCheck) reportSpreadData(group, old *place.Group, rows []*api.Volume) {
-	existedBefore := old != nil
-	sharing := describeSharing(group)
-	origin := group.Members[0].Service.Origin
-	mustNotSpread := func(name string) bool { return !c.nextGroups.MayStaySpread(name) }
-	needsOneCopy := slices.ContainsFunc(group.Shared, mustNotSpread)
-
-	// The first case is one volume with copies on several nodes.
-	for _, name := range group.Shared {
-		nodes, services := c.copiesInUse(name)
-		if len(nodes) < 2 {
-			continue
-		}
-		// If several services use the copies, they live with them already, and the release doesn't cause the split.
-		isSharedAlready := existedBefore || services > 1
-		// With shared = True, a new service joins one of the copies, unless its other data keeps it away from them.
-		hasDataElsewhere := len(rows) > len(nodes)
-		canJoinCopy := !needsOneCopy && !hasDataElsewhere
-		if isSharedAlready || canJoinCopy {
-			c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
-				"node; %s, or set it to \"one\" to see how to merge them",
-				sharing, prose.List(nodes), describedName(name), perNodeAdvice)
-			return
-		}
-		c.refuse(origin, "%s, but the nodes %s each have a copy of %s: run the new service near the one that "+
-			"has them, or put task.slot into the name; %s, or set it to \"one\" to see how to merge them",
-			sharing, prose.List(nodes), describedName(name), perNodeAdvice)
-		return
-	}
-
-	// Otherwise, different volumes are on different nodes, which a move can repair.
-	a, b := rows[0], rows[1]
-	c.refuseUnless(existedBefore, origin,
-		"%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
-		sharing, describeRow(a), c.ledger.NodeName(a), describeRow(b), c.ledger.NodeName(b), b.Id, c.ledger.NodeName(a))
-}
-
-// copiesInUse returns the sorted names of the nodes on which slots have a copy of some data, and how many services
-// those slots belong to. Copies that only global services use don't count.
-func (c *dataCheck) copiesInUse(name string) (nodes []string, services int) {
-	users := map[string]bool{}
-	for _, row := range c.ledger.Rows(c.next.Name, dataNamed(name)) {
-		if !row.Exists || len(row.Slots) == 0 || row.PerNode {
-			continue
-		}
-		nodes = append(nodes, c.ledger.NodeName(row))
-		for _, slot := range row.Slots {
-			service, _, _ := strings.Cut(slot, ".")
-			users[service] = true
-		}
-	}
-	slices.Sort(nodes)
-	return nodes, len(users)
 }
 
 // misfit returns why the services of a group can't share any node, with a way out, or nil.
