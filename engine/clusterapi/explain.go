@@ -44,8 +44,11 @@ func (s *Server) Explain(
 
 // findExplained returns the service that an id belongs to and, if the id names a slot or a task, that slot.
 func findExplained(v state.View, id string) (*api.Service, *api.Slot, error) {
+	serviceID := id // such as shop/web
 	slot := v.Slot(id)
-	serviceID := cmp.Or(slot.GetServiceId(), id)
+	if slot != nil { // such as shop/web.1
+		serviceID = slot.ServiceId
+	}
 	if strings.Contains(id, "#") { // a task, such as shop/web.1#3
 		t := v.Task(id)
 		if t == nil {
@@ -81,44 +84,62 @@ func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time
 }
 
 // explainProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing,
-// so it only explains the first slot with each reason, and counts the others that aren't ready.
+// so it only explains the first slot with each problem, and counts the others that aren't ready.
 func explainProblemSlots(
 	v state.View, svc *api.Service, summary *api.ServiceStatus, notes volumeNotes, now time.Time,
 ) (explained []*api.SlotExplanation, moreUnready uint32) {
-	taskOf := map[string]*api.Task{}   // by slot
-	wasRolledBack := map[string]bool{} // by slot
-	for slot, tasks := range v.SlotTasks(svc.Id) {
-		taskOf[slot.Id] = representativeTask(slot, tasks)
-		// Say web.1#4 had the new version and failed, and web.1#3 runs on. Then the older task stands for the slot.
-		wasRolledBack[slot.Id] = summary.Failed && taskOf[slot.Id] != state.Latest(tasks)
-	}
-	slots := v.SlotsOf(svc.Id)
-	state.SortSlots(slots)
-	isExplained := map[string]bool{} // by reason
-	for _, slot := range slots {
-		t := withReachability(v, taskOf[slot.Id])
-		if state.SlotRoleOf(slot).IsRemoved() || t.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
-			continue // it isn't meant to run any more
-		}
-		why := problemOf(v, t, notes)
-		// A slot that was rolled back is fine again, but its attempts show why the rollout has failed.
-		isFine := state.Ready(t) && why == ""
-		if isFine && !wasRolledBack[slot.Id] {
-			continue
-		}
-		if len(explained) < maxExplainedSlots && !isExplained[why] {
-			isExplained[why] = true
-			explained = append(explained, explainSlot(v, slot, notes, now))
-		} else if !state.Ready(t) {
+	isExplained := map[string]bool{} // by problem, so all slots that are fine after a rollback share one example
+	for _, s := range findProblemSlots(v, svc, summary, notes) {
+		if len(explained) < maxExplainedSlots && !isExplained[s.problem] {
+			isExplained[s.problem] = true
+			explained = append(explained, explainSlot(v, s.slot, notes, now))
+		} else if !s.isReady {
 			moreUnready++
 		}
 	}
 	return explained, moreUnready
 }
 
-// problemOf returns why a task, which may be nil, isn't ready, or else a note on its volumes or its runtime, or "".
+// problemSlot is a slot that is worth explaining.
+type problemSlot struct {
+	slot    *api.Slot
+	problem string // "" if it is fine again after a rollback
+	isReady bool
+}
+
+// findProblemSlots returns the slots of a service that aren't ready, have a note, or were rolled back, in their order.
+func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus, notes volumeNotes) []problemSlot {
+	tasksBySlot := map[string][]*api.Task{}
+	for slot, tasks := range v.SlotTasks(svc.Id) {
+		tasksBySlot[slot.Id] = tasks
+	}
+	slots := v.SlotsOf(svc.Id)
+	state.SortSlots(slots)
+	var found []problemSlot
+	for _, slot := range slots {
+		tasks := tasksBySlot[slot.Id]
+		representative := representativeTask(slot, tasks)
+		shown := withReachability(v, representative)
+		if state.SlotRoleOf(slot).IsRemoved() || shown.GetStatus().GetState() == api.TaskState_TASK_STATE_COMPLETE {
+			continue // it isn't meant to run any more
+		}
+		// Say web.1#4 had the new version and failed, and web.1#3 runs on. The slot is fine again, but its attempts
+		// show why the rollout has failed.
+		wasRolledBack := summary.Failed && representative != state.Latest(tasks)
+		s := problemSlot{slot: slot, problem: problemOf(v, shown, notes), isReady: state.Ready(shown)}
+		if !s.isReady || s.problem != "" || wasRolledBack {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// problemOf returns why a slot's task isn't ready, or else a note on its volumes or its runtime, or "".
 func problemOf(v state.View, t *api.Task, notes volumeNotes) string {
-	return cmp.Or(whyNotReady(t), notes.of(t), runtimeNote(v, t, v.Node(t.GetNodeId())))
+	if t == nil {
+		return "it has no task yet"
+	}
+	return cmp.Or(status.Reason(t), notes.of(t), runtimeNote(v, t, v.Node(t.NodeId)))
 }
 
 // explainSlot returns a slot's attempts, newest first, and the problem of the task that stands for it.
@@ -139,15 +160,13 @@ func explainSlot(v state.View, slot *api.Slot, notes volumeNotes, now time.Time)
 	return out
 }
 
-// representativeTask returns the task that stands for a slot, which is usually its latest one, or nil. A task is live
-// until it has ended, and wanted until it is told to stop. A standby is held back until an operation on its volume lets
-// it start.
+// representativeTask returns the task whose status is shown as the slot's, or nil if the slot has no tasks.
 func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 	latest := state.Latest(tasks)
 	if state.Wanted(latest) {
 		return latest
 	}
-	// The slot has given its latest task up, as in a rollback. Then the task that stays stands for it.
+	// A rollback stops web.1#4 and returns the slot to the version of web.1#3, which has kept running.
 	stays := func(t *api.Task) bool { return state.Wanted(t) && !state.IsStandby(t) && t.Version == slot.Version }
 	if i := slices.IndexFunc(tasks, stays); i >= 0 {
 		return tasks[i]
@@ -155,19 +174,11 @@ func representativeTask(slot *api.Slot, tasks []*api.Task) *api.Task {
 	if state.Live(latest) {
 		return latest // it is still stopping
 	}
-	// A task that the move of a volume has prepared only stands for the slot once the latest one has ended.
+	// The latest task has ended. An older one may be a standby, which waits for the move of its volume to let it start.
 	if i := slices.IndexFunc(tasks, state.Wanted); i >= 0 && state.IsStandby(tasks[i]) {
 		return tasks[i]
 	}
-	return latest
-}
-
-// whyNotReady returns why the task that stands for a slot isn't ready, or "". t is nil if the slot has none yet.
-func whyNotReady(t *api.Task) string {
-	if t == nil {
-		return "it has no task yet"
-	}
-	return status.Reason(t)
+	return latest // its status says how it ended
 }
 
 // attempts returns the tasks of a slot, oldest first.

@@ -13,28 +13,31 @@ import (
 
 // taskLogReader serves one request for the logs of tasks, including tasks that are created while it runs.
 //
-// The tasks of a stack or a service are all read at once. A request for one slot reads web.1#3 to its end before it
-// starts on web.1#4, so that the attempts aren't mixed.
+// Each task passes through a queue. The tasks of a stack or a service leave it immediately, and are all read at once.
+// A request for one slot reads web.1#3 to its end before it starts on web.1#4, so that the attempts aren't mixed.
 type taskLogReader struct {
 	server   *Server
 	request  *api.LogsRequest
 	onlyNode string // an id, or "" for all nodes
 	logs     *logMerger
 
-	seen    map[taskKey]bool // the tasks that have ever been queued
-	queue   []queuedTask     // the tasks that aren't being read yet
-	awaited []*nodeLog       // of the slot's earlier attempts; the queue waits until they are sent
+	seen     map[taskKey]bool // the tasks that have ever been queued
+	queue    []queuedTask     // the tasks that aren't being read yet
+	blocking []*nodeLog       // of the slot's earlier attempts; the queue waits until they are sent
 }
 
 // allLines is the tail that reads a log from its first line.
 const allLines = -1
 
+// queuedTask is a task as it was when it was queued.
 type queuedTask struct {
-	*api.Task
-	tail int32
+	loggedTask
+	hasEnded bool
+	tail     int32
 }
 
-// run sends the logs of the removed tasks, of the tasks in v, and of later ones, until no more lines can come.
+// run sends the logs of the tasks in v and of later ones, until no more lines can come. It starts with the logs of the
+// removed tasks, which are no longer in the state.
 func (r *taskLogReader) run(
 	ctx context.Context, v state.View, removed []loggedTask, send func(*api.LogBatch) error,
 ) error {
@@ -44,11 +47,12 @@ func (r *taskLogReader) run(
 	r.enqueueNewTasks(v, r.request.Tail)
 	r.advanceQueue()
 	for {
-		if r.logs.openLogs == 0 && !r.expectsNewTasks() {
-			// A job's run ends with its last task, which may have started and ended since the queue last advanced.
-			if namesRun(r.request) {
-				r.advanceQueue()
+		if r.logs.openLogs == 0 && !r.expectsMoreLogs() {
+			if !namesRun(r.request) {
+				return nil
 			}
+			// A job's run ends with its last task, which may have started and ended since the queue last advanced.
+			r.advanceQueue()
 			if r.logs.openLogs == 0 {
 				return nil
 			}
@@ -74,8 +78,9 @@ func (r *taskLogReader) run(
 	}
 }
 
-// expectsNewTasks reports whether the request goes on while no log is open, as between two attempts.
-func (r *taskLogReader) expectsNewTasks() bool {
+// expectsMoreLogs reports whether the request goes on while no log is open, as between two attempts, or while
+// its task waits for a node.
+func (r *taskLogReader) expectsMoreLogs() bool {
 	if !r.request.Follow {
 		return false
 	}
@@ -98,7 +103,11 @@ func (r *taskLogReader) enqueueNewTasks(v state.View, tail int32) {
 	for _, t := range subjectTasks(v, r.request) {
 		if t.NodeId != "" && !r.seen[keyOf(t)] && matchesFilter(r.onlyNode, t.NodeId) {
 			r.seen[keyOf(t)] = true
-			r.queue = append(r.queue, queuedTask{t, tail})
+			r.queue = append(r.queue, queuedTask{
+				loggedTask: loggedTask{taskKey: keyOf(t), node: t.NodeId},
+				hasEnded:   state.Ended(t.Status.GetState()),
+				tail:       tail,
+			})
 		}
 	}
 }
@@ -108,31 +117,44 @@ func (r *taskLogReader) advanceQueue() {
 	if r.request.Follow || namesRun(r.request) { // a selected run includes the tasks that it starts meanwhile
 		r.enqueueNewTasks(r.server.Store.View(), allLines)
 	}
-	r.awaited = slices.DeleteFunc(r.awaited, func(l *nodeLog) bool { return l.isSent })
-	if len(r.awaited) > 0 {
-		return
-	}
 	byMode := map[readMode][]loggedTask{} // a request to a node has one mode for all of its tasks
-	for len(r.queue) > 0 {
-		t := r.queue[0]
-		r.queue = r.queue[1:]
-		hasEnded := state.Ended(t.Status.GetState())
-		// Nothing waits for a followed task that still runs. After failed updates, web.1#3 outlives #4 and #5.
-		logWillEnd := hasEnded || !r.request.Follow
-		mode := readMode{tail: t.tail, follow: r.request.Follow, blocksQueue: namesSlot(r.request) && logWillEnd}
-		byMode[mode] = append(byMode[mode], loggedTask{taskKey: keyOf(t.Task), node: t.NodeId})
-		if namesSlot(r.request) && hasEnded {
-			break
-		}
+	for _, t := range r.dequeue() {
+		mode := readMode{tail: t.tail, follow: r.request.Follow, blocksQueue: r.blocksQueue(t)}
+		byMode[mode] = append(byMode[mode], t.loggedTask)
 	}
 	for mode, tasks := range byMode {
 		r.startReading(tasks, mode)
 	}
 }
 
+// dequeue takes the tasks whose turn it is from the queue.
+func (r *taskLogReader) dequeue() []queuedTask {
+	r.blocking = slices.DeleteFunc(r.blocking, func(l *nodeLog) bool { return l.isSent })
+	if len(r.blocking) > 0 {
+		return nil
+	}
+	count := len(r.queue)
+	if namesSlot(r.request) {
+		// The attempts after one that has ended wait for a later turn. An attempt that still runs is read together with
+		// the next one, as their lines overlap in time: after a failed update, web.1#3 outlives web.1#4.
+		if i := slices.IndexFunc(r.queue, func(t queuedTask) bool { return t.hasEnded }); i >= 0 {
+			count = i + 1
+		}
+	}
+	taken := r.queue[:count]
+	r.queue = r.queue[count:]
+	return taken
+}
+
+// blocksQueue reports whether the tasks that are left in the queue wait for the end of a task's log.
+func (r *taskLogReader) blocksQueue(t queuedTask) bool {
+	mayNeverEnd := r.request.Follow && !t.hasEnded
+	return namesSlot(r.request) && !mayNeverEnd
+}
+
 // readMode is how the log of a task is read.
 type readMode struct {
-	tail        int32
+	tail        int32 // how many of its existing lines, or allLines
 	follow      bool
 	blocksQueue bool
 }
@@ -164,7 +186,7 @@ func (r *taskLogReader) startReading(tasks []loggedTask, mode readMode) {
 			return err
 		})
 		if mode.blocksQueue {
-			r.awaited = append(r.awaited, opened)
+			r.blocking = append(r.blocking, opened)
 		}
 	}
 }

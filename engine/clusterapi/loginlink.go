@@ -29,11 +29,11 @@ type links struct {
 }
 
 type link struct {
-	operator *api.Operator
-	until    time.Time
+	operator  *api.Operator // as it was when the link was created
+	expiresAt time.Time
 }
 
-// add returns the key of a new link.
+// add replaces an operator's link with a new one, and returns its key, which is a random token.
 func (l *links) add(o *api.Operator) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,9 +50,9 @@ func (l *links) add(o *api.Operator) string {
 func (l *links) take(key string) *api.Operator {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	found := l.byKey[key]
+	found, ok := l.byKey[key]
 	delete(l.byKey, key)
-	if time.Now().After(found.until) { // also for an unknown key, whose time is zero
+	if !ok || time.Now().After(found.expiresAt) {
 		return nil
 	}
 	return found.operator
@@ -73,7 +73,7 @@ func (s *Server) CreateLoginLink(
 		return nil, invalid("name the operator that the link is for: `orch operator ls` lists them")
 	case o == nil:
 		return nil, notFound(v, "operator", name)
-	case o.Login != "":
+	case o.Login != "": // a user of the identity provider or a CI job, whose login a link would prolong
 		return nil, invalid("operator %q logs in with an account and needs no link", name)
 	}
 	audit.Describe(ctx, &api.AuditEntry{About: "operator " + name})
@@ -85,20 +85,22 @@ func (s *Server) CreateLoginLink(
 
 // canCreateLink reports whether a caller may create a login link for an operator.
 func canCreateLink(v state.View, by ca.Identity, operator string) bool {
-	if by.Local {
+	if by.Local { // on the daemon's socket
 		return true
 	}
 	caller := v.Operator(by.ID)
-	// A caller that has logged in with a link has another key. If it could create links, its login would never end.
-	if caller.GetKeyDigest() != by.Key {
+	// A login with a link only adds to the operator's OtherKeys. If those could create links, it would never end.
+	usesMainKey := by.Key == caller.GetKeyDigest()
+	if !usesMainKey {
 		return false
 	}
 	return operator == by.ID || caller.GetRole() == api.RoleAdmin
 }
 
-// loginByLink gives the operator of a link a certificate for a further key, whose digest is given.
+// loginByLink gives the operator of a link a certificate for the public key in r.Csr, which becomes one of its
+// OtherKeys.
 func (s *Server) loginByLink(
-	ctx context.Context, r *api.LoginRequest, key string,
+	ctx context.Context, r *api.LoginRequest, publicKeyDigest string,
 ) (*connect.Response[api.OperatorCredentials], error) {
 	o := s.links.take(r.LinkKey)
 	if o == nil {
@@ -106,7 +108,7 @@ func (s *Server) loginByLink(
 	}
 	audit.Describe(ctx, &api.AuditEntry{By: o.Name, About: "operator " + o.Name, Detail: "with a link"})
 	// KeyDigest is the expected main key, so the link is refused if the operator was replaced meanwhile.
-	add := &api.AddOperatorKey{Name: o.Name, KeyDigest: o.KeyDigest, OtherKey: key}
+	add := &api.AddOperatorKey{Name: o.Name, KeyDigest: o.KeyDigest, OtherKey: publicKeyDigest}
 	if _, err := s.propose(ctx, &api.Command{Kind: &api.Command_AddOperatorKey{AddOperatorKey: add}}); err != nil {
 		return nil, err
 	}
