@@ -21,41 +21,46 @@ func markRoutineOutages(events []*api.Event, n *api.Node) []*api.Event {
 		case "node.down":
 			e.Routine = isStartRoutine(n, n.LastOutage)
 		case "node.up":
-			e.Routine = !hasCausedNodeAlarm(n)
+			e.Routine = !mayHaveRaisedAlarm(n)
 		case "node.runtime_down":
 			e.Routine = isStartRoutine(n, n.LastRuntimeOutage)
 		case "node.runtime_up":
-			e.Routine = !wasStartSent(n.LastRuntimeOutage)
+			e.Routine = wasStartRoutine(n.LastRuntimeOutage)
 		}
 	}
 	return events
 }
 
-// isStartRoutine reports whether default webhooks are spared the start of an outage, whose record may be nil.
-// IsPlannedStop is outage.Planned for as long as the node stays drained. Without a record, it goes by the drain alone.
+// isStartRoutine reports whether default webhooks are spared the start of an outage that begins now.
 func isStartRoutine(n *api.Node, outage *api.Outage) bool {
 	return drain.IsPlannedStop(n, outage) || outage.GetRepeated()
 }
 
-// wasStartSent reports whether default webhooks were told when an outage began. Without a record, they may have been.
-func wasStartSent(outage *api.Outage) bool { return !outage.GetPlanned() && !outage.GetRepeated() }
-
-// hasCausedNodeAlarm reports whether default webhooks may have got node.down or quorum.at_risk when a node last
-// went down.
-func hasCausedNodeAlarm(n *api.Node) bool {
-	if n.Role == api.RoleEngine {
-		// quorum.at_risk is sent for any outage that isn't planned, even a repeated one.
-		return n.LastOutage == nil || !drain.IsPlannedStop(n, n.LastOutage)
+// wasStartRoutine reports whether default webhooks are known to have been spared the start of an earlier outage.
+func wasStartRoutine(outage *api.Outage) bool {
+	if outage == nil {
+		return false // outages aren't recorded until all engines are upgraded
 	}
-	return wasStartSent(n.LastOutage)
+	return outage.Planned || outage.Repeated
+}
+
+// mayHaveRaisedAlarm reports whether default webhooks may have heard that a node was down, in its last outage.
+func mayHaveRaisedAlarm(n *api.Node) bool {
+	if !wasStartRoutine(n.LastOutage) {
+		return true
+	}
+	// They were spared node.down, but an engine can also cause quorum.at_risk (see quorumAtRisk). That is sent even for
+	// a repeated outage, and for a planned one whose drain ends while the engine is still down.
+	return n.Role == api.RoleEngine && !drain.IsPlannedStop(n, n.LastOutage)
 }
 
 // removalEvent returns the event of a node's removal. Default webhooks only get it as the end of an alarm.
 func removalEvent(n *api.Node) *api.Event {
 	isUnusable := func(r *api.RuntimeFacts) bool { return r.Error != "" }
+	// A host that has joined without Docker has an unusable runtime, too, but no outage.
 	hasLostRuntime := n.LastRuntimeOutage != nil && slices.ContainsFunc(n.Facts.GetRuntimes(), isUnusable)
-	endsRuntimeAlarm := hasLostRuntime && wasStartSent(n.LastRuntimeOutage)
-	endsNodeAlarm := n.Status == api.NodeDown && hasCausedNodeAlarm(n)
+	endsRuntimeAlarm := hasLostRuntime && !wasStartRoutine(n.LastRuntimeOutage)
+	endsNodeAlarm := n.Status == api.NodeDown && mayHaveRaisedAlarm(n)
 	return &api.Event{
 		Scope: api.ScopeNode, Type: "node.removed", Node: n.Name, Routine: !endsNodeAlarm && !endsRuntimeAlarm,
 	}

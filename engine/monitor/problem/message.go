@@ -14,27 +14,26 @@ const maxOthers = 5
 
 // bundle sorts the rows that are raised or ended together, and links them so that each webhook gets one message.
 //
-// Each row becomes an event. One row leads a message: it lists the others, whose events follow its own. There are two
-// levels, because a webhook is either for all stacks or for one. The first row without a stack leads the cluster's
-// message, and the first row of each stack leads the message for the webhooks that don't get the cluster's.
+// Each row becomes an event. One row leads a message and lists the others, whose events are hidden. A webhook is either
+// for the whole cluster or for one stack, so there are messages on both levels. Suppose that node a has a full disk,
+// and shop/db and shop/web fail at the same time for other reasons:
 //
-// A webhook skips an event if it gets the event that this follows, given by FollowsType and FollowsStack. Suppose that
-// node a has a full disk, and shop/db and shop/web fail at the same time. The node's row lists both services. The row
-// of db follows an event without a stack, and lists web. The row of web follows an event of stack shop. So a webhook
-// for all stacks only gets the node's event, and a webhook for shop only gets the event of db.
+//	row       lists    cluster's webhook  shop's webhook
+//	node a    db, web  sent               not its stack
+//	shop/db   web      hidden             sent
+//	shop/web           hidden             hidden
+//
+// To hide a row, FollowsType and FollowsStack name another event. The webhooks that get such events skip the row.
 func bundle(rows []*api.Problem, eventType string) []*api.Problem {
 	slices.SortStableFunc(rows, compareCausesFirst)
-	b := bundler{eventType: eventType, stackLeads: map[string]*api.Problem{}, others: map[*api.Problem]int{}}
+	var news []*api.Problem
 	for _, row := range rows {
-		if row.FollowsType != "" {
-			continue // another event, such as node.down, has already told it
-		}
-		b.addToClusterMessage(row)
-		if row.Stack != "" {
-			b.addToStackMessage(row)
+		if row.FollowsType == "" { // otherwise another event, such as node.down, has already told it
+			news = append(news, row)
 		}
 	}
-	b.countUnlisted()
+	bundleForCluster(news, eventType)
+	bundleForStacks(news, eventType)
 	return rows
 }
 
@@ -50,66 +49,68 @@ func compareCausesFirst(a, b *api.Problem) int {
 	)
 }
 
-// bundler has the messages of one call of bundle.
-type bundler struct {
-	eventType   string
-	clusterLead *api.Problem // nil: there is none yet
-	stackLeads  map[string]*api.Problem
-	others      map[*api.Problem]int // how many other rows each lead speaks for
-}
-
-// addToClusterMessage decides what a webhook for all stacks hears of a row.
-func (b *bundler) addToClusterMessage(row *api.Problem) {
-	switch {
-	case row.Caused: // a node's problem explains it, and the message about that is enough
-		b.hideFromClusterWebhooks(row)
-	case b.clusterLead != nil:
-		b.hideFromClusterWebhooks(row)
-		b.list(b.clusterLead, row)
-	case row.Stack == "":
-		b.clusterLead = row
-	default: // the cluster has no message, so such webhooks get the message of the row's stack
-	}
-}
-
-// addToStackMessage decides what a webhook for a row's stack hears of it.
-func (b *bundler) addToStackMessage(row *api.Problem) {
-	lead := b.stackLeads[row.Stack]
-	// Webhooks for all stacks skip a row that a node's problem has caused. They would miss any independent problem that
-	// such a row lists, so an independent row becomes the new lead.
-	if lead == nil || (lead.Caused && !row.Caused) {
-		b.stackLeads[row.Stack] = row
-		return
-	}
-	b.list(lead, row)
-	b.hideFromAllWebhooks(row) // this includes the effect of hideFromClusterWebhooks, and may replace it
-}
-
-// hideFromClusterWebhooks makes a row follow an event without a stack, which only webhooks for all stacks get.
-func (b *bundler) hideFromClusterWebhooks(row *api.Problem) { row.FollowsType = b.eventType }
-
-// hideFromAllWebhooks makes a row follow an event of its own stack, which both kinds of webhooks get.
-func (b *bundler) hideFromAllWebhooks(row *api.Problem) {
-	row.FollowsType, row.FollowsStack = b.eventType, row.Stack
-}
-
-// list adds a row to the message of a lead.
-func (b *bundler) list(lead, row *api.Problem) {
-	b.others[lead]++
-	if b.others[lead] <= maxOthers {
-		lead.Others = append(lead.Others, strings.TrimSpace(row.SubjectKind+" "+row.Subject)+": "+row.Text)
-	}
-}
-
-// countUnlisted ends each message that had no room for all of its rows with the number of the rest.
-func (b *bundler) countUnlisted() {
-	command := "orch doctor"
-	if b.eventType == api.ProblemEnded {
-		command = "orch events" // the doctor no longer finds them
-	}
-	for lead, n := range b.others {
-		if n > maxOthers {
-			lead.Others = append(lead.Others, fmt.Sprintf("%d more, which `%s` lists", n-maxOthers, command))
+// bundleForCluster lets the first row without a stack lead a message with the rows after it. The rows before it, or all
+// rows if there is no such lead, reach the cluster's webhooks in the messages of their stacks.
+func bundleForCluster(rows []*api.Problem, eventType string) {
+	// The row follows an event without a stack, which only the cluster's webhooks get.
+	hide := func(row *api.Problem) { row.FollowsType = eventType }
+	var lead *api.Problem
+	var others []*api.Problem
+	for _, row := range rows {
+		switch {
+		case row.Caused: // a node's problem explains it, and the message about that is enough
+			hide(row)
+		case lead != nil:
+			hide(row)
+			others = append(others, row)
+		case row.Stack == "":
+			lead = row
 		}
 	}
+	if lead != nil {
+		listOthers(lead, others, eventType)
+	}
+}
+
+// bundleForStacks lets the first row of each stack lead a message with the stack's other rows.
+func bundleForStacks(rows []*api.Problem, eventType string) {
+	// The row follows an event of its own stack, which both kinds of webhooks get.
+	hide := func(row *api.Problem) { row.FollowsType, row.FollowsStack = eventType, row.Stack }
+	leadByStack := map[string]*api.Problem{}
+	othersByLead := map[*api.Problem][]*api.Problem{}
+	for _, row := range rows {
+		if row.Stack == "" {
+			continue
+		}
+		lead := leadByStack[row.Stack]
+		switch {
+		case lead == nil:
+			leadByStack[row.Stack] = row
+		case lead.Caused && !row.Caused:
+			// The cluster's webhooks skip a lead that a node's problem has caused, and could miss an independent
+			// problem in its list. So that starts a second message.
+			leadByStack[row.Stack] = row
+		default:
+			hide(row)
+			othersByLead[lead] = append(othersByLead[lead], row)
+		}
+	}
+	for lead, others := range othersByLead {
+		listOthers(lead, others, eventType)
+	}
+}
+
+// listOthers adds the first few of the other rows to a lead's message, and the number of the rest.
+func listOthers(lead *api.Problem, others []*api.Problem, eventType string) {
+	for _, row := range others[:min(len(others), maxOthers)] {
+		lead.Others = append(lead.Others, strings.TrimSpace(row.SubjectKind+" "+row.Subject)+": "+row.Text)
+	}
+	if len(others) <= maxOthers {
+		return
+	}
+	command := "orch doctor"
+	if eventType == api.ProblemEnded {
+		command = "orch events" // the doctor no longer finds them
+	}
+	lead.Others = append(lead.Others, fmt.Sprintf("%d more, which `%s` lists", len(others)-maxOthers, command))
 }
