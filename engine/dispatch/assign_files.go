@@ -11,39 +11,53 @@ import (
 )
 
 // addFilesAndRights gives an assignment its secrets, its configs and its rights to images, and returns the values of
-// the secrets by name.
+// the secrets by name. declaredCommand is the playbook's command, which a job's run may have replaced in as.Spec.
 //
 // A secret or config that can't be found or decrypted is left out, and the assignment is sent without it.
 func (b builder) addFilesAndRights(
 	as *api.Assignment, svc *api.Service, names api.TaskNames, declaredCommand []string,
 ) map[string]string {
 	as.ImageRights = access.ImageRights(b.view, svc.Stack, as.Spec)
-	// Secrets are read first, because the spec and the configs have placeholders for their values.
-	values := map[string]string{}
-	var secrets []*api.TaskFile
-	for _, ref := range as.Spec.GetSecrets() {
+	secretFiles, values := b.readSecrets(svc, as.Spec.GetSecrets())
+	fillSecrets(as, declaredCommand, values)
+	configFiles := b.renderConfigs(svc, as.Spec.GetConfigs(), names, values)
+	as.Files = slices.Concat(as.Files, configFiles, secretFiles)
+	return values
+}
+
+// readSecrets returns the files of the secrets that have one, and the values of all secrets by name.
+func (b builder) readSecrets(svc *api.Service, refs []*api.FileRef) (files []*api.TaskFile, values map[string]string) {
+	values = map[string]string{}
+	for _, ref := range refs {
 		f := b.secret(svc, ref)
 		if f == nil {
 			continue
 		}
 		values[ref.Name] = string(f.Content)
-		if !ref.ValueOnly { // otherwise only placeholders use the value, and it has no file
-			secrets = append(secrets, f)
+		if !ref.ValueOnly { // otherwise only placeholders use the value
+			files = append(files, f)
 		}
 	}
-	fillSecrets(as, declaredCommand, values)
-	for _, ref := range as.Spec.GetConfigs() {
-		if c := b.config(svc, ref); c != nil {
-			text := api.FillSecrets(names.Fill(string(c.Content)), values)
-			as.Files = append(as.Files, &api.TaskFile{
-				Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
-				Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder,
-				Private: c.Private,
-			})
+	return files, values
+}
+
+// renderConfigs returns the files of configs, with the placeholders for the task's names and for secrets filled in.
+func (b builder) renderConfigs(
+	svc *api.Service, refs []*api.FileRef, names api.TaskNames, secretValues map[string]string,
+) (files []*api.TaskFile) {
+	for _, ref := range refs {
+		c := b.config(svc, ref)
+		if c == nil {
+			continue
 		}
+		// Secrets come last, so that nothing in their values is taken for a name's placeholder.
+		text := api.FillSecrets(names.Fill(string(c.Content)), secretValues)
+		files = append(files, &api.TaskFile{
+			Name: ref.Name, Path: ref.Path, Mode: ref.Mode, Content: []byte(text), OnChange: ref.OnChange,
+			Writable: ref.Writable, Folder: ref.Folder, IsLink: ref.IsLink, IsFolder: ref.IsFolder, Private: c.Private,
+		})
 	}
-	as.Files = append(as.Files, secrets...)
-	return values
+	return files
 }
 
 // fillSecrets gives an assignment the values of its secrets. The run of a job may have a command of its own, with text
@@ -52,11 +66,11 @@ func fillSecrets(as *api.Assignment, declaredCommand []string, values map[string
 	addValuesForAgent(as, values)
 	// FillProgram fills in all words of the command. That is undone for the words that the playbook didn't declare, or
 	// a placeholder in an event's text would put a secret into the job's arguments.
-	command := as.Spec.GetCommand()
+	unfilled := as.Spec.GetCommand()
 	as.Spec, as.SecretEnv = api.FillProgram(as.Spec, values)
-	for i, word := range command {
+	for i, word := range unfilled {
 		if api.HasSecret(word) && !slices.Contains(declaredCommand, word) {
-			as.Spec.Command[i] = word // puts the placeholder back, in the copy that FillProgram has made
+			as.Spec.Command[i] = word // FillProgram has copied the spec, because it has a placeholder
 		}
 	}
 }
@@ -81,12 +95,11 @@ func addValuesForAgent(as *api.Assignment, values map[string]string) {
 	}
 }
 
-// config returns the config's content that a version refers to, from the newest release that has
-// it, or nil.
+// config returns the config with a reference's name and digest, or nil. It searches all releases, because a task of an
+// earlier version may start during a rollout.
 func (b builder) config(svc *api.Service, ref *api.FileRef) *api.ConfigSpec {
-	all := b.view.Releases(svc.Stack)
-	for i := len(all) - 1; i >= 0; i-- {
-		if c := spec.Find(all[i].Spec.Configs, ref.Name); c != nil && c.Digest == ref.Digest {
+	for _, release := range slices.Backward(b.view.Releases(svc.Stack)) {
+		if c := spec.Find(release.Spec.Configs, ref.Name); c != nil && c.Digest == ref.Digest {
 			return c
 		}
 	}
@@ -94,7 +107,7 @@ func (b builder) config(svc *api.Service, ref *api.FileRef) *api.ConfigSpec {
 	return nil
 }
 
-// secret returns the secret's decrypted value that a version refers to, or nil.
+// secret returns a file with the decrypted value that has a reference's name and digest, or nil.
 func (b builder) secret(svc *api.Service, ref *api.FileRef) *api.TaskFile {
 	for _, stack := range []string{svc.Stack, ""} { // "" has the cluster's secrets
 		for _, s := range b.view.SecretValues(stack, ref.Name) {

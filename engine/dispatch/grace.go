@@ -18,8 +18,9 @@ type grace struct {
 // crowdSize is the number of missing nodes above which they may be waiting for a new leader, rather than lost.
 const crowdSize = 8
 
-// next extends the grace if the leader wasn't listening, or a crowd of nodes is still arriving. A crowd counts as
-// arriving only while it shrinks, so the nodes of a lost rack can't extend the grace forever.
+// next returns the grace after a check of the nodes. It extends to now if the leader wasn't listening, or a crowd of
+// nodes is still arriving. A crowd counts as arriving only if it has shrunk since the last extension, so the nodes of a
+// lost rack can't extend the grace forever.
 func (g grace) next(now time.Time, wasListening bool, missing int) grace {
 	isCrowdArriving := g.missing > crowdSize && missing < g.missing
 	if !wasListening || isCrowdArriving {
@@ -29,11 +30,16 @@ func (g grace) next(now time.Time, wasListening bool, missing int) grace {
 }
 
 // forPredecessor returns from when the silence of the previous leader's node counts. That silence is what caused the
-// election, so the new leader isn't to blame for it, and counts up to one heartbeat from before the grace ended. If the
-// grace ended long after the node was last heard, the node gets the full time, like all others.
+// election, so the new leader isn't to blame for it, and the node is found to be down sooner than others. At most one
+// heartbeat of the grace counts, so a node that is alive still has time to connect.
 func (g grace) forPredecessor(heard time.Time, heartbeat time.Duration) time.Time {
 	silenceInGrace := g.end.Sub(heard)
-	if silenceInGrace <= 0 || silenceInGrace >= downAfter*heartbeat {
+	if silenceInGrace <= 0 {
+		return g.end
+	}
+	if silenceInGrace >= downAfter*heartbeat {
+		// This is not a quick failover: the election was slow, or the grace is for a stall hours later. What was
+		// heard that long ago says nothing about the node now.
 		return g.end
 	}
 	counted := min(silenceInGrace, heartbeat)
@@ -45,14 +51,15 @@ func (d *Dispatcher) wasListening(delay time.Duration) bool {
 	if d.Serves != nil && !d.Serves() {
 		return false // it is still replaying its log
 	}
-	return delay < d.heartbeat()*9/10 // a longer delay means that its process was stalled
+	wasStalled := delay >= d.heartbeat()*9/10 // for about as long as it takes to miss a heartbeat
+	return !wasStalled
 }
 
 // silenceClock measures the silence of nodes, without the time that the leader may be to blame for.
 type silenceClock struct {
-	grace            grace
-	predecessor      string    // the node of the previous leader
-	predecessorHeard time.Time // when this engine last heard from it
+	grace            grace     // supervise advances it before each check
+	predecessor      string    // the id of the previous leader's node, or ""
+	predecessorHeard time.Time // when this engine last heard from it, before the election
 }
 
 // newSilenceClock returns the clock of a new leader. It assumes that countless nodes are missing, so the first check
@@ -65,6 +72,7 @@ func (d *Dispatcher) newSilenceClock() silenceClock {
 	return clock
 }
 
+// silenceOf returns the time since a node's last contact or since the end of its grace, whichever is shorter.
 func (s silenceClock) silenceOf(node string, c contact, now time.Time) time.Duration {
 	countsFrom := s.grace.end
 	if node == s.predecessor {
