@@ -16,12 +16,12 @@ const (
 	maxReason = 400 // bytes
 )
 
-// Policy is a function that wishes for a count.
+// Policy is a function, built in or from a playbook, that says how many replicas a service should have.
 type Policy struct {
 	Service    string // id
 	Spec       *api.AutoscaleSpec
 	Bundle     *api.Bundle
-	ParamsJSON string // with which the bundle was evaluated
+	ParamsJSON string // of the playbook; Spec.ParamsJson has the function's own
 }
 
 // PolicyOf returns the policy of a service with autoscale.
@@ -30,7 +30,7 @@ func PolicyOf(v state.View, svc *api.Service) Policy {
 	return Policy{svc.Id, svc.Spec.Autoscale, v.Bundle(r.GetBundleHash()), r.GetParamsJson()}
 }
 
-// Wish is the result of a policy. The zero value stands for a policy that wasn't asked.
+// Wish is the result of a policy, as Ask returns it. The zero value stands for a policy that wasn't asked.
 type Wish struct {
 	Count  int32
 	Reason string // the policy's own, or why it failed
@@ -43,26 +43,23 @@ type Wish struct {
 	Probed     []string // ids of the other services that its probes connect to
 }
 
-// callPolicy runs a policy once. Like an alert's function, it is replayed for each probe whose value it needs.
+// callPolicy returns a policy's wish for one input, as far as the policy itself tells it. Ask adds what it knows about
+// the probes' targets and about sleep.
+//
+// A policy can't run probes itself. It stops at the first one whose value it lacks, and returns it as OpCheck. Then it
+// is run again from the start with that value, and so on, until it returns its count as OpSucceed.
 func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*api.Probe) *api.Sample) Wish {
-	// Policies run in the same way as the strategies of rollouts, so the question has a made-up rollout that only names
-	// the function. The answer is the op "check" if the policy needs a probe's value, and "succeed" with the count.
-	q := rollout.Question{
-		Scale: in, Bundle: p.Bundle, ParamsJson: p.ParamsJSON, Journal: []*api.Op{{Kind: api.OpBegin}},
-		Rollout: &api.Rollout{
-			ServiceId: p.Service, Policy: &api.RolloutPolicy{Strategy: p.Spec.Policy, ParamsJson: p.Spec.ParamsJson},
-		},
-	}
-	for range maxProbes + 1 { // the last call returns the count
-		op, err := run.Next(q)
+	var checks []*api.Op // the probes so far, each with one sample
+	for len(checks) <= maxProbes {
+		op, err := run.Next(p.question(in, checks))
 		switch {
 		case err != nil:
 			return failure("%v", err)
 		case op.Kind == api.OpSucceed:
-			// All ops after the journal's OpBegin are probes.
+			readsClock := op.During != "" // the hours that the policy has compared the time with
 			return Wish{
-				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(q.Journal[1:]),
-				ReadsProbeOrClock: op.During != "", // it is set if the policy has looked at the clock
+				Count: op.Count, Reason: firstLine(op.Reason), Values: probeValues(checks),
+				ReadsProbeOrClock: readsClock,
 			}
 		case op.Kind != api.OpCheck:
 			return failure("it returned no count: %s", cmp.Or(op.Reason, op.Kind))
@@ -71,14 +68,26 @@ func callPolicy(p Policy, in *api.ScaleInput, run rollout.Strategy, probe func(*
 		if result == nil || result.Value == nil {
 			return failure("%s has no value: %s", ProbeKey(op.Probe), cmp.Or(result.GetReason(), "it wasn't run"))
 		}
-		q.Journal = append(q.Journal, &api.Op{
+		checks = append(checks, &api.Op{
 			Kind: op.Kind, Probe: op.Probe, Origin: op.Origin, Ok: true, Samples: []*api.Sample{result},
 		})
 	}
 	return failure("it runs more than %d probes", maxProbes)
 }
 
-// probeValues returns the values of the probes in a journal, by their keys.
+// question returns the request for one run of the policy. Policies share their evaluator with the strategies of
+// rollouts, so it has a made-up rollout that only names the function, and the finished checks as its journal.
+func (p Policy) question(in *api.ScaleInput, checks []*api.Op) rollout.Question {
+	return rollout.Question{
+		Scale: in, Bundle: p.Bundle, ParamsJson: p.ParamsJSON,
+		Journal: append([]*api.Op{{Kind: api.OpBegin}}, checks...),
+		Rollout: &api.Rollout{
+			ServiceId: p.Service, Policy: &api.RolloutPolicy{Strategy: p.Spec.Policy, ParamsJson: p.Spec.ParamsJson},
+		},
+	}
+}
+
+// probeValues returns the first value of each distinct probe, by ProbeKeys.
 func probeValues(checks []*api.Op) map[string]float64 {
 	if len(checks) == 0 {
 		return nil
@@ -102,6 +111,7 @@ func failure(format string, args ...any) Wish {
 	return Wish{Failed: true, Reason: firstLine(fmt.Sprintf(format, args...))}
 }
 
+// firstLine shortens a text for display: to one line of at most maxReason bytes, without a partial character.
 func firstLine(text string) string {
 	text, _, _ = strings.Cut(api.ReadableUrls(text), "\n")
 	return strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
