@@ -26,8 +26,7 @@ func problem(err error) error {
 	return describe(err)
 }
 
-// orderProblem is problem for a step of an order. After the CA has refused a step for another reason than its load, the
-// order can't be completed any more.
+// orderProblem is problem for a step of an order, and also says whether to give the order up.
 func orderProblem(err error) error {
 	if err == nil {
 		return nil
@@ -37,6 +36,9 @@ func orderProblem(err error) error {
 	return p
 }
 
+// endsOrder reports whether the next attempt should start a new order. An order survives network errors, the CA's own
+// failures and rate limits. Any other refusal ends it, even one that might pass, such as a nonce that is still refused
+// after maxNonceRetries: a needless new order is cheap, while a dead one would be retried in vain.
 func endsOrder(err error) bool {
 	if _, isInvalid := errors.AsType[*acme.OrderError](err); isInvalid {
 		return true
@@ -51,35 +53,37 @@ func endsOrder(err error) bool {
 
 // describe converts an error. In its reasons, "it" is the CA, as they are shown after the CA's name.
 func describe(err error) *certs.Problem {
-	p := &certs.Problem{Reason: err.Error()}
-	if invalid, ok := errors.AsType[*acme.OrderError](err); ok {
-		p.Reason = "the order is " + invalid.Status
-		if invalid.Problem != nil {
-			err = invalid.Problem // the CA's own words, which the switch below prefers
+	if order, ok := errors.AsType[*acme.OrderError](err); ok {
+		if order.Problem != nil {
+			return describeRefusal(order.Problem)
 		}
+		return &certs.Problem{Reason: "the order is " + order.Status}
 	}
-	var refusal *acme.Error
-	var request *url.Error
-	var syntax *json.SyntaxError
-	switch {
-	case errors.As(err, &refusal):
-		p.Reason = cmp.Or(refusal.Detail, strings.TrimSpace(strconv.Itoa(refusal.StatusCode)+" "+refusal.ProblemType))
-		for _, s := range refusal.Subproblems {
-			p.Reason += "; " + s.Detail
-		}
-		// A type looks like "urn:ietf:params:acme:error:rateLimited".
-		kind := refusal.ProblemType[strings.LastIndex(refusal.ProblemType, ":")+1:]
-		p.RetryAfter = retryAfter(refusal.Header.Get("Retry-After"))
-		if strings.EqualFold(kind, "rateLimited") && p.RetryAfter == 0 {
-			p.RetryAfter = rateLimitPause
-		}
-		p.NoAccount = kind == "accountDoesNotExist"
-	case errors.As(err, &request):
-		p.Reason = "it can't be reached: " + request.Err.Error()
-	case errors.As(err, &syntax):
-		p.Reason = "it doesn't answer like a CA; is this the URL of its ACME directory?"
+	if refusal, ok := errors.AsType[*acme.Error](err); ok {
+		return describeRefusal(refusal)
 	}
-	return p
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		return &certs.Problem{Reason: "it can't be reached: " + request.Err.Error()}
+	}
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return &certs.Problem{Reason: "it doesn't answer like a CA; is this the URL of its ACME directory?"}
+	}
+	return &certs.Problem{Reason: err.Error()}
+}
+
+// describeRefusal converts an error that the CA has sent (RFC 8555, section 6.7), and keeps its words.
+func describeRefusal(refusal *acme.Error) *certs.Problem {
+	reason := cmp.Or(refusal.Detail, strings.TrimSpace(strconv.Itoa(refusal.StatusCode)+" "+refusal.ProblemType))
+	for _, s := range refusal.Subproblems {
+		reason += "; " + s.Detail
+	}
+	// A type looks like "urn:ietf:params:acme:error:rateLimited".
+	kind := refusal.ProblemType[strings.LastIndex(refusal.ProblemType, ":")+1:]
+	pause := retryAfter(refusal.Header.Get("Retry-After"))
+	if pause == 0 && strings.EqualFold(kind, "rateLimited") {
+		pause = rateLimitPause
+	}
+	return &certs.Problem{Reason: reason, RetryAfter: pause, NoAccount: kind == "accountDoesNotExist"}
 }
 
 // retryAfter returns the value of the header field Retry-After, seconds or a date, as a duration; 0 without one.
