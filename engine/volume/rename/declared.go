@@ -9,12 +9,19 @@ import (
 	"orch/engine/state"
 )
 
-// Carries out `renamed_from` in a playbook, by making the new name an alias of the stored one. If the names are
-// per-slot, old-{slot} to new-{slot} renames old-1 to new-1, old-2 to new-2, and so on.
+// Carries out `renamed_from` in a playbook. A volume stays stored under its first name, so a rename only adds aliases.
+// For a service with two replicas:
+//
+//	renamed_from   name         new aliases
+//	old            new          new: old
+//	old            new-{slot}   new-1: old
+//	old-{slot}     new-{slot}   new-1: old-1, new-2: old-2, new-{slot}: old-{slot}
+//
+// The line may stay in a playbook for good, so it does nothing once it no longer applies, and it never discards data.
 
-// IsPossible reports whether adding `renamed_from = from` to the volume named to would give it the data of from. A plan
-// asks this before it suggests that line. The stack must have been through Resolve, as a draft's has. Nothing is
-// changed, because the rename is only tried on a copy of the stack's names.
+// IsPossible reports whether adding `renamed_from = from` to a volume would give it the data of from. A plan asks this
+// before it suggests that line. to is the source of a mount in the stack, which has been through Resolve. from is the
+// old volume's stored name or any of its aliases. The rename is only tried on a copy of the stack's names.
 func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 	vol := &api.VolumeSpec{Name: to, RenamedFrom: from}
 	if from == "" || spec.CheckRenamedFrom(vol) != nil {
@@ -30,6 +37,7 @@ func IsPossible(v state.View, stack *api.StackSpec, from, to string) bool {
 
 // applyRenamedFrom carries out a volume's renamed_from, for each service that mounts it.
 func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) error {
+	isAnySlotRenamed := false // by this release or an earlier one
 	for _, svc := range stack.Services {
 		if !spec.Mounts(svc.Task, vol.Name) {
 			continue
@@ -37,23 +45,23 @@ func (n *Names) applyRenamedFrom(stack *api.StackSpec, vol *api.VolumeSpec) erro
 		for _, slot := range n.slotsToRename(stack, svc, vol.RenamedFrom) {
 			names := api.TaskNames{Slot: slot}
 			from, to := names.Fill(vol.RenamedFrom), names.Fill(vol.Name)
-			if err := n.renameIfApplicable(svc, vol, from, to); err != nil {
-				return err
+			if n.needsRename(from, to) {
+				if err := n.renameWithoutLoss(svc, vol, from, to); err != nil {
+					return err
+				}
 			}
-			if n.isSameVolume(from, to) { // this release or an earlier one has renamed it
-				n.renameFutureSlots(vol)
-			}
+			isAnySlotRenamed = isAnySlotRenamed || n.isSameVolume(from, to)
 		}
 	}
-	return nil
-}
-
-// renameFutureSlots makes new-{slot} itself an alias of old-{slot}, for the slots that are added later (slots.go).
-// Calling it again changes nothing.
-func (n *Names) renameFutureSlots(vol *api.VolumeSpec) {
+	if !isAnySlotRenamed {
+		return nil // as in a new cluster, which stores all of its volumes under the new name
+	}
+	// Slots that are added later follow the alias new-{slot}. It has no data of its own for Rename to check.
+	// addSlotAliases checks each slot that gets a name from it.
 	if api.PerTask(vol.RenamedFrom) && !n.isCarriedOut(vol.RenamedFrom, vol.Name) {
 		n.setPresent(n.table.Stored(vol.RenamedFrom), vol.Name)
 	}
+	return nil
 }
 
 // slotsToRename returns the keys of the slots that may have a volume under a previous declared name.
@@ -72,25 +80,30 @@ func (n *Names) slotsToRename(stack *api.StackSpec, svc *api.ServiceSpec, previo
 	return slots
 }
 
-// renameIfApplicable carries out renamed_from for one volume, whose names have their placeholders filled in. The line
-// may stay in a playbook for good, so it does nothing if it no longer applies, and it never discards data.
-func (n *Names) renameIfApplicable(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
-	if n.isCarriedOut(from, to) {
-		return nil
-	}
-	if n.isSameVolume(from, to) { // back to a previous name
-		return n.Rename(from, to, vol.Origin)
+// needsRename reports whether a renamed_from still applies to one volume, whose names have no placeholders.
+func (n *Names) needsRename(from, to string) bool {
+	if n.isSameVolume(from, to) {
+		return !n.isCarriedOut(from, to)
 	}
 	stored := n.table.Stored(from)
-	if !n.isAnythingLeftOf(stored) {
-		return nil // there is nothing to rename, as in a new cluster
+	if len(n.liveCopies(stored)) > 0 {
+		return true
 	}
-	copies := len(n.liveCopies(stored))
-	if copies == 0 && n.isAnythingLeftOf(n.table.Stored(to)) {
-		return nil // the old volume has no live data, and the stack has gone on with the new one
+	// What is left of the old volume, such as backups, gets the new name unless another volume has it by now.
+	return n.isAnythingLeftOf(stored) && !n.isAnythingLeftOf(n.table.Stored(to))
+}
+
+// renameWithoutLoss renames one volume, or refuses if that would leave data unused. from and to are vol's two names,
+// filled in for a slot of svc.
+func (n *Names) renameWithoutLoss(svc *api.ServiceSpec, vol *api.VolumeSpec, from, to string) error {
+	if n.isSameVolume(from, to) { // back to a previous name, which already leads to this data
+		return n.Rename(from, to, vol.Origin)
 	}
+	// From old to new-{slot}, all data goes to slot 1. That slot can only use one copy, and a global service doesn't
+	// have it at all, because its slots are named after nodes.
 	becomesPerSlot := api.PerTask(vol.Name) && !api.PerTask(vol.RenamedFrom)
-	if becomesPerSlot && (copies > 1 || svc.Mode == api.ModeGlobal) {
+	fitsFirstSlot := len(n.liveCopies(n.table.Stored(from))) <= 1 && svc.Mode != api.ModeGlobal
+	if becomesPerSlot && !fitsFirstSlot {
 		return fmt.Errorf("volume %q has a copy on each node, and a rename can't divide those among slots: "+
 			"use `orch volume export` and `orch volume import` instead of renamed_from", from)
 	}
