@@ -19,26 +19,26 @@ type candidates struct {
 	// takesOver says that the slot would become the new owner of a binding row, as pg.2 does. It is false if the slot
 	// keeps its own row, or joins slots that go on using theirs.
 	takesOver bool
-	// mayPickAny says that no operator has to choose among several binding rows, as with the copies of a service that
-	// was global until now.
-	mayPickAny bool
+	ifSeveral pickRule
 }
+
+// pickRule says what happens if a task could run on several binding rows, whose data may differ.
+type pickRule int
+
+const (
+	askOperator          pickRule = iota // the task waits, as there should only be one such copy
+	pickIfNoneIsLeftOver                 // it takes one if other slots are going to take the rest, or else waits
+	pickAny                              // it takes one, whatever becomes of the rest
+)
 
 // findCandidates returns the rows that the task could get for a volume. It stops at the first of these that has a
 // binding row: the slot's own rows, for a surge the rows that other slots use, and the rows that nobody claims.
 func (s *search) findCandidates(vol *taskVolume) candidates {
-	c := candidates{volume: vol, mayPickAny: s.taskGroups.MayStaySpread(vol.Name)}
-	consider := func(rows []*api.Volume) {
-		for _, row := range rows {
-			if s.isBinding(row, vol.partners()) {
-				c.binding = append(c.binding, row)
-			} else if !slices.Contains(c.empty, row) {
-				c.empty = append(c.empty, row)
-			}
-		}
+	c := candidates{volume: vol, ifSeveral: askOperator}
+	if s.taskGroups.MayStaySpread(vol.Name) {
+		c.ifSeveral = pickAny
 	}
-
-	consider(vol.survey.bySlot[s.task.dataSlot])
+	s.addCandidates(&c, vol.survey.bySlot[s.task.dataSlot])
 	if len(c.binding) > 0 {
 		if s.mayBeOlderThanGlobalCopies(vol, c.binding) {
 			return s.withNewerGlobalCopies(c)
@@ -48,62 +48,87 @@ func (s *search) findCandidates(vol *taskVolume) candidates {
 	// A surge may take the place of the regular slots, so it runs on the data that is in use: preferably by its own
 	// service, otherwise by any.
 	if s.task.surge != "" {
-		consider(vol.survey.usedBy[s.task.svc.Name])
+		s.addCandidates(&c, vol.survey.usedBy[s.task.svc.Name])
 		if len(c.binding) == 0 {
-			consider(vol.survey.used)
+			s.addCandidates(&c, vol.survey.used)
 		}
 		if len(c.binding) > 0 {
 			return c
 		}
 	}
 	unclaimed := s.candidatesForFirstCopy(vol)
-	unclaimed.empty = append(c.empty, unclaimed.empty...)
+	unclaimed.empty = append(c.empty, unclaimed.empty...) // findHome prefers the first, so the slot's own stay ahead
 	return unclaimed
+}
+
+// addCandidates sorts rows into c.binding and c.empty.
+func (s *search) addCandidates(c *candidates, rows []*api.Volume) {
+	for _, row := range rows {
+		if s.isBinding(row, c.volume.partners()) {
+			c.binding = append(c.binding, row)
+		} else if !slices.Contains(c.empty, row) {
+			c.empty = append(c.empty, row)
+		}
+	}
 }
 
 // candidatesForFirstCopy returns the candidates for a slot that has no data in a volume yet.
 func (s *search) candidatesForFirstCopy(vol *taskVolume) candidates {
-	isInherited := func(row *api.Volume) bool { return vol.survey.isInheritedBy(row, s.task.key) }
-	isUsedByOwnService := func(row *api.Volume) bool { return vol.survey.isUsedBy(row, s.task.svc.Name) }
-	// An heir also takes over a copy that is in use, as when db.1 and db.2 shared a node, and pg.1 is already there.
-	wouldTakeOver := func(row *api.Volume) bool { return !vol.survey.isUsed(row) || (!vol.oneCopy && isInherited(row)) }
-
-	c := candidates{volume: vol}
 	withData, empty := s.unclaimedCopies(vol)
-	switch {
-	case len(withData) == 0 && len(vol.survey.used) == 0:
-		// There is no data under this name. A folder may have some under its previous path.
-		c.binding = s.overlappingFolders(vol)
-	case vol.oneCopy:
-		// The slot joins a copy that is in use, preferably by its own service.
-		c.binding = prefer(prefer(withData, vol.survey.isUsed), isUsedByOwnService)
-	default:
-		// Each replica has its own copy. If the service was renamed, each gets the one that its number had.
-		c.binding = prefer(withData, isInherited)
+	best := s.bestFirstCopies(vol, withData)
+	if len(best) == 0 {
+		return candidates{volume: vol, empty: empty}
 	}
-	c.takesOver = slices.ContainsFunc(c.binding, wouldTakeOver)
 
+	wouldJoin := func(row *api.Volume) bool { return !s.wouldTakeOver(vol, row) }
+	c := candidates{
+		volume:    vol,
+		binding:   best,
+		takesOver: slices.ContainsFunc(best, func(row *api.Volume) bool { return s.wouldTakeOver(vol, row) }),
+		// The task goes to the data, so an empty copy only matters if it is in use. Say that worker.1 has an empty row
+		// on node a, and web.1 finds their data on b. Record then takes worker.1 along.
+		empty: filter(empty, wouldJoin),
+	}
 	switch {
-	case slices.ContainsFunc(c.binding, s.isGlobalCopy): // this release makes the service replicated
-		c.binding = s.globalCopiesToContinueOn(vol, c.binding)
-		c.mayPickAny = true
+	case slices.ContainsFunc(best, s.isGlobalCopy):
+		// This release makes a global service replicated, and it may continue on the copy of any node.
+		c.binding = s.globalCopiesToContinueOn(vol, best)
+		c.ifSeveral = pickAny
+	case c.takesOver && s.areLeftByRollback(vol, best):
+		// Had the global service's rollout succeeded, the slot would have used the copy on whichever node it got.
+		c.ifSeveral = pickAny
 	case c.takesOver:
-		// The copies that the slot doesn't take might stay unused, so an operator has to choose. The exception is the
-		// copies that a global service has left in a failed rollout. Had the rollout succeeded, the slot would have
-		// used the copy on whichever node it got.
-		c.mayPickAny = s.areLeftByRollback(vol, c.binding)
+		c.ifSeveral = pickIfNoneIsLeftOver
+	case s.mayJoinAnyCopy(vol):
+		c.ifSeveral = pickAny
 	default:
-		c.mayPickAny = s.mayJoinAnyCopy(vol)
-	}
-
-	// Without data, any empty copy is a good place to start. With data, an empty copy only matters if it is in use. Say
-	// that worker.1 has an empty row on node a, and web.1 finds their data on b. Record then takes worker.1 along.
-	for _, row := range empty {
-		if len(c.binding) == 0 || !wouldTakeOver(row) {
-			c.empty = append(c.empty, row)
-		}
+		c.ifSeveral = askOperator
 	}
 	return c
+}
+
+// bestFirstCopies returns the rows that are most likely meant for the slot, given the unclaimed copies with data.
+func (s *search) bestFirstCopies(vol *taskVolume, unclaimed []*api.Volume) []*api.Volume {
+	if len(unclaimed) == 0 && len(vol.survey.used) == 0 {
+		// There is no data under this name. A folder may have some under its previous path.
+		return s.overlappingFolders(vol)
+	}
+	if vol.oneCopy {
+		// The slot joins a copy that is in use, preferably by its own service.
+		isUsedByOwnService := func(row *api.Volume) bool { return vol.survey.isUsedBy(row, s.task.svc.Name) }
+		return prefer(prefer(unclaimed, vol.survey.isUsed), isUsedByOwnService)
+	}
+	// Each replica has its own copy. If the service was renamed, each gets the one that its number had.
+	return prefer(unclaimed, func(row *api.Volume) bool { return vol.survey.isInheritedBy(row, s.task.key) })
+}
+
+// wouldTakeOver reports whether the slot would become the new owner of a row, instead of joining its users.
+func (s *search) wouldTakeOver(vol *taskVolume, row *api.Volume) bool {
+	if !vol.survey.isUsed(row) {
+		return true
+	}
+	// If db.1 and db.2 shared a node by chance, pg.2 takes over from db.2 although pg.1 is already there.
+	return !vol.oneCopy && vol.survey.isInheritedBy(row, s.task.key)
 }
 
 // mayJoinAnyCopy reports whether the task may join any of several copies that are all in use.

@@ -19,8 +19,7 @@ func (s *search) candidatesWithData() (withData []candidates) {
 // chooseRow picks a node that has a binding row of each of some volumes, and returns the first volume's row there. It
 // returns a wait instead if there is no such node, or if an operator has to choose.
 func (s *search) chooseRow(volumes []candidates) (chosen *api.Volume, wait *api.Phrase) {
-	first := volumes[0]
-	rows := first.binding
+	rows := volumes[0].binding
 	for _, other := range volumes[1:] {
 		common := onSameNodes(rows, other.binding)
 		if len(common) == 0 {
@@ -32,35 +31,42 @@ func (s *search) chooseRow(volumes []candidates) (chosen *api.Volume, wait *api.
 	if len(rows) == 1 {
 		return rows[0], nil
 	}
+	return s.pickAmongNodes(volumes, rows)
+}
 
-	if !first.mayPickAny && !first.takesOver {
+// pickAmongNodes is chooseRow for several nodes that each have all of the volumes. rows are the first volume's copies
+// on those nodes, so its rule decides. The other volumes only prevent a pick that would leave their data unused.
+func (s *search) pickAmongNodes(volumes []candidates, rows []*api.Volume) (chosen *api.Volume, wait *api.Phrase) {
+	rule := volumes[0].ifSeveral
+	if rule == askOperator {
 		// For example, an older release has left web and worker on two copies, and a third service is to join them.
 		return nil, s.awaitChoice(rows, phrase.VolumeSpread)
 	}
+	// orch doesn't guess between different data. If a single new replica finds unused copies on the nodes a and b, it
+	// waits until a constraint or `orch volume adopt` decides. Two new replicas just take one copy each.
 	for _, c := range volumes {
-		if wait := s.checkNoCopyIsLeftOver(c, rows); wait != nil {
-			return nil, wait
+		if c.ifSeveral == pickIfNoneIsLeftOver && !s.hasSlotForEachCopy(c.volume, len(rows)) {
+			return nil, s.awaitChoice(onSameNodes(c.binding, rows), phrase.VolumeAmbiguous)
 		}
 	}
 	rows = prefer(rows, s.hasAtLeast(confirmedData))
-	if first.mayPickAny { // otherwise each copy gets a slot, so it is no use to avoid one whose node is down
+	if rule == pickAny { // otherwise each copy gets a slot, so it is no use to avoid one whose node is down
 		rows = prefer(rows, s.isUsableNow)
 	}
 	return rows[0], nil
 }
 
-// checkNoCopyIsLeftOver returns a wait if a pick among the nodes of some rows would leave a copy of a volume unused.
-//
-// orch doesn't guess between different data. If a single new replica finds unused copies on the nodes a and b, it waits
-// until a constraint or `orch volume adopt` decides. Two new replicas just take one copy each.
-func (s *search) checkNoCopyIsLeftOver(c candidates, options []*api.Volume) *api.Phrase {
-	if c.mayPickAny || !c.takesOver {
-		return nil
+// hasSlotForEachCopy reports whether enough slots, including the task's, are left to take several unused copies.
+func (s *search) hasSlotForEachCopy(vol *taskVolume, copies int) bool {
+	if vol.oneCopy {
+		return false // all slots are going to join the same one
 	}
-	if !c.volume.oneCopy && len(options) <= s.slotsLeftToTakeCopies(c.volume) {
-		return nil
-	}
-	return s.awaitChoice(onSameNodes(c.binding, options), phrase.VolumeAmbiguous)
+	// Only the task's own service is subtracted. If other services mount the volume, its copies belong to their nodes
+	// and not to any slot, so all slots of those services count.
+	slots := s.taskGroups.countSlotsChoosingNodes(vol.Name)
+	haveCopy := vol.survey.userCount[s.task.svc.Name]
+	haveReserved := len(filter(vol.survey.unused, s.isReserved))
+	return copies <= slots-haveCopy-haveReserved
 }
 
 // onSameNodes returns the rows whose nodes also have one of the other rows.
@@ -71,35 +77,4 @@ func onSameNodes(rows, others []*api.Volume) []*api.Volume {
 // isUsableNow reports whether a new task could start on a row without waiting.
 func (l *Ledger) isUsableNow(row *api.Volume) bool {
 	return l.whyUnusable(row) == nil && l.view.Node(row.NodeId).GetAvailability() == api.NodeActive
-}
-
-// slotsLeftToTakeCopies returns how many slots may still take an unused copy. If several services have a copy on each
-// node, all slots of the other services count, as those copies belong to their nodes and not to any slot.
-func (s *search) slotsLeftToTakeCopies(vol *taskVolume) int {
-	slots := s.taskGroups.countSlotsChoosingNodes(vol.Name)
-	haveCopy := vol.survey.userCount[s.task.svc.Name]
-	haveReserved := len(filter(vol.survey.unused, s.isReserved))
-	return slots - haveCopy - haveReserved
-}
-
-// reservation says that a replica has chosen a row in this pass, although the row doesn't list it yet. A surge and the
-// regular slots (surge is empty) never keep a row from each other, because a rollout may end with either of them.
-type reservation struct{ rowKey, service, surge string }
-
-func (s *search) reservationOf(row *api.Volume) reservation {
-	return reservation{rowKey: row.Key(), service: s.task.svc.Id, surge: s.task.surge}
-}
-
-func (s *search) reserve(row *api.Volume) { s.reserved[s.reservationOf(row)] = true }
-
-func (s *search) isReserved(row *api.Volume) bool { return s.reserved[s.reservationOf(row)] }
-
-// reserveCopiesOn keeps the other replicas in this pass from picking the same copies, and leaving the rest unused. A
-// copy needs no reservation if it is the slot's own, or the one that all replicas have to join.
-func (s *search) reserveCopiesOn(node string) {
-	for _, c := range s.candidates {
-		if row := rowOn(c.binding, node); row != nil && (c.takesOver || c.mayPickAny) {
-			s.reserve(row)
-		}
-	}
 }

@@ -26,7 +26,9 @@ func Unrecorded(v state.View, stack string) []*api.Volume {
 			continue
 		}
 		for slot, tasks := range v.SlotTasks(svc.Id) {
-			d.addDataOfSlot(svc, slot, tasks)
+			for _, m := range mountsOfSlot(v, svc, slot, tasks) {
+				d.add(m)
+			}
 		}
 	}
 	// Readers come last, because the service that writes to their folder may come after them in the loop above.
@@ -58,9 +60,33 @@ type reader struct {
 	slot     string
 }
 
-// addDataOfSlot adds the data of the versions that a slot should run, runs, or would be rolled back to. tasks are the
+// slotMount is a volume or folder of one slot, with the tasks that tell where its data is.
+type slotMount struct {
+	svc      *api.Service
+	slot     *api.Slot
+	data     spec.Data
+	allTasks []*api.Task // the slot's tasks that the cluster hasn't deleted yet
+	mounters []*api.Task // the placed ones that mount the data, newest first
+}
+
+// mountsOfSlot returns each volume and folder of a slot once, as the first of versionsInUse declares it. tasks are the
 // slot's, oldest first.
-func (d *deriver) addDataOfSlot(svc *api.Service, slot *api.Slot, tasks []*api.Task) {
+func mountsOfSlot(v state.View, svc *api.Service, slot *api.Slot, tasks []*api.Task) (mounts []slotMount) {
+	for _, version := range versionsInUse(svc, slot, tasks) {
+		for _, data := range v.DataOf(svc.Id, version) {
+			if slices.ContainsFunc(mounts, func(m slotMount) bool { return m.data.Name == data.Name }) {
+				continue
+			}
+			mounts = append(mounts, slotMount{
+				svc: svc, slot: slot, data: data, allTasks: tasks, mounters: tasksThatMount(v, tasks, data.Name),
+			})
+		}
+	}
+	return mounts
+}
+
+// versionsInUse returns the version that a slot should run, and then any that it still runs or would be rolled back to.
+func versionsInUse(svc *api.Service, slot *api.Slot, tasks []*api.Task) []string {
 	versions := []string{slot.Version}
 	for _, t := range slices.Backward(tasks) {
 		runsOrMayReturn := state.Live(t) || t.Version == svc.StableVersion
@@ -68,110 +94,118 @@ func (d *deriver) addDataOfSlot(svc *api.Service, slot *api.Slot, tasks []*api.T
 			versions = append(versions, t.Version)
 		}
 	}
-	seen := map[string]bool{}
-	for _, version := range versions {
-		for _, data := range d.view.DataOf(svc.Id, version) {
-			if seen[data.Name] {
-				continue
-			}
-			seen[data.Name] = true
-			users := d.tasksThatMount(svc, tasks, data.Name)
-			if node := d.locate(svc, slot, users, data); node != "" {
-				d.add(svc, slot, data, node, mayHaveStartedOn(node, slot, tasks, users))
-			}
-		}
-	}
+	return versions
 }
 
 // tasksThatMount returns the placed tasks that mount a volume or folder, newest first.
-func (d *deriver) tasksThatMount(svc *api.Service, tasks []*api.Task, name string) (users []*api.Task) {
+func tasksThatMount(v state.View, tasks []*api.Task, name string) (mounters []*api.Task) {
 	hasName := func(data spec.Data) bool { return data.Name == name }
 	for _, t := range slices.Backward(tasks) {
-		if isPlaced(t) && slices.ContainsFunc(d.view.DataOf(svc.Id, t.Version), hasName) {
-			users = append(users, t)
+		if isPlaced(t) && slices.ContainsFunc(v.DataOf(t.ServiceId, t.Version), hasName) {
+			mounters = append(mounters, t)
 		}
 	}
-	return users
+	return mounters
 }
 
-// locate returns the id of the node that has a slot's data, or "". users are its tasks with that data, newest first.
-func (d *deriver) locate(svc *api.Service, slot *api.Slot, users []*api.Task, data spec.Data) string {
-	if svc.Spec.Mode == api.ModeGlobal {
-		if len(users) == 0 {
+// locate returns the id of the node that has the data, or "" if no node is known.
+func (m slotMount) locate(v state.View) string {
+	if m.svc.Spec.Mode == api.ModeGlobal {
+		if len(m.mounters) == 0 {
 			return "" // if the slot's node has a copy, it will report it
 		}
-		return d.view.NodeNamed(state.SlotNode(slot)).GetId()
+		return v.NodeNamed(state.SlotNode(m.slot)).GetId()
 	}
 	// A slot was bound to the node of its volumes, and waits for it even if it was removed.
-	if slot.NodeId != "" && data.Kind != api.VolumeFolder {
-		return slot.NodeId
+	if m.slot.NodeId != "" && m.data.Kind != api.VolumeFolder {
+		return m.slot.NodeId
 	}
-	// Slots were never bound to folders, and job slots were not bound between runs. So their tasks tell the node.
-	node := slot.NodeId
-	if i := slices.IndexFunc(users, hasStarted); i >= 0 {
-		node = users[i].NodeId
-	} else if len(users) > 0 {
-		node = users[0].NodeId
-	}
-	if d.view.Node(node) == nil {
-		return "" // an operator has removed the node, and the slot was free to go on without it
+	// Slots were never bound to folders, and job slots were not bound between runs.
+	node := m.lastNode()
+	if v.Node(node) == nil {
+		return "" // if an operator has removed the node, the slot was free to go on without it
 	}
 	return node
 }
 
-// mayHaveStartedOn reports whether a task of a slot may have written to some data on a node. tasks are all of the
-// slot's, and users those that mount the data.
-func mayHaveStartedOn(node string, slot *api.Slot, tasks, users []*api.Task) bool {
-	if slices.ContainsFunc(users, func(t *api.Task) bool { return t.NodeId == node && hasStarted(t) }) {
-		return true
+// lastNode returns where a task last started with the data, or else was placed with it, or else the slot's node.
+func (m slotMount) lastNode() string {
+	if i := slices.IndexFunc(m.mounters, hasStarted); i >= 0 {
+		return m.mounters[i].NodeId
 	}
-	// The task that wrote may have been deleted, as all are when their stack is stopped or their slot is removed. A
-	// slot that has never had a node doesn't get here, because locate finds none for it.
-	if !slices.ContainsFunc(tasks, isPlaced) {
-		return true
+	if len(m.mounters) > 0 {
+		return m.mounters[0].NodeId
 	}
-	// Older tasks are also deleted when newer ones keep failing, which shows in Attempts, the count of all tasks that
-	// the slot has ever had. If none of the placed tasks mounts the data, the mount counts as new, and so as unwritten.
-	return len(users) > 0 && slot.Attempts > uint64(len(tasks))
+	return m.slot.NodeId
 }
 
-// add lists a slot in the row of some data on a node, which it creates if necessary.
-func (d *deriver) add(svc *api.Service, slot *api.Slot, data spec.Data, node string, exists bool) {
-	names := state.SlotNames(d.view, &api.Slot{ServiceId: svc.Id, Key: slot.Key, NodeId: node})
-	names.Node = d.nodeName(node) // which also knows removed nodes
-	id := api.VolumeID(d.stack, data.NameFor(names))
-	at := location{volume: id, node: node}
-	if data.Kind == api.VolumeFolder && !data.Writes {
-		d.readers = append(d.readers, reader{at, slot.Id})
+// mayExistOn reports whether a task may have started with the data on the node that locate has found.
+func (m slotMount) mayExistOn(node string) bool {
+	if slices.ContainsFunc(m.mounters, func(t *api.Task) bool { return t.NodeId == node && hasStarted(t) }) {
+		return true
+	}
+	if !slices.ContainsFunc(m.allTasks, isPlaced) {
+		return true // the tasks that gave the slot its node were deleted, as when their stack was stopped
+	}
+	if len(m.mounters) == 0 {
+		return false // the slot's tasks run without the mount, so it is new
+	}
+	// The task that started may have been deleted since, as happens when newer ones keep failing.
+	tasksEverCreated := m.slot.Attempts
+	return tasksEverCreated > uint64(len(m.allTasks))
+}
+
+// add lists a slot in the row of its data, which it creates if necessary.
+func (d *deriver) add(m slotMount) {
+	node := m.locate(d.view)
+	if node == "" {
+		return
+	}
+	at := location{volume: d.volumeID(m, node), node: node}
+	if m.data.Kind == api.VolumeFolder && !m.data.Writes {
+		d.readers = append(d.readers, reader{at, m.slot.Id})
 		return
 	}
 	row := d.rowAt[at]
 	if row == nil {
-		if rowOn(d.view.Copies(id), node) != nil {
+		if rowOn(d.view.Copies(at.volume), node) != nil {
 			return // it is recorded already
 		}
-		next, _ := d.view.NextCopy(id)
-		d.lastNumber[id] = max(next, d.lastNumber[id]+1) // the view doesn't have the rows derived so far
-		row = &api.Volume{
-			Id:       id,
-			Number:   d.lastNumber[id],
-			Kind:     data.Kind,
-			Runtime:  svc.Spec.Task.GetRuntime(),
-			NodeId:   node,
-			NodeName: cmp.Or(names.Node, node),
-			PerNode:  true, // until a slot joins that isn't global
-			OnRemove: data.OnRemove,
-		}
-		d.rowAt[at] = row
-		d.rows = append(d.rows, row)
+		row = d.createRow(m, at)
 	}
-	addSlot(row, slot.Id)
-	if exists {
+	addSlot(row, m.slot.Id)
+	if m.mayExistOn(node) {
 		row.Exists = true
 	}
-	if svc.Spec.Mode != api.ModeGlobal {
+	if m.svc.Spec.Mode != api.ModeGlobal {
 		row.PerNode = false
 	}
+}
+
+// volumeID returns the id of a slot's data on a node, with the placeholders in its name filled in.
+func (d *deriver) volumeID(m slotMount, node string) string {
+	names := state.SlotNames(d.view, &api.Slot{ServiceId: m.svc.Id, Key: m.slot.Key, NodeId: node})
+	names.Node = d.nodeName(node) // SlotNames doesn't know removed nodes
+	return api.VolumeID(d.stack, m.data.NameFor(names))
+}
+
+// createRow adds a row that lists no slot yet.
+func (d *deriver) createRow(m slotMount, at location) *api.Volume {
+	next, _ := d.view.NextCopy(at.volume)
+	d.lastNumber[at.volume] = max(next, d.lastNumber[at.volume]+1) // the view doesn't have the rows derived so far
+	row := &api.Volume{
+		Id:       at.volume,
+		Number:   d.lastNumber[at.volume],
+		Kind:     m.data.Kind,
+		Runtime:  m.svc.Spec.Task.GetRuntime(),
+		NodeId:   at.node,
+		NodeName: cmp.Or(d.nodeName(at.node), at.node),
+		PerNode:  true, // until a slot joins that isn't global
+		OnRemove: m.data.OnRemove,
+	}
+	d.rowAt[at] = row
+	d.rows = append(d.rows, row)
+	return row
 }
 
 // nodeName returns the name of a node that may have been removed, or "" if the cluster has forgotten it.

@@ -70,10 +70,12 @@ func (s *search) withNewerGlobalCopies(own candidates) candidates {
 		// It must not give up its data that way for a copy that may be empty.
 		newer = filter(newer, s.hasAtLeast(confirmedData))
 	}
-	return candidates{
-		volume:    own.volume,
-		binding:   slices.Concat(own.binding, newer),
-		empty:     own.empty,
-		takesOver: len(newer) > 0,
+	c := candidates{
+		volume: own.volume, binding: slices.Concat(own.binding, newer), empty: own.empty, ifSeveral: askOperator,
 	}
+	if len(newer) > 0 {
+		c.takesOver = true
+		c.ifSeveral = pickIfNoneIsLeftOver
+	}
+	return c
 }
