@@ -11,39 +11,61 @@ import (
 // checkMove checks that a move which the cluster calls committed has brought all writes along, and follows the data.
 func (o *Oracle) checkMove(from, to *api.Volume) {
 	for _, d := range o.datasets {
-		source := d.copy
-		if !isCopyOf(source, from) {
-			continue
+		if isCopyOf(d.copy, from) {
+			o.followMove(d, to)
 		}
-		// The slots of a global service stay on their nodes, so they no longer count as users of data that has moved.
-		d.slots = slices.DeleteFunc(d.slots, isGlobalSlot)
-		// A test may have destroyed the result between the last pass and the commit. The move has lost nothing then, so
-		// destroyed copies count too.
-		for _, c := range o.Named(to.NodeName, NameOnDisk(to)) {
-			if d.isContainedIn(c) {
-				d.copy = c
-			}
-		}
-		hasArrived := d.copy != source
-		if !hasArrived && d.isRequired() {
-			o.failf("the move of %s to %s has lost some of its %d writes", where(source), to.NodeName, len(d.writes))
-		}
-		o.history(source).isMoveSource = true
-		o.history(source).lastUse = o.world.Now // its time in the trash begins
-		o.history(d.copy).isProtected = len(d.copy.Writes) > 0
-		o.history(d.copy).isUnusedMoveResult = hasArrived
 	}
 }
 
+// followMove expects a dataset in the target of a committed move from now on.
+func (o *Oracle) followMove(d *dataset, to *api.Volume) {
+	// A global service may have used the copy too, as before a change of its mode. Its slot stays on the old node.
+	d.slots = slices.DeleteFunc(d.slots, isGlobalSlot)
+
+	// Whatever has arrived, the commit has made the source outdated, and its time in the trash begins.
+	source := o.history(d.copy)
+	source.isMoveSource = true
+	source.lastUse = o.world.Now
+
+	if result := o.completeCopy(d, to); result != nil {
+		d.copy = result
+		o.history(result).isProtected = len(result.Writes) > 0
+		o.history(result).isUnusedMoveResult = true
+		return
+	}
+	if d.isRequired() {
+		o.failf("the move of %s to %s has lost some of its %d writes", where(d.copy), to.NodeName, len(d.writes))
+	}
+	// The dataset stays in the source. Any writes there must last for trashTime, even if an earlier move brought them.
+	source.isProtected = len(d.copy.Writes) > 0
+	source.isUnusedMoveResult = false
+}
+
+// completeCopy returns the newest copy of a row that has all writes of a dataset, or nil. Destroyed copies count too:
+// if a test destroys the result between the last pass and the commit, the move isn't to blame.
+func (o *Oracle) completeCopy(d *dataset, row *api.Volume) *simulate.Copy {
+	for _, c := range slices.Backward(o.Named(row.NodeName, NameOnDisk(row))) {
+		if d.isContainedIn(c) {
+			return c
+		}
+	}
+	return nil
+}
+
 // checkRollback checks an automatic return to a snapshot. It may only drop the writes of migrations, which tests call
-// "migrate". A simulated task only writes once it is ready, so any other write stands for data of clients.
+// "migrate". A simulated task only writes once it is ready, so any other write stands for data of clients. mayBeLost is
+// no excuse here, because the engine must never take data back by itself once a task has served.
 func (o *Oracle) checkRollback(snapshot *api.Volume) {
 	for _, d := range o.datasetsOf(snapshot.Id) {
 		if d.copy.Host != snapshot.NodeName {
 			continue // a snapshot only replaces the copy on its own node
 		}
-		// A snapshot has a generation of its own, so its name identifies one copy.
-		inSnapshot := o.Named(snapshot.NodeName, NameOnDisk(snapshot))[0].Writes
+		copies := o.Named(snapshot.NodeName, NameOnDisk(snapshot))
+		if len(copies) == 0 {
+			o.failf("a rollback replaces %s with a snapshot that isn't on the disk", where(d.copy))
+			return
+		}
+		inSnapshot := copies[0].Writes // a snapshot has a generation of its own, so no other copy has its name
 		for _, write := range d.writes {
 			if !slices.Contains(inSnapshot, write) && !strings.Contains(write.By, "/migrate.") {
 				o.failf("a rollback drops what %s has written to %s", write.By, where(d.copy))

@@ -9,7 +9,11 @@ import (
 	"orch/engine/state"
 )
 
-// firstPlacement is where a slot was placed while it had no data of a volume. CheckAtRest judges it.
+// A slot that has no data yet must not start empty while data goes unused. That can only be judged once the cluster is
+// at rest (CheckAtRest), because another slot may still take the data. So this file makes no checks. It records what
+// the engine could have chosen when it placed the slot.
+
+// firstPlacement is where a slot was placed while it had no data of a volume.
 type firstPlacement struct {
 	slot, volume, host string
 	passedOver         []*dataset // the data on other hosts that it could have had
@@ -34,31 +38,27 @@ func (o *Oracle) notePlacement(t *api.Task) {
 	slot := regularSlot(t.SlotId)
 	host := v.Node(t.NodeId).GetName()
 	for _, volume := range o.volumesAtPlacement[t.Id] {
-		if isNumberedSlot(slot) { // first drop the ties between slots and data that this placement rightly ends
-			o.takeOverFromRenamedSlots(slot, volume, host, o.playbookOf(t))
-			o.leaveDispensableCopy(slot, volume, host)
+		if isNumberedSlot(slot) { // a global slot has no choice of copies
+			o.untieRenamedSlots(slot, volume, host, o.playbookOf(t))
+			if own := o.datasetOfSlot(slot, volume); own != nil && o.mayLeaveForHost(slot, own, host) {
+				own.dropSlot(slot) // so it counts as a new slot below
+			}
 		}
-		if o.datasetOfSlot(slot, volume) != nil {
-			continue // checkData judges a slot that has had data
+		if o.datasetOfSlot(slot, volume) == nil { // otherwise checkData insists on that data when the task starts
+			o.noteFirstPlacement(t, volume, host)
 		}
-		// The slot may have been placed before without ever starting. Only its latest host counts.
-		earlier := o.firstPlacementOf(slot, volume)
-		if earlier != nil && earlier.host == host {
-			continue
-		}
-		o.firstPlacements = slices.DeleteFunc(o.firstPlacements, func(p *firstPlacement) bool { return p == earlier })
-		o.firstPlacements = append(o.firstPlacements, o.newFirstPlacement(t, volume, host))
 	}
 }
 
-// firstPlacementOf returns the first placement of a slot for a volume, or nil.
-func (o *Oracle) firstPlacementOf(slot, volume string) *firstPlacement {
-	for _, first := range o.firstPlacements {
-		if first.slot == slot && first.volume == volume {
-			return first
-		}
+// noteFirstPlacement records the placement of a slot without data. The slot may have been placed before without ever
+// starting. On the same host, the earlier record stays, as the choice was made then. On another host, it is replaced.
+func (o *Oracle) noteFirstPlacement(t *api.Task, volume, host string) {
+	isOfSlot := func(p *firstPlacement) bool { return p.slot == regularSlot(t.SlotId) && p.volume == volume }
+	if i := slices.IndexFunc(o.firstPlacements, isOfSlot); i >= 0 && o.firstPlacements[i].host == host {
+		return
 	}
-	return nil
+	o.firstPlacements = slices.DeleteFunc(o.firstPlacements, isOfSlot)
+	o.firstPlacements = append(o.firstPlacements, o.newFirstPlacement(t, volume, host))
 }
 
 // newFirstPlacement describes a task's placement, with the data that its slot could have had instead.
@@ -102,9 +102,9 @@ func (o *Oracle) hasWaitingReplica(t *api.Task, volume string) bool {
 	return false
 }
 
-// takeOverFromRenamedSlots handles a renamed service: if pg.1 is placed on the copy of db.1, which no longer uses it,
+// untieRenamedSlots handles a renamed service: if pg.1 is placed on the copy of db.1, which no longer uses it,
 // db.1 loses its claim to the data. Should a later release bring db.1 back, it counts as a new slot.
-func (o *Oracle) takeOverFromRenamedSlots(slot, volume, host string, playbook *api.StackSpec) {
+func (o *Oracle) untieRenamedSlots(slot, volume, host string, playbook *api.StackSpec) {
 	isPredecessor := func(other string) bool {
 		if other == slot || !haveSameKey(other, slot) {
 			return false
@@ -127,19 +127,18 @@ func (o *Oracle) awaitsRemoval(slot string, playbook *api.StackSpec) bool {
 	return !slices.ContainsFunc(o.world.State.View().TasksIn(slot), state.Live)
 }
 
-// leaveDispensableCopy lets a slot count as new if it may leave its copy on another host. Either that copy is empty, or
-// the operator chooses another one: db was global on a and b, db.1 has got the copy on a, and a constraint now names b.
-func (o *Oracle) leaveDispensableCopy(slot, volume, host string) {
-	own := o.datasetOfSlot(slot, volume)
-	if own == nil || own.copy.Host == host {
-		return
+// mayLeaveForHost reports whether a slot may leave its own data behind, because it was placed on another host.
+func (o *Oracle) mayLeaveForHost(slot string, own *dataset, host string) bool {
+	if own.copy.Host == host {
+		return false
 	}
+	if len(own.writes) == 0 {
+		return true // there is nothing to lose
+	}
+	// An operator chooses another copy: db was global on a and b, db.1 has got the copy on a, and a constraint names b.
 	service, _, _ := strings.Cut(slot, ".")
-	wasGlobalHere := o.datasetOfSlot(state.SlotID(service, host), volume) != nil
-	isChosenByConstraint := wasGlobalHere && o.isExcludedByConstraints(slot, own.copy.Host)
-	if len(own.writes) == 0 || isChosenByConstraint {
-		own.dropSlot(slot)
-	}
+	wasGlobalOnHost := o.datasetOfSlot(state.SlotID(service, host), own.volume) != nil
+	return wasGlobalOnHost && o.isExcludedByConstraints(slot, own.copy.Host)
 }
 
 // isMountedByOtherService reports whether a running task of a different service has mounted a dataset. Removed services

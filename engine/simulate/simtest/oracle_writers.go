@@ -18,7 +18,7 @@ type writer struct {
 	simulate.Use
 }
 
-// slot returns the id of the writer's slot, which may be a twin.
+// slot returns the id of the writer's slot. That may be a twin: web.2+ runs beside web.2, on the same data.
 func (w writer) slot() string {
 	slot, _, _ := strings.Cut(w.task, "#")
 	return slot
@@ -66,10 +66,12 @@ func (o *Oracle) writersOf(volume string) (writers []writer) {
 // corruptsCopy reports whether a task must not join another writer on the same copy.
 func (o *Oracle) corruptsCopy(t *api.Task, u simulate.Use, other writer) bool {
 	if u.Shared {
-		return false
+		return false // the task's version tolerates other writers
 	}
-	if other.Shared && o.isSurgeBeside(t, other.slot()) {
-		return false // the release in progress lets both versions write
+	// A release adds `shared`, and starts a surge beside the old version. If an old task restarts meanwhile, its own
+	// mount isn't shared, but the release lets both versions write.
+	if other.Shared && o.mayBeInSurgeOf(t, other) {
+		return false
 	}
 	return other.sharesSlotWith(t) || o.replacesAcrossSlots(t, o.world.State.View().Task(other.task))
 }
@@ -84,34 +86,39 @@ func (o *Oracle) splitsData(t *api.Task, other writer) bool {
 	if o.history(other.Copy).isLeftToGlobalServices && isNumberedSlot(t.SlotId) {
 		return false
 	}
-	// The oracle has untied the slot from data that it had, as when the operator's constraints send it to another copy
-	// (leaveDispensableCopy). An empty copy is no excuse, because the other task may still write to it.
-	isOperatorsChoice := len(other.Copy.Writes) > 0 && o.datasetOfSlot(regularSlot(t.SlotId), other.ID) == nil
-	return !isOperatorsChoice
+	if len(other.Copy.Writes) == 0 {
+		return true // a slot may leave an empty copy, but not while its earlier task can still write to it
+	}
+	// The slot has no dataset if it was allowed to leave its data, as when an operator's constraint has chosen another
+	// copy (mayLeaveForHost).
+	return o.datasetOfSlot(regularSlot(t.SlotId), other.ID) != nil
 }
 
-// isSurgeBeside reports whether a slot is in a surge of the rollout of a task's service, or was when the task was
-// placed.
-func (o *Oracle) isSurgeBeside(t *api.Task, slotID string) bool {
-	// A release has begun or turned back since t was placed, so the twin's row may no longer show the
-	// surge that it was in.
-	if _, isTwin := state.TwinOf(slotID); isTwin && !o.isPlacedByCurrentPlaybook[t.Id] {
+// mayBeInSurgeOf reports whether a writer is in a surge of the current rollout of a task's service, or may have been
+// when the task was placed.
+func (o *Oracle) mayBeInSurgeOf(t *api.Task, other writer) bool {
+	// If a release has begun or turned back since t was placed, a twin's row may no longer show the surge.
+	if _, isTwin := state.TwinOf(other.slot()); isTwin && !o.isPlacedByCurrentPlaybook[t.Id] {
 		return true
 	}
 	v := o.world.State.View()
-	slot := v.Slot(slotID)
+	slot := v.Slot(other.slot())
 	if !state.SlotRoleOf(slot).InSurge() {
 		return false
 	}
-	// The slot has the rollout's id, possibly with a suffix after a slash. "app/web~1" must not match "app/web~10".
-	return strings.HasPrefix(slot.RolloutId+"/", v.Service(t.ServiceId).GetRolloutId()+"/")
+	rollout := v.Service(t.ServiceId).GetRolloutId()
+	isOfLaterGeneration := strings.HasPrefix(slot.RolloutId, rollout+"/") // as in app/web~1/2, after a resume
+	return slot.RolloutId == rollout || isOfLaterGeneration
 }
 
 // replacesAcrossSlots reports whether a task has been placed for a release that removes the service of another one, or
 // changes its mode. Replicas, and services that are declared together, may write to the same copy.
 func (o *Oracle) replacesAcrossSlots(t, other *api.Task) bool {
-	if other == nil || !o.isPlacedByCurrentPlaybook[t.Id] {
-		return false // the engine has deleted the other task, or has placed t before the playbook last changed
+	if other == nil {
+		return false // the engine has deleted the other task, so it can't wait for it
+	}
+	if !o.isPlacedByCurrentPlaybook[t.Id] {
+		return false // the two may have been declared together when t was placed
 	}
 	if other.ServiceId != t.ServiceId {
 		return o.world.State.View().Service(other.ServiceId).GetRemoved()
