@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func Coming(
 	case r == nil:
 		out.Reason = "the service has no rollout"
 		return out, nil
-	case r.Outcome != "" && !state.Halted(r):
+	case r.Outcome != "" && !state.Halted(r): // a halted rollout has an outcome too, but can be resumed
 		out.Outcome, out.Reason = r.Outcome, phrase.Reason(r)
 		out.Takes = durationpb.New(0)
 		return out, nil
@@ -52,30 +53,29 @@ func Coming(
 			past = 0
 		}
 	}
-	if err := w.passChecks(svc.Stack); err != nil {
+	if err := w.passHealthChecks(svc.Stack); err != nil {
 		return nil, err
 	}
-	r, err := w.continueRollout(ctx, svc.Stack, r, past+maxComing)
+	simulated, err := w.continueRollout(ctx, svc.Stack, r, past+maxComing)
 	if err != nil {
 		return nil, err
 	}
 
-	// Only the ops that the simulation has added are still to come. A rollout that has begun anew may have fewer than
-	// before.
-	ops := r.Journal[min(past, len(r.Journal)):]
+	// Resuming drops an open op so that it begins again. If the simulation ends before that, the journal has shrunk.
+	ops := simulated.Journal[min(past, len(simulated.Journal)):]
 	for _, op := range ops[:min(len(ops), maxComing)] {
 		out.Ops = append(out.Ops, withoutResults(op))
 	}
 	switch {
 	case len(ops) > maxComing:
 		out.Reason = fmt.Sprintf("only the next %d steps are shown", maxComing)
-	case r.Outcome != "":
-		out.Outcome, out.Reason = r.Outcome, phrase.Reason(r)
+	case simulated.Outcome != "":
+		out.Outcome, out.Reason = simulated.Outcome, phrase.Reason(simulated)
 		out.Takes = durationpb.New(w.Now.Sub(now))
 	case ctx.Err() != nil:
 		out.Reason = "the simulation of further steps takes too long"
-	default:
-		waits, _, _ := rollout.Waits(w.State.View(), r, w.Now)
+	default: // the rollout is stuck, or has reached a limit of runUntil
+		waits, _, _ := rollout.Waits(w.State.View(), simulated, w.Now)
 		out.Reason = "the simulation ends at this step: " + waits
 	}
 	return out, nil
@@ -84,39 +84,36 @@ func Coming(
 // continueRollout simulates until a rollout has ended, is deleted or has more than maxOps ops, or until ctx has ended.
 // It returns the rollout as it was last seen.
 func (w *World) continueRollout(ctx context.Context, stack string, r *api.Rollout, maxOps int) (*api.Rollout, error) {
-	// This also keeps r up to date, so that there is a row to return even if the simulation deletes the rollout.
-	refreshAndCheck := func(v state.View) (isDone bool) {
+	isDone := func(v state.View) bool {
 		current := v.Rollout(r.Id)
-		if current == nil {
-			return true
-		}
-		r = current
-		return r.Outcome != "" || len(r.Journal) > maxOps
+		return current == nil || current.Outcome != "" || len(current.Journal) > maxOps
 	}
-	// A rollout may take many ops at one instant, so the limit is checked after each entry and not only by runUntil.
-	w.planOnly(stack, func(v state.View, _ []state.Delta) error {
-		if refreshAndCheck(v) {
+	lastSeen := cmp.Or(w.State.View().Rollout(r.Id), r)
+	afterEachEntry := func(v state.View, _ []state.Delta) error {
+		lastSeen = cmp.Or(v.Rollout(r.Id), lastSeen)
+		if isDone(v) { // runUntil only asks before it moves the clock, and one instant may have many ops
 			return errSeenEnough
 		}
 		return ctx.Err()
-	})
-	err := w.runUntil(ctx, stack, refreshAndCheck)
-	if err == nil || errors.Is(err, errSeenEnough) || errors.Is(err, ctx.Err()) {
-		return r, nil
 	}
-	return r, err
+	w.planOnly(stack, afterEachEntry)
+	err := w.runUntil(ctx, stack, isDone)
+	if err != nil && !errors.Is(err, errSeenEnough) && !errors.Is(err, ctx.Err()) {
+		return nil, err
+	}
+	return lastSeen, nil
 }
 
-// passChecks makes the tasks of a stack ready that run their service's version and wait for a health check to pass.
-// Simulated agents wouldn't: their own tasks are ready as soon as they run.
-func (w *World) passChecks(stack string) error {
+// passHealthChecks makes the tasks ready that run their service's version, but await a health check in the real
+// cluster. Simulated agents would leave them waiting, because they only make a task ready as they start it.
+func (w *World) passHealthChecks(stack string) error {
 	v := w.State.View()
 	var reports []*api.ReportStatus
 	for _, svc := range v.ServicesOf(stack) {
 		for _, t := range v.TasksOf(svc.Id) {
 			awaitsCheck := t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING && !t.Status.Ready
 			if awaitsCheck && state.Wanted(t) && t.Version == svc.Version {
-				ready := w.withState(t.Status, api.TaskState_TASK_STATE_RUNNING, "")
+				ready := w.withState(t.Status, api.TaskState_TASK_STATE_RUNNING, "") // this also sets Ready
 				ready.TaskId = t.Id
 				reports = append(reports, &api.ReportStatus{NodeId: t.NodeId, Statuses: []*api.TaskStatus{ready}})
 			}
