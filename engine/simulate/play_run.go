@@ -27,9 +27,9 @@ type playRun struct {
 	// From the start of the release on:
 	release           uint64 // its number
 	recorder          *recorder
-	hadReadyFreshTask bool
-	nodesTakenDown    map[string]bool // by name
-	killedAt          map[rolloutOp]bool
+	hadReadyFreshTask bool                    // a node in Play.Down may be waiting for that
+	nodesTakenDown    map[string]bool         // by name
+	killedAt          map[rolloutOp]bool      // the ops at which Play.Kill has killed the leader
 	alerts            map[string]*alert.Watch // by "SERVICE:ALERT"
 	requests          operatorRequests
 	watchUntil        time.Time // the end of the last phase; zero until that has begun
@@ -121,11 +121,7 @@ func (r *playRun) takeTurn(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	nextInside := r.world.nextWake()
-	nextNodeDown, err := r.takeNodesDown()
-	if err != nil {
-		return false, err
-	}
-	nextSignal, err := r.sendSignals()
+	nextOutside, err := r.causeOutsideEvents()
 	if err != nil {
 		return false, err
 	}
@@ -133,11 +129,9 @@ func (r *playRun) takeTurn(ctx context.Context) (done bool, err error) {
 		r.mustSettleAgain = false
 		return false, nil
 	}
-	next := span.Earlier(nextInside, span.Earlier(nextNodeDown, nextSignal))
+	next := span.Earlier(nextInside, nextOutside)
 
-	// A release that is stuck, as on a signal that nobody sends, gives way to the operator like one that has ended.
-	isStuck := next.IsZero() || next.Sub(r.started) > maxLookAhead
-	if !r.isWatching() && (r.isReleaseOver() || isStuck) {
+	if r.isOperatorsTurn(next) {
 		requested, err := r.makeNextRequest()
 		if requested || err != nil {
 			return false, r.failOverIfKilled(err)
@@ -147,11 +141,32 @@ func (r *playRun) takeTurn(ctx context.Context) (done bool, err error) {
 		}
 	}
 
+	// Alerts come last, because their next probe must not hide that the release is stuck.
 	nextAlert, err := r.checkAlerts()
 	if err != nil {
 		return false, err
 	}
 	return r.passTime(ctx, span.Earlier(next, nextAlert))
+}
+
+// causeOutsideEvents takes the nodes down and sends the signals that are due. nextDue is zero if none is scheduled.
+func (r *playRun) causeOutsideEvents() (nextDue time.Time, err error) {
+	nextNodeDown, err := r.takeNodesDown()
+	if err != nil {
+		return time.Time{}, err
+	}
+	nextSignal, err := r.sendSignals()
+	return span.Earlier(nextNodeDown, nextSignal), err
+}
+
+// isOperatorsTurn reports whether the run is in its second phase. next is the time of the next event, or zero.
+func (r *playRun) isOperatorsTurn(next time.Time) bool {
+	if r.isWatching() {
+		return false
+	}
+	// A release that is stuck, as on a signal that nobody sends, gives way to the operator like one that has ended.
+	isStuck := next.IsZero() || next.Sub(r.started) > maxLookAhead
+	return isStuck || r.isReleaseEndedOrHalted()
 }
 
 // passTime moves the clock toward the next event, or reports that the run is done. next is zero if there is no event.
@@ -178,8 +193,8 @@ func checkTimeout(ctx context.Context) error {
 	return fmt.Errorf("the simulation takes too long: %w", context.Cause(ctx))
 }
 
-// isReleaseOver reports whether the release has ended, or all of its open steps wait for an operator.
-func (r *playRun) isReleaseOver() bool {
+// isReleaseEndedOrHalted reports whether the release has ended, or all of its open steps wait for an operator.
+func (r *playRun) isReleaseEndedOrHalted() bool {
 	v := r.world.State.View()
 	rel := v.Release(r.play.After.Spec.Name, r.release)
 	if rel.GetOutcome() != "" {
@@ -199,42 +214,4 @@ func (r *playRun) isReleaseOver() bool {
 		halted++
 	}
 	return halted > 0
-}
-
-// noteEntry records a committed entry. It returns errKilled if the Play kills the leader after it. The entry is in the
-// log even then, so all of it is recorded.
-func (r *playRun) noteEntry(v state.View, deltas []state.Delta) error {
-	killsLeader := false
-	for _, d := range deltas {
-		switch after := d.After.(type) {
-		case *api.Task:
-			if r.play.isPlayed(after.ServiceId) && r.isFresh(after) && after.Status.GetReady() {
-				r.hadReadyFreshTask = true
-			}
-		case *api.Volume:
-			if after.Operation == nil {
-				continue
-			}
-			move, isNewStep := r.recorder.noteMove(v, after)
-			if isNewStep && r.play.KillMove != nil && r.play.KillMove(move, after.Operation.Step) {
-				killsLeader = true
-			}
-		case *api.Rollout:
-			before, _ := d.Before.(*api.Rollout)
-			if r.decideKill(before, after) {
-				killsLeader = true
-			}
-		}
-	}
-	for _, s := range r.scalers {
-		if text := s.noteCount(v, r.world.Now); text != "" {
-			r.recorder.result.Events = append(r.recorder.result.Events, text)
-		}
-	}
-	r.recorder.note(v, deltas)
-	r.meters.note(r.world, r.play.After.Spec.Name, r.world.Now)
-	if killsLeader {
-		return errKilled
-	}
-	return nil
 }
