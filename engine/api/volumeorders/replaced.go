@@ -11,6 +11,16 @@ import (
 // Suppose that shop/data moves from node a to node b, and the cluster is later restored from a backup that was taken
 // before the move. Its rows then call the outdated copy on a current. Only node a can know better, so it keeps a record
 // of each copy that was replaced. It reports the record, and the guard blocks tasks until an operator chooses a copy.
+//
+// A record follows the node's orders:
+//
+//	the orders show                            the record is
+//	a move off the node in its last pass       tentative
+//	that this move has failed                  dropped
+//	the copy in the trash, or no row for it    final
+//	no row any more, after a purge             dropped
+//	that the copy was chosen again             dropped
+//	the copy as current, for no such reason    kept, because the cluster may have been restored
 
 // Replacement is a copy on this node that is no longer its volume's data. The node remembers that, as a cluster that is
 // restored from an older backup doesn't.
@@ -31,6 +41,11 @@ func (r Replacement) isOf(id string, generation uint64) bool {
 // isTentative reports whether the node has yet to learn if the move that would replace the copy was committed.
 func (r Replacement) isTentative() bool { return r.Move != "" }
 
+func (r Replacement) asFinal() Replacement {
+	r.Move = ""
+	return r
+}
+
 // Replacements is all that a node remembers. Its methods don't modify it.
 type Replacements []Replacement
 
@@ -39,19 +54,16 @@ type Replacements []Replacement
 func (old Replacements) After(rows Rows) Replacements {
 	var next Replacements
 	for _, r := range old {
-		if row := rows.currentGeneration(r.ID, r.Generation); row != nil {
-			// The orders call the copy current. Unless they show why, they may be from a restored cluster.
-			if !r.isUndone(row) {
-				next = append(next, r)
-			}
+		current := rows.currentGeneration(r.ID, r.Generation)
+		if current != nil && r.isUndone(current) {
 			continue
 		}
-		if r.Purging && rows.Trashed(r.ID, r.Generation) == nil {
-			continue // the purge is complete, so there is no copy left to warn of
+		if current == nil {
+			if r.Purging && rows.Trashed(r.ID, r.Generation) == nil {
+				continue // the purge is complete, so there is no copy left to warn of
+			}
+			r = r.asFinal() // or a restored cluster, which shows the move as ended, would undo it
 		}
-		// The copy is no longer current, so the record is final. If it stayed tentative, a restored cluster that shows
-		// the move as ended would undo it.
-		r.Move = ""
 		next = append(next, r)
 	}
 	for _, row := range rows.All {
@@ -73,22 +85,29 @@ func replacementIn(row *api.Volume) (r Replacement, found bool) {
 		return Replacement{}, false // a record would block a new row that gets the same generation
 	}
 	r = Replacement{ID: row.Id, Generation: row.Generation}
-	if row.InTrash() && IsManaged(row) {
+	if row.InTrash() && IsManaged(row) { // other kinds have no generations, so new data may get the same name
 		r.At = row.Trash.At.AsTime()
 		r.Purging = row.Trash.Purge
 		return r, true
 	}
 	// A move gets a tentative record in its last step before the commit. After that, a folder's row is no longer in
 	// this node's orders, so there would be no second chance. If the move fails, isUndone drops the record.
-	op := row.Operation
-	isBackup := volumeop.Of(op).KeepsData // it has a last pass too, but replaces nothing
-	isMovingAway := row.Busy() && op.Target != row.NodeId && !isBackup
-	if isMovingAway && op.Step == api.VolumeLastPass {
-		r.At = op.StepAt.AsTime()
-		r.Move = op.Id
+	if isInLastPassOffNode(row) {
+		r.At = row.Operation.StepAt.AsTime()
+		r.Move = row.Operation.Id
 		return r, true
 	}
 	return Replacement{}, false
+}
+
+// isInLastPassOffNode reports whether the next step of a row's operation commits its data to another node.
+func isInLastPassOffNode(row *api.Volume) bool {
+	op := row.Operation
+	if !row.Busy() || op.Step != api.VolumeLastPass {
+		return false
+	}
+	isBackup := volumeop.Of(op).KeepsData // it has a last pass too, but replaces nothing
+	return op.Target != row.NodeId && !isBackup
 }
 
 // isUndone reports whether the current row of a copy shows that it is the volume's data after all.
