@@ -111,7 +111,8 @@ concurrent = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 # first, because many tests wait more than they compute.
 e2e-packages := ./cmd/e2e/cli ./agent/runtime/docker ./cmd/e2e/cluster ./cmd/e2e/compat ./cmd/e2e/library \
 	./agent/backup ./internal/restic ./agent/dataplane/firewall ./playbooks/packages/fetch ./engine/backup/cluster \
-	./cmd/internal/build ./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch
+	./cmd/internal/build ./cmd/internal/sshexec ./cmd/search ./agent/backup/probe ./agent/backup/scratch \
+	./engine/api/repository
 longest := ./agent/dataplane/ingress ./agent/dataplane/proxy ./engine/simulate/simtest ./engine/store ./playbooks/...
 # The tests of cmd/e2e/cli that `make test` runs, and `make test-e2e` therefore leaves out. They need only Go.
 tour-scripts := examples|doc|stacks|secret|exec|logs|explain|rollback|volume_trash|webhook
@@ -169,7 +170,8 @@ bin/versitygw-%/versitygw:
 
 test-restic: $(test-programs) bin/restic-$(RESTIC)/restic $(versitygw) ## the tests of backups for one machine, with RESTIC=0.18.1 and a real S3 server
 	@export PATH="$(CURDIR)/bin/restic-$(RESTIC):$$PATH" ORCH_TEST_VERSITYGW='$(CURDIR)/$(versitygw)'; restic version && \
-	($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target)) && \
+	($(call run-tests,-count=1 ./internal/restic ./agent/backup/... ./engine/backup/cluster ./engine/backup/target \
+		./engine/api/repository)) && \
 	$(test-env) go test -vet=off -count=1 -run 'Script/backup|Script/restore|Backup|Restore|Recover' \
 		./cmd/e2e/cli ./cmd/e2e/cluster
 
