@@ -70,7 +70,8 @@ func (w *writer) checkNoServiceUses(owner, name string) error {
 const keepsSecretsOfReleases = 14
 
 // checkNoReleaseNeeds returns a refusal if a release is about to use a secret of the cluster. No service has the secret
-// while that release is queued, or while its rollout waits for its turn.
+// while that release is queued, or while its rollout waits for its turn. Nor does one after a release has taken the
+// secret away, although its automatic rollback would start tasks that need it.
 func (v View) checkNoReleaseNeeds(name string) error {
 	for _, st := range v.Stacks() {
 		if st.Removed {
@@ -78,10 +79,35 @@ func (v View) checkNoReleaseNeeds(name string) error {
 		}
 		for _, r := range v.Releases(st.Name) {
 			canBeResumed := r.Outcome == api.OutcomePaused && r.Number == st.Release
-			mayAdvance := (r.Outcome == "" || canBeResumed) && r.Phase != api.PhaseRollback
-			if mayAdvance && needsClusterSecret(r.Spec, name) {
+			if r.Outcome != "" && !canBeResumed {
+				continue
+			}
+			if r.Phase != api.PhaseRollback && needsClusterSecret(r.Spec, name) {
 				return refuse(InUse, "secret %q is in use by release %d of stack %q", name, r.Number, r.Stack)
 			}
+			if svc := v.serviceReturningToSecret(r, name); svc != nil {
+				return refuse(InUse, "service %q needs secret %q if release %d is rolled back: "+
+					"try again when that release has finished", svc.Id, name, r.Number)
+			}
+		}
+	}
+	return nil
+}
+
+// serviceReturningToSecret returns a service that gets a secret of the cluster if a release is rolled back, or nil.
+func (v View) serviceReturningToSecret(r *api.Release, name string) *api.Service {
+	needsSecret := func(s *api.ServiceSpec) bool {
+		digests := digestsInSpec(s)
+		isNeeded := func(value *api.SecretValue) bool { return digests[value.Digest] }
+		return slices.ContainsFunc(v.SecretValues(ownedByCluster, name), isNeeded)
+	}
+	for _, svc := range v.ServicesOf(r.Stack) {
+		target := svc.StableSpec
+		if rollout := v.Rollout(svc.RolloutId); rollout.GetRelease() == r.Number && rollout.From != nil {
+			target = rollout.From
+		}
+		if needsSecret(target) {
+			return svc
 		}
 	}
 	return nil

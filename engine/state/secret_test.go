@@ -215,3 +215,43 @@ func TestRemovingASecretThatAReleaseNeeds(t *testing.T) {
 		require.Equal(t, c.refused, h.Apply(h.index+1, remove).Err != nil, "%+v", c)
 	}
 }
+
+// Release 2 takes the secret from web. If it is rolled back, web needs the secret again.
+func TestRemovingASecretThatARollbackNeeds(t *testing.T) {
+	const (
+		inTask   = `task {secrets {name: "pw" digest: "d"}}`
+		inRoute  = `task {} routes {auth: "pw" digests {key: "pw" value: "d"}}`
+		namesake = `task {secrets {name: "pw" digest: "the stack's"}}`
+	)
+	for name, c := range map[string]struct {
+		set             uint32
+		stable, release string
+		refused         bool
+	}{
+		"in progress":          {14, inTask, `phase: "forward"`, true},
+		"paused":               {14, inTask, `outcome: "paused"`, true},
+		"about to go back":     {14, inTask, `phase: "rollback"`, true},
+		"for a route":          {14, inRoute, `phase: "forward"`, true},
+		"succeeded":            {14, inTask, `outcome: "succeeded"`, false},
+		"failed for good":      {14, inTask, `outcome: "failed"`, false},
+		"the stack's own":      {14, namesake, `phase: "forward"`, false},
+		"an older log's entry": {13, inTask, `phase: "forward"`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := &history{T: t, State: state.New(), set: c.set}
+			h.applyText(`put_secret {name: "pw" digest: "d" sealed: "x"}`)
+			h.declare(`services {name: "web" mode: "job" job {} ` + c.stable + `}`) // a job changes without a rollout
+			h.applyText(`changes {releases {stack: "app" number: 1 outcome: "succeeded"}}`)
+			h.declare(`services {name: "web" mode: "job" job {} task {image: "v2"}}`)
+			h.applyText(`changes {releases {stack: "app" number: 2 %s}}`, c.release)
+
+			remove := parse(t, &api.Command{}, fmt.Sprintf(`version: %d remove_secret {id: "/pw"}`, c.set))
+			err := h.Apply(h.index+1, remove).Err
+			if c.refused {
+				require.ErrorContains(t, err, `if release 2 is rolled back`)
+			} else {
+				require.NoError(t, err)
+			}
+		})
+	}
+}

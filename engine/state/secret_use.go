@@ -111,14 +111,18 @@ func (v View) HasSecretUser(stack, owner, name string) bool {
 
 // declaredDigests returns the digests of the values that a service's spec gives to its tasks and routes.
 func declaredDigests(svc *api.Service) map[string]bool {
-	digests := map[string]bool{}
 	if svc.Removed {
-		return digests // it only uses what its live tasks still have
+		return map[string]bool{} // it only uses what its live tasks still have
 	}
-	for _, ref := range svc.Spec.GetTask().GetSecrets() {
+	return digestsInSpec(svc.Spec)
+}
+
+func digestsInSpec(s *api.ServiceSpec) map[string]bool {
+	digests := map[string]bool{}
+	for _, ref := range s.GetTask().GetSecrets() {
 		digests[ref.Digest] = true
 	}
-	for _, r := range svc.Spec.GetRoutes() {
+	for _, r := range s.GetRoutes() {
 		for _, digest := range r.Digests {
 			digests[digest] = true
 		}
