@@ -60,15 +60,16 @@ const switchesToExternal = 14
 // as it has a row. Versions only have the name, so all tasks have to switch at once, which takes a stopped stack.
 func (w *writer) switchToExternal(stack, name string) {
 	own := w.Network(NetworkID(stack, name))
-	if own == nil || !w.Stack(stack).GetStopped() {
-		return
+	if own != nil && w.CanSwitchToExternal(stack, name) {
+		w.delete(networkTable, own)
+		w.dropVirtualAddresses(own)
 	}
+}
+
+// CanSwitchToExternal reports whether a stack is stopped, and the last task on its own network of a name has ended.
+func (v View) CanSwitchToExternal(stack, name string) bool {
 	isAttached := func(t *api.Task) bool { return Live(t) && t.Addresses[name] != "" }
-	if slices.ContainsFunc(list[*api.Task](w.View, taskTable, stack+"/"), isAttached) {
-		return // it is still stopping
-	}
-	w.delete(networkTable, own)
-	w.dropVirtualAddresses(own)
+	return v.Stack(stack).GetStopped() && !slices.ContainsFunc(list[*api.Task](v, taskTable, stack+"/"), isAttached)
 }
 
 // checkNetwork refuses a network that a stack can't join, or that exists with other settings.

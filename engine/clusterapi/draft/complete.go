@@ -203,6 +203,7 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 	b.previewProjects(ctx, v, old, d)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
 	d.warn(missingSnapshots(old, d.Release)...)
+	d.warn(networkSwitchWarnings(v, d.Release.Spec)...)
 	d.warn(standbyWarnings(v, d.Release.Spec)...)
 }
 
