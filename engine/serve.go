@@ -31,8 +31,8 @@ const maxStreams = 1000
 // newServer returns the server for the API and raft on the engine's port.
 func (e *Engine) newServer(services http.Handler) *http.Server {
 	server := &http.Server{
-		Handler:           e.cfg.Wallet.Middleware(services),
-		TLSConfig:         dispatch.Paced(e.cfg.Wallet.Server()),
+		Handler:           e.disconnectOnceRemoved(e.cfg.Wallet.Middleware(services)),
+		TLSConfig:         e.onlyRaftOnceRemoved(dispatch.Paced(e.cfg.Wallet.Server())),
 		TLSNextProto:      map[string]func(*http.Server, *tls.Conn, http.Handler){ca.ProtoRaft: e.serveRaft},
 		ConnContext:       ca.ConnContext,
 		ReadHeaderTimeout: 10 * time.Second,

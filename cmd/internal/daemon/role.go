@@ -91,6 +91,7 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 			changed := d.roleChange()
 			if !d.hasRole(ca.Engine) && d.folder.Membership().GetRole() != string(ca.Engine) {
 				d.retire(within)
+				d.expectSelfRemoval()
 				stop(errDemoted)
 				return
 			}

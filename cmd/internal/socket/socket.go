@@ -53,5 +53,8 @@ func Client(dial func(context.Context) (net.Conn, error)) *http.Client {
 	return &http.Client{Transport: t}
 }
 
+// NodeHeader has the id of the socket's own node in responses of the cluster's API. Older daemons don't set it.
+const NodeHeader = "Orch-Socket-Node"
+
 // URL is the base URL of requests over a socket.
 const URL = "http://orch"

@@ -15,6 +15,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/socket"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 )
@@ -43,7 +44,7 @@ of ` + "`orch volume abandon`" + ` for volumes with replica = True.`,
 		Example: "  orch node drain n3 --volumes --wait\n  orch node rm n3",
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			var failed []error
-			for _, name := range args {
+			for _, name := range ownNodeLast(cmd.Context(), client, args) {
 				failed = append(failed, cli.Report(cmd, o.remove(cmd, client, name), "Removed node %s.", name))
 			}
 			return errors.Join(failed...)
@@ -53,6 +54,32 @@ of ` + "`orch volume abandon`" + ` for volumes with replica = True.`,
 	abandonVolumesFlag(cmd, &o.abandonVolumes)
 	cli.YesFlag(cmd, &o.yes)
 	return cmd
+}
+
+// ownNodeLast moves the node whose socket the client uses to the end of names. Once it is removed, the cluster accepts
+// no more requests from that socket.
+func ownNodeLast(ctx context.Context, client clients.Cluster, names []string) []string {
+	if len(names) == 1 {
+		return names
+	}
+	r, err := client.ListNodes(ctx, connect.NewRequest(&api.ListNodesRequest{}))
+	if err != nil {
+		return names // each removal makes the same request, and reports its error
+	}
+	ownID := r.Header().Get(socket.NodeHeader)
+	i := slices.IndexFunc(r.Msg.Nodes, func(n *api.Node) bool { return n.Id == ownID })
+	if i < 0 {
+		return names
+	}
+	var others, own []string
+	for _, name := range names {
+		if name == ownID || name == r.Msg.Nodes[i].Name {
+			own = append(own, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return append(others, own...)
 }
 
 func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name string) error {

@@ -63,7 +63,7 @@ func checkNode(v state.View, id ca.Identity, need api.MethodPolicy_Caller) error
 	}
 	n := v.Node(id.ID)
 	switch {
-	case n == nil && wasRemoved(v.Cluster(), id.ID):
+	case n == nil && WasRemoved(v.Cluster(), id.ID):
 		return refuse(connect.CodePermissionDenied, api.ReasonRemoved, "this node was removed from the cluster")
 	case n == nil:
 		return deny(
@@ -153,8 +153,8 @@ func highestPolicy(role string) api.MethodPolicy_Caller {
 	}
 }
 
-// wasRemoved reports whether the cluster removed a node. Ids of nodes are never reused.
-func wasRemoved(c *api.Cluster, node string) bool {
+// WasRemoved reports whether the cluster removed a node. Ids of nodes are never reused.
+func WasRemoved(c *api.Cluster, node string) bool {
 	return slices.ContainsFunc(c.GetRemoved(), func(r *api.RemovedNode) bool { return r.Id == node })
 }
 
@@ -167,7 +167,7 @@ func Raft(v state.View, id ca.Identity) error {
 	switch {
 	case !id.Verified || id.Role != ca.Engine:
 		return errors.New("it has no engine's certificate")
-	case wasRemoved(v.Cluster(), id.ID):
+	case WasRemoved(v.Cluster(), id.ID):
 		return errors.New("it was removed from the cluster")
 	case n != nil && n.Role != string(ca.Engine) && id.Issued.Before(n.RoleSince.AsTime()):
 		return fmt.Errorf("node %q is not an engine any more", n.Name)

@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"orch/cmd/e2e"
+)
+
+// The laptop is connected to n1, which keeps running after its removal because its task is slow to stop.
+func TestAClientMovesOnFromARemovedEngine(t *testing.T) {
+	f := newFleet(t)
+	f.init("n1")
+	f.on("n1", "operator", "add", "ann", "--role", "admin", "--out", "ann.json")
+	f.on("laptop", "context", "import", "ann", "ann.json")
+	playbook := fmt.Sprintf(`
+stack("slow", services = [service("slow", runtime = "process", update = rollout(monitor = "0s"),
+    command = ["sh", "-c", "trap '' TERM; exec sleep %s"], stop_grace = "2m")])`, f.word)
+	e2e.Must(t, os.WriteFile(filepath.Join(f.dir, "slow.star"), []byte(playbook), 0o600))
+	f.on("n1", "run", "slow.star")
+	f.join("n2", "n1", f.token("n1", "engine"))
+	f.join("n3", "n1", f.token("n1", "engine"))
+	f.voters("n1", "n1", "n2", "n3")
+
+	f.on("laptop", "node", "rm", "--force", "n1", "n3", "--context", "ann")
+	f.voters("n2", "n2")
+	if out, err := f.try("n1", "node", "label", "n2", "by=n1"); err == nil {
+		t.Errorf("a removed engine has changed the cluster: %s", out)
+	}
+}
+
+func TestAnEngineRemovesItselfAndAnother(t *testing.T) {
+	f := newFleet(t)
+	f.three()
+	e2e.Says(t, f.on("n2", "node", "rm", "--force", "n2", "n3"), "Removed node n2.", "Removed node n3.")
+	f.voters("n1", "n1")
+}
+
+func TestADrainedEngineRemovesItself(t *testing.T) {
+	f := newFleet(t)
+	f.three()
+	for _, name := range []string{"n3", "n1"} { // n1 has founded the cluster, and usually leads it
+		f.on(name, "node", "drain", name, "--wait")
+		e2e.Says(t, f.on(name, "node", "rm", name), "Removed node "+name+".")
+		f.left(name)
+	}
+	f.voters("n2", "n2")
+}
