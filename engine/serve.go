@@ -97,6 +97,10 @@ func (e *Engine) serveRaft(_ *http.Server, c *tls.Conn, _ http.Handler) {
 func (e *Engine) Local(by string) http.Handler {
 	who := ca.Identity{Role: ca.Operator, ID: by, Level: "admin", Verified: true, Local: true}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if e.isRemovedFollower() { // no leader contacts it any more, so it would report a lost quorum
+			_ = errorWriter.Write(w, r, connect.NewError(connect.CodeUnavailable, errRemoved))
+			return
+		}
 		e.services.ServeHTTP(w, r.WithContext(ca.With(r.Context(), who)))
 	})
 }

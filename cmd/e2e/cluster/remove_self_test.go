@@ -26,9 +26,7 @@ stack("slow", services = [service("slow", runtime = "process", update = rollout(
 
 	f.on("laptop", "node", "rm", "--force", "n1", "n3", "--context", "ann")
 	f.voters("n2", "n2")
-	if out, err := f.try("n1", "node", "label", "n2", "by=n1"); err == nil {
-		t.Errorf("a removed engine has changed the cluster: %s", out)
-	}
+	f.refused("n1", "this engine was removed", "node", "label", "n2", "by=n1")
 }
 
 func TestAnEngineRemovesItselfAndAnother(t *testing.T) {
