@@ -7,24 +7,28 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// When a release gives a service a new rollout, and where that returns to if it fails.
+// A release gives a service a new rollout if it changes the version (see updateService). This file has the two other
+// reasons for one, overtaking and retrying, and stores the rollout. A rollout is stalled if it is halted or has failed.
 
-// overtakesRollout reports whether a release needs a new rollout even if the service's present one, which may be nil,
-// leads to the declared version.
+// overtakesRollout reports whether a release has to replace the service's present rollout, which may be nil, instead of
+// joining it or leaving it alone.
 func (v View) overtakesRollout(d declaredService, svc *api.Service, rollout *api.Rollout) bool {
 	if v.Settled(svc) {
-		return false
+		return false // there is no rollout, or it is over
 	}
 	if mayGiveUpRollback(rollout) {
-		return true // nobody knows yet which version the service ends up with
+		// db is going back from v2 to v1, but returns to v2 if v1 fails on its data. Whichever of them the release
+		// declares, only its own rollout makes sure that db gets there.
+		return true
 	}
 	if !isRollbackOf(d.release, d.spec.Name) {
-		return false
+		return false // otherwise, only an operator's rollback overtakes
 	}
 	if rollout.ToVersion == d.version {
 		return true // an operator's rollback has its own pace, so it can't join the rollout [rollback_overtakes]
 	}
-	// A rollout to another version that only waits for its turn has changed nothing that the rollback has to undo.
+	// The rollout leads to the version that the operator wants to get rid of. If it only waits for its turn, there is
+	// nothing to undo, and updateService drops it.
 	return hasBegun(rollout) || isStalled(rollout)
 }
 
@@ -44,8 +48,13 @@ func (w *writer) retriesRollout(d declaredService, svc *api.Service, rollout *ap
 	}
 	// `orch scale` must not roll out a version that is known to fail [scale_after_a_failure_that_continued]. But a
 	// service whose first rollout has started no task has nothing to scale, and would wait forever.
-	mayHaveTasks := func(slot *api.Slot) bool { return slot.Version != noVersion }
-	return w.set >= retriesFirstRollouts && isUnproven(svc) && !slices.ContainsFunc(w.SlotsOf(svc.Id), mayHaveTasks)
+	return w.set >= retriesFirstRollouts && w.hasNeverStarted(svc)
+}
+
+// hasNeverStarted reports whether a service's first rollout has yet to give any slot a version, and so a task.
+func (v View) hasNeverStarted(svc *api.Service) bool {
+	hasVersion := func(slot *api.Slot) bool { return slot.Version != noVersion }
+	return isUnproven(svc) && !slices.ContainsFunc(v.SlotsOf(svc.Id), hasVersion)
 }
 
 // replaceRollout supersedes the previous rollout of a service, which may be nil, and returns the id of the new one.
@@ -53,46 +62,6 @@ func (w *writer) replaceRollout(d declaredService, svc *api.Service, previous *a
 	w.stopCanaries(svc, previous)
 	w.supersedeRollout(svc, phrase.NewerRelease)
 	return w.addRollout(d, w.rollbackTarget(d, svc, previous))
-}
-
-// stableRelease, as Rollout.FromRelease, stands for the service's stable release, if it has one.
-const stableRelease = 0
-
-// hasOwnRollbackTarget reports whether a rollout returns to the spec of a particular release instead of the stable one.
-// That is so around a rollback, where the stable version may be the very one that doesn't work; see rollbackTarget.
-func hasOwnRollbackTarget(r *api.Rollout) bool { return r.FromRelease != stableRelease }
-
-// rollbackTarget returns where a new rollout of a service returns to if it fails. That is usually the stable spec.
-// previous is the service's rollout as the release has found it, or nil.
-func (w *writer) rollbackTarget(d declaredService, svc *api.Service, previous *api.Rollout) releasedSpec {
-	isRollback := isRollbackOf(d.release, d.spec.Name)
-	if isRollback && svc.Version != d.version && w.servesEverywhere(svc, svc.Version) {
-		// v1 is stable, v2 serves but has a bug, and an operator rolls back before v2's release has ended. If v1 no
-		// longer starts, the service has to return to v2.
-		return releasedSpec{svc.Spec, svc.Version, svc.Release}
-	}
-	if isUnfinished(previous) {
-		switch {
-		case previous.Kept || mayGiveUpRollback(previous):
-			// Its old version has failed on the service's data, or still may, whereas its new version has worked.
-			return releasedSpec{previous.To, previous.ToVersion, previous.Release}
-		case !isRollback && previous.Plain && previous.Phase == api.PhaseForward:
-			// An ordinary release interrupts an operator's rollback. Its failure must not bring the bad version back.
-			return releasedSpec{previous.To, previous.ToVersion, previous.Release}
-		case hasOwnRollbackTarget(previous):
-			// The stable version was no choice for the interrupted rollout, and nothing has been proven since.
-			return releasedSpec{previous.From, previous.FromVersion, previous.FromRelease}
-		}
-	}
-	if !isUnproven(svc) {
-		return releasedSpec{w.withoutOperatorsZero(svc, svc.StableSpec), svc.StableVersion, stableRelease}
-	}
-	if w.set >= provesAllChanges && isHeadingForward(previous) && previous.From != nil {
-		// Three releases come within seconds, and none has succeeded. The service's own version is the second one,
-		// which is only half rolled out, so go back to where that started [superseded_unproven].
-		return releasedSpec{previous.From, previous.FromVersion, stableRelease}
-	}
-	return releasedSpec{svc.Spec, svc.Version, stableRelease} // it isn't proven, but it is what runs
 }
 
 // keptRollouts is how many rollouts of each service are kept for `orch service inspect`.
@@ -118,7 +87,7 @@ func (w *writer) addRollout(d declaredService, from releasedSpec) (id string) {
 		Policy: d.spec.Update, BundleHash: d.release.BundleHash, ParamsJson: d.release.ParamsJson, ApiVersion: 1,
 	}
 	if len(d.spec.Update.GetSnapshot()) > 0 {
-		rollout.ApiVersion = 2 // see rollout.APIVersion
+		rollout.ApiVersion = 2 // engines that don't know snapshots must refuse it; see rollout.APIVersion
 	}
 	if pace := PaceOf(d.release, d.spec.Name); skipsStrategy(pace) {
 		// This is an operator's rollback, for which the engine chooses the ops. With --now, it also skips the waits.
@@ -141,7 +110,7 @@ func (w *writer) transferRollout(old *api.Rollout, release uint64, to *api.Servi
 
 // stopCanaries stops the surges of a rollout that is being superseded, if that rollout splits the traffic. The
 // split ends with the rollout, so a canary with 5% would otherwise get a full share until the next entry. The surges
-// are left alone unless the old version serves in every slot. r may be nil.
+// are left alone unless the old version serves in every slot, as clients may need them. r may be nil.
 func (w *writer) stopCanaries(svc *api.Service, r *api.Rollout) {
 	if w.set < PacesRollbacks || !TrafficOf(r).Steered || !w.servesEverywhere(svc, r.FromVersion) {
 		return

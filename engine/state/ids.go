@@ -36,7 +36,9 @@ const secondSlotSuffix = "+"
 // the number.
 func SlotNode(s *api.Slot) string { return strings.TrimSuffix(s.Key, secondSlotSuffix) }
 
-// OtherKey returns the key of the other slot of a global service on the same node.
+// OtherKey returns the key of the other slot of a pair, in either direction: a global service's two slots on one node
+// ("n1" and "n1+"), or a numbered slot and its twin ("2" and "2+"). Given a slot's id, it returns the other id. That
+// slot need not exist.
 func OtherKey(key string) string {
 	if node, ok := strings.CutSuffix(key, secondSlotSuffix); ok {
 		return node

@@ -35,32 +35,32 @@ func latestIn(set uint32, tasks []*api.Task) (latest *api.Task) {
 	return latest
 }
 
-// hadTurnAfter reports whether a prepared successor had its turn after a task that was created later.
+// hadTurnAfter reports whether a prepared successor (#2 above) had its turn after a task that was created later (#3).
 func hadTurnAfter(set uint32, successor, newer *api.Task) bool {
 	if Live(newer) {
 		return false // the newer task's turn isn't over
 	}
-	if set >= ordersSuccessors && wasCreatedAfterStart(newer, successor) {
-		return false // such as the failed task of a start-first update, next to which the successor runs on
+	// After the move, a start-first update creates #4, which fails while #2 runs on. #4 has to be the latest task, or
+	// its failure wouldn't count, and it would restart without a pause.
+	if set >= ordersSuccessors && cameAfterStartOf(successor, newer) {
+		return false
 	}
 	return Live(successor) || stateSince(successor).After(stateSince(newer)) // it still runs, or has ended later
 }
 
-// wasCreatedAfterStart reports whether t was created and ended after another task had started. If the times are equal,
-// t only counts as later if it has another version.
-func wasCreatedAfterStart(t, other *api.Task) bool {
-	if other.Status.GetStartedAt() == nil {
+// cameAfterStartOf reports whether a task was both created and ended after a prepared successor had started.
+func cameAfterStartOf(successor, ended *api.Task) bool {
+	if successor.Status.GetStartedAt() == nil {
 		return false
 	}
-	start := other.Status.StartedAt.AsTime()
-	isLater := func(at time.Time) bool {
+	start := successor.Status.StartedAt.AsTime()
+	isAfterStart := func(at time.Time) bool {
 		if at.Equal(start) {
-			// An update may begin at the very moment at which the successor starts. Its failures have to count, or it
-			// would restart without a pause.
-			return t.Version != other.Version
+			// The version breaks the tie: a restart during the move (#3) has the same one, and an update (#4) another.
+			return ended.Version != successor.Version
 		}
 		return at.After(start)
 	}
-	// The leader dates the creation, and a node the start, so the first test alone may compare clocks that differ.
-	return isLater(t.CreatedAt.AsTime()) && isLater(stateSince(t))
+	// The leader dates the creation, and a node the start. Their clocks may differ, so the end has to agree.
+	return isAfterStart(ended.CreatedAt.AsTime()) && isAfterStart(stateSince(ended))
 }

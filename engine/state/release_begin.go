@@ -118,19 +118,23 @@ func (w *writer) declareServices(r *api.Release, versions map[string]string, sta
 	}
 }
 
-// beginFirstSteps begins the steps of a new release that needn't wait for others.
+// beginFirstSteps begins the steps of a new release that needn't wait for others. It changes them in place, as no
+// stored row shares them yet. The control loop begins the later ones, through changeStep.
 func (w *writer) beginFirstSteps(r *api.Release) {
+	// putService has already made the changes that need no new tasks. Their steps end first, so that Startable neither
+	// counts them against max_parallel nor makes removals wait for them.
 	for _, step := range r.Steps {
-		if step.Action == api.ActionChange { // putService has already made the change
+		if step.Action == api.ActionChange {
 			step.State = api.StepDone
 		}
 	}
-	for _, step := range Startable(r) { // these are r's own steps, which no stored row shares yet
-		step.State = api.StepBegun
-		w.wakeForStep(r, step)
-		if step.Action == api.ActionRemove { // only if the release has nothing else to wait for
-			step.State = api.StepDone
+	for _, step := range Startable(r) {
+		if step.Action == api.ActionRemove {
+			step.State = api.StepDone // a release doesn't wait for the tasks of a removed service to stop
 			w.removeService(w.Service(spec.ServiceID(r.Stack, step.Service)))
+		} else {
+			step.State = api.StepBegun
+			w.wakeForStep(r, step)
 		}
 	}
 }

@@ -125,21 +125,22 @@ func Startable(r *api.Release) []*api.ReleaseStep {
 
 // stepCounts is the progress of a release.
 type stepCounts struct {
-	running    int
-	failed     int // without tolerated steps
-	unfinished int // neither done nor failed, without removals
+	running    int // count against max_parallel
+	failed     int // without tolerated failures, after which the release goes on
+	unfinished int // pending or running steps that removals wait for; removals don't wait for each other
 }
 
 func countSteps(r *api.Release) stepCounts {
 	var counts stepCounts
 	for _, step := range r.Steps {
-		if step.State == api.StepBegun && !step.Tolerated {
+		if step.State == api.StepBegun {
 			counts.running++
 		}
 		if step.State == api.StepFailed && !step.Tolerated {
 			counts.failed++
 		}
-		if step.State != api.StepDone && step.State != api.StepFailed && step.Action != api.ActionRemove {
+		hasEnded := step.State == api.StepDone || step.State == api.StepFailed
+		if !hasEnded && step.Action != api.ActionRemove {
 			counts.unfinished++
 		}
 	}
