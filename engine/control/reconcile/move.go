@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"slices"
 
 	"orch/engine/api"
@@ -14,8 +13,11 @@ import (
 //
 //   - An eviction is for a task that must leave, and stops before its successor starts. A start-first task on a
 //     drained node needs no Move, as it gets an ordinary successor.
-//   - A rebalancing is for a task that Task.move marks. It only happens if it still improves the balance, for one task
-//     of a service at a time, and while all slots serve. So an old mark does no harm.
+//   - A rebalancing is for a task with the mark Task.move. It only happens if it still improves the balance, for one
+//     task of a service at a time, and while all slots serve. So an old mark does no harm.
+//
+// The plan only proposes a move. Package control looks for a node for Next, and then calls AdmitMove. Depending on the
+// result, it either carries out the move or sets the wait of From.
 type Move struct {
 	From          *api.Task // the task that leaves
 	Next          *api.Task // its successor, which isn't in Changes
@@ -24,34 +26,48 @@ type Move struct {
 	IsRebalancing bool
 
 	// The rest is only set for evictions.
-	ServesNobody bool // so From doesn't count against Plan.Spare
-	HasHostFault bool // its host can't start it
-	HasOtherWait bool // the plan has set its wait for another reason
-	IfNoNode     noNodeAction
-	WhyStay      *api.Phrase // why a drain with --stop can't stop it yet, or nil
+	HasHostFault bool // From's host can't start it, so Next must avoid hosts with faults
+	HasOtherWait bool // From already waits for another reason, which must not be replaced
+
+	servesNobody  bool // so From doesn't count against Plan.Spare
+	ifNoNode      noNodeAction
+	whyCannotStop *api.Phrase // only with awaitStop
 }
 
 // noNodeAction is what becomes of a task that has nowhere to go. Only a drain with --stop ends it.
 type noNodeAction int
 
 const (
-	stayOnNode       noNodeAction = iota
-	stopAsSpare                   // it stops if Plan.Spare allows
-	stopWithStranded              // it stops with the other replicas that can't leave, whatever the bounds say
+	awaitNode        noNodeAction = iota // there is no such drain, so it stays
+	awaitStop                            // the drain can't stop it yet
+	stopAsSpare                          // it stops if Plan.Spare allows
+	stopBeyondBounds                     // it stops although the service has no task to spare
 )
 
 // AdmitMove returns why a task can't leave its node now. If it can, AdmitMove counts it against p.Spare where that
-// applies, and returns nil. Package control calls it after placement, so that a task with nowhere to go doesn't use up
-// the turn of one that can leave. whyNoNode is nil if the scheduler has found a node for the successor.
+// applies, and returns nil. That is decided after placement, so that a task with nowhere to go doesn't use up the turn
+// of one that can leave. whyNoNode is nil if the scheduler has found a node for the successor.
 func (p *Plan) AdmitMove(move *Move, whyNoNode *api.Phrase) *api.Phrase {
-	switch {
-	case whyNoNode != nil && move.IfNoNode == stayOnNode:
-		return cmp.Or(move.WhyStay, whyNoNode)
-	case whyNoNode != nil && move.IfNoNode == stopWithStranded:
+	if whyNoNode == nil {
+		return p.admitWithinBounds(move)
+	}
+	switch move.ifNoNode {
+	case awaitNode:
+		return whyNoNode
+	case awaitStop:
+		return move.whyCannotStop
+	case stopAsSpare:
+		return p.admitWithinBounds(move)
+	default: // stopBeyondBounds
 		return nil
-	case move.ServesNobody:
+	}
+}
+
+func (p *Plan) admitWithinBounds(move *Move) *api.Phrase {
+	if move.servesNobody {
 		return nil
-	case p.Spare == 0:
+	}
+	if p.Spare == 0 {
 		return phrase.LeavesLater
 	}
 	p.Spare--
@@ -66,7 +82,7 @@ type eviction struct {
 }
 
 // planMoves turns the evictions that the plan has collected into moves. If there are none, it looks for tasks to
-// rebalance. Moves get the part of the budget that is left.
+// rebalance. It runs after the plan's other stops, so that moves only get what those have left of the budget.
 func (s *service) planMoves(slots []*api.Slot) {
 	if len(s.evictions) > 0 {
 		s.Spare = max(s.budget.stops, 0)
@@ -90,33 +106,28 @@ func (s *service) planEviction(e eviction) {
 	}
 	move := Move{
 		From: t, Next: s.nextTask(e.slot), Why: e.why, StopFirst: true,
-		ServesNobody: !s.isServing(t), HasHostFault: s.whyStuck(t) != nil,
+		servesNobody: !s.isServing(t), HasHostFault: s.whyStuck(t) != nil,
 	}
 	if why := s.whyNoSuccessor(e.slot, move.Next); why != nil {
 		s.setWaitOnce(t, s.newWait(phrase.Because(e.why, why)))
 		return
 	}
 	if s.stopsIfStranded(t) {
-		move.IfNoNode, move.WhyStay = s.decideDrainStop(t)
+		move.ifNoNode, move.whyCannotStop = s.decideDrainStop(t)
 	}
-	// Unless this plan has set the task's wait, package control does once it has looked for a node. Marking the task
-	// keeps clearStaleWaits from removing that wait.
-	move.HasOtherWait = s.hasNewWait[t.Id]
-	s.hasNewWait[t.Id] = true
+	move.HasOtherWait = !s.claimWait(t) // on behalf of package control
 	s.Moves = append(s.Moves, move)
 }
 
 // decideDrainStop returns what a drain with --stop does to a task if the scheduler finds no other node for it.
-func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyStay *api.Phrase) {
-	if why := s.whyDrainCannotStop(t); why != nil {
-		return stayOnNode, why
+func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyCannotStop *api.Phrase) {
+	if why := s.admitDrainStop(t); why != nil {
+		return awaitStop, why
 	}
-	s.budget.noteDrainStop(t)
 	if s.budget.stops > 0 {
-		return stopAsSpare, nil
+		return stopAsSpare, nil // other moves of this plan may use up those stops first
 	}
-	// whyDrainCannotStop has agreed although no task can be spared: t doesn't serve, or is exempt from the bounds.
-	return stopWithStranded, nil
+	return stopBeyondBounds, nil // it doesn't serve, or stops together with the other replicas that can't leave
 }
 
 // whyNoSuccessor returns why a slot's next task, which may be nil, couldn't be placed now; or nil.

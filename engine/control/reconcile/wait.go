@@ -3,14 +3,12 @@ package reconcile
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
-	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
-// waitFor returns why t can't be placed yet, or nil if it can. The first reason wins.
+// waitFor returns why t can't be placed yet, or nil if it can. If there are several reasons, operators see the
+// first. If that one has a deadline, waitFor also has the service planned again then.
 func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.backoffWait(slot, t); wait != nil {
 		return wait
@@ -20,7 +18,8 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 		s.watchDeadline(row)
 		return s.commitWait(row)
 	}
-	// A held task is placed and prepared during a snapshot, and waits for it in startWait.
+	// A release may have to snapshot or restore volumes before the task starts. Placing a held task only prepares it,
+	// so that one goes ahead, and waits in startWait instead.
 	if wait := s.volumeSnapshotWait(t); wait != nil && !t.Hold {
 		return wait
 	}
@@ -28,7 +27,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if t.Attempt == 1 {
 		start = firstStart
 	}
-	// Only a slot's first task waits for the service's step of the release.
+	// A new service or a job's run waits until its step of the release begins. A slot's later tasks don't.
 	if why := s.whyNotItsTurn(); why != nil && start == firstStart {
 		return s.newWait(why)
 	}
@@ -37,6 +36,7 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 			return s.dependencyWait(t, d, why)
 		}
 	}
+	// With `near`, the task can only be placed once the slot that it follows has a node.
 	if why := s.whyNoAnchor(slot); why != nil {
 		return s.newWait(why)
 	}
@@ -52,7 +52,7 @@ func (s *service) backoffWait(slot *api.Slot, t *api.Task) *api.Wait {
 	wait := s.newWait(s.whyRestarting(slot, t))
 	wait.Deadline = t.NotBefore
 	if t.FailingSince != nil {
-		wait.Since = t.FailingSince
+		wait.Since = t.FailingSince // a crash loop shows as one wait, although each restart is a new task
 	}
 	return wait
 }
@@ -65,7 +65,7 @@ func (s *service) dependencyWait(t *api.Task, d *api.Dependency, why *api.Phrase
 	if timeout <= 0 {
 		return wait
 	}
-	wait.Deadline = stamp(s.waitsFrom(t).Add(timeout))
+	wait.Deadline = stamp(s.dependencyWaitStart(t).Add(timeout))
 	if deadline := wait.Deadline.AsTime(); s.now.Before(deadline) {
 		s.wakeAt(deadline)
 	} else {
@@ -74,8 +74,8 @@ func (s *service) dependencyWait(t *api.Task, d *api.Dependency, why *api.Phrase
 	return wait
 }
 
-// waitsFrom returns when a task began to wait for its dependencies.
-func (s *service) waitsFrom(t *api.Task) time.Time {
+// dependencyWaitStart returns when a task began to wait for its dependencies. Its backoff doesn't count.
+func (s *service) dependencyWaitStart(t *api.Task) time.Time {
 	from := s.now
 	if t.CreatedAt != nil { // nil if this plan creates the task
 		from = t.CreatedAt.AsTime()
@@ -84,41 +84,4 @@ func (s *service) waitsFrom(t *api.Task) time.Time {
 		from = notBefore.AsTime()
 	}
 	return from
-}
-
-// newWait returns a wait that starts now, and has no deadline.
-func (s *service) newWait(why *api.Phrase) *api.Wait {
-	return &api.Wait{ReasonPhrase: why, Since: stamp(s.now)}
-}
-
-// setWait sets the wait of a stored task. It keeps the start of the wait before it, and changes nothing if
-// the reason and the deadline are the same.
-func (s *service) setWait(t *api.Task, wait *api.Wait) {
-	if old := t.Wait; old != nil {
-		if phrase.Same(phrase.ReasonOf(old), phrase.ReasonOf(wait)) && proto.Equal(old.Deadline, wait.GetDeadline()) {
-			return
-		}
-		wait.Since = old.Since
-	}
-	s.change(&api.TaskChange{Id: t.Id, Wait: wait})
-}
-
-// setWaitOnce sets the wait of a task that has a node, unless this plan has set one already. Each plan has to set such
-// a wait again, or clearStaleWaits removes it.
-func (s *service) setWaitOnce(t *api.Task, w *api.Wait) {
-	if s.hasNewWait[t.Id] {
-		return // the first reason in a plan wins: two would replace each other for ever
-	}
-	s.hasNewWait[t.Id] = true
-	s.setWait(t, w)
-}
-
-// clearStaleWaits clears the waits of placed tasks that this plan hasn't set again.
-func (s *service) clearStaleWaits() {
-	for _, t := range s.Tasks {
-		waitsOnNode := t.Wait != nil && t.NodeId != "" && state.Wanted(t)
-		if waitsOnNode && !s.hasNewWait[t.Id] {
-			s.change(&api.TaskChange{Id: t.Id, ClearWait: true})
-		}
-	}
 }
