@@ -23,7 +23,7 @@ func progressOf(r *api.Release) progress {
 	for _, s := range r.Steps {
 		switch s.State {
 		case api.StepBegun:
-			sum.hasActive = sum.hasActive || !isBlocked(r, s)
+			sum.hasActive = sum.hasActive || !awaitsStalledDependency(r, s)
 		case stepPending:
 			sum.hasPending = true
 		case api.StepFailed:

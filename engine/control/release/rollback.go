@@ -10,12 +10,14 @@ import (
 	"orch/engine/volume/volumesnapshot"
 )
 
-// This file is the automatic rollback of a failed release. Each step, even a pending one, becomes restoring and then
-// restored. Apply undoes the step when it becomes restoring; this file only chooses the order and waits. For example,
-// if web was updated after db, then web is the successor of db, and has to be restored before db starts to go back.
+// This file is the automatic rollback of a failed release. Each step becomes restoring and then restored. That includes
+// pending steps, because a release applies some changes at once, such as a new count. Apply undoes a step when it
+// becomes restoring; this file only chooses the order and waits. For example, if web was updated after db, then web is
+// the successor of db, and has to be restored before db starts to go back.
 
 // rollBack undoes the steps of a release in reverse order, and ends the release once they and its data are restored.
-// A service that can't go back is "kept": its step counts as restored, but it stays as the release declares it.
+// A service that can't go back, such as a database whose old version fails on the migrated data, is "kept": its step
+// counts as restored, but it stays as the release declares it.
 func (p *plan) rollBack() {
 	for i, s := range p.draft.Steps {
 		if s.State != api.StepRestoring {
@@ -40,13 +42,18 @@ func (p *plan) rollBack() {
 	if len(volumesnapshot.Rewinding(p.view, p.release.Stack)) > 0 {
 		return
 	}
+	p.end(api.OutcomeRolledBack, p.whyRolledBack())
+}
+
+// whyRolledBack returns the failure that has started the rollback, with a note on each service that is kept.
+func (p *plan) whyRolledBack() *api.Phrase {
 	why := phrase.ReasonOf(p.release)
 	for _, s := range p.draft.Steps {
 		if s.Kept {
 			why = phrase.ServiceKept(s.Service, phrase.ReasonOf(s), why)
 		}
 	}
-	p.end(api.OutcomeRolledBack, why)
+	return why
 }
 
 // asRestored returns a step whose rollback has ended, which says whether its service was kept.
@@ -60,21 +67,22 @@ func (p *plan) asRestored(s *api.ReleaseStep) *api.ReleaseStep {
 	return s
 }
 
-// startRestoring starts to undo the steps whose successors have been restored, or have never begun.
+// startRestoring starts to undo the steps that have no active successor. A step is active from when it leaves the state
+// pending until it is restored. A pending successor holds up nothing, since its service hasn't had its turn.
 func (p *plan) startRestoring() {
-	awaitsSuccessor := map[string]bool{} // by service
-	holdPredecessors := func(s *api.ReleaseStep) {
-		for _, service := range s.After {
-			awaitsSuccessor[service] = true
+	hasActiveSuccessor := map[string]bool{} // by service
+	noteActive := func(s *api.ReleaseStep) {
+		for _, predecessor := range s.After {
+			hasActiveSuccessor[predecessor] = true
 		}
 	}
 	for _, s := range p.draft.Steps {
-		if s.State != api.StepRestored && s.State != stepPending {
-			holdPredecessors(s)
+		if s.State != stepPending && s.State != api.StepRestored {
+			noteActive(s)
 		}
 	}
 	for i, s := range p.draft.Steps {
-		if s.State == api.StepRestored || s.State == api.StepRestoring || awaitsSuccessor[s.Service] {
+		if s.State == api.StepRestored || s.State == api.StepRestoring || hasActiveSuccessor[s.Service] {
 			continue
 		}
 		// Undoing a creation removes the service, which would break a kept service that needs it.
@@ -85,14 +93,12 @@ func (p *plan) startRestoring() {
 			continue
 		}
 		p.putStep(i, withState(s, api.StepRestoring, nil))
-		// If the step was pending, the loop above has left it out. From now on, it holds its predecessors like any
-		// restoring step. Those earlier in the list may have started already, which is allowed, as it never began.
-		holdPredecessors(s)
+		noteActive(s) // it may have been pending until now
 	}
 }
 
 // rolloutToUndo returns the rollout whose end a restoring step waits for. It returns nil if there is none, as after a
-// change of the count.
+// change of the count, or if the service was removed.
 func (p *plan) rolloutToUndo(s *api.ReleaseStep) *api.Rollout {
 	if s.Action != api.ActionRollout || p.serviceOf(s).GetRemoved() {
 		return nil
@@ -110,7 +116,7 @@ func needsOperator(ro *api.Rollout) bool {
 func (p *plan) awaitsTasks(s *api.ReleaseStep) bool {
 	svc := p.serviceOf(s)
 	switch {
-	case svc == nil:
+	case svc == nil: // it was removed, and its row is gone too
 		return false
 	case svc.Removed: // the release had created it
 		return len(p.view.TasksOf(svc.Id)) > 0

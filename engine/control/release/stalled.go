@@ -10,29 +10,19 @@ import (
 )
 
 // In a stack's first release, a service may crash only because another service isn't up yet. For example, web exits
-// until db accepts connections, but doesn't declare that dependency. So its step isn't failed at once:
-//
-//   - A step is failing if it stays begun, but has a reason. judgeByStatus sets that reason, and clears it on recovery.
-//   - A step is blocked if it creates a service that depends on a stalled service, so that its tasks can't start.
-//   - A step is stalled if it is failing, is blocked, has failed, or is pending behind a stalled step.
-//
-// In any release, a failed step is tolerated if its rollout's policy is to continue. The steps after it then begin.
+// until db accepts connections, but doesn't declare that dependency. So its step stays begun while any other
+// step can still make progress. This file decides when none can.
 
-// isFailing reports whether a step's service fails, but still has time to recover.
+// isFailing reports whether a step's service fails, but still has time to recover. judgeByStatus gives such a step a
+// reason, and clears it on recovery.
 func isFailing(s *api.ReleaseStep) bool { return s.State == api.StepBegun && phrase.ReasonOf(s) != nil }
 
-// failHopelessSteps fails the failing steps once no other step can begin or is making progress, so that nothing could
-// help them any more. Pending steps don't count as progress, as they may be waiting for a failing step.
+// failHopelessSteps fails the failing steps once no other step could help them any more.
 func (p *plan) failHopelessSteps() {
-	if !slices.ContainsFunc(p.draft.Steps, isFailing) || len(state.Startable(p.draft)) > 0 {
+	if !slices.ContainsFunc(p.draft.Steps, isFailing) || canProgress(p.draft) {
 		return
 	}
-	for _, s := range p.draft.Steps {
-		if s.State == api.StepBegun && !isFailing(s) && !isBlocked(p.draft, s) {
-			return
-		}
-	}
-	// If a step has just changed, that may be what the failing ones needed, so they are judged once more.
+	// If this plan has changed a step, that may be what the failing ones needed, so the next plan judges them again.
 	hasStepChanged := len(p.out.Steps) > 0
 	for i, s := range p.draft.Steps {
 		if !isFailing(s) {
@@ -46,19 +36,27 @@ func (p *plan) failHopelessSteps() {
 	}
 }
 
-// isBlocked reports whether a service that is being created can't become ready, as one that it depends on fails. A
-// tolerated failure counts too: it lets the step begin, but the tasks still wait for their dependencies.
-func isBlocked(r *api.Release, s *api.ReleaseStep) bool {
+// canProgress reports whether a step can begin now, or has begun and is on its way to success.
+func canProgress(r *api.Release) bool {
+	isProgressing := func(s *api.ReleaseStep) bool {
+		return s.State == api.StepBegun && !isFailing(s) && !awaitsStalledDependency(r, s)
+	}
+	return len(state.Startable(r)) > 0 || slices.ContainsFunc(r.Steps, isProgressing)
+}
+
+// awaitsStalledDependency reports whether a step creates a service whose tasks can't start. New services begin their
+// steps together, and leave the waiting to their tasks. So if proxy depends on web, which is failing, proxy's step has
+// begun and shows no failure, but gets nowhere.
+func awaitsStalledDependency(r *api.Release, s *api.ReleaseStep) bool {
 	if s.Action != api.ActionCreate {
 		return false
 	}
-	return slices.ContainsFunc(spec.Find(r.Spec.Services, s.Service).GetDependsOn(), func(d *api.Dependency) bool {
-		return isStalled(r, d.Service)
-	})
+	dependencies := spec.Find(r.Spec.Services, s.Service).GetDependsOn()
+	return slices.ContainsFunc(dependencies, func(d *api.Dependency) bool { return isStalled(r, d.Service) })
 }
 
-// isStalled reports whether the step of a service fails, or waits for one that does. The recursion ends because
-// validation refuses cycles of dependencies.
+// isStalled reports whether a service is failing or has failed in this release, or waits for such a service. The
+// recursion ends because validation refuses cycles of dependencies.
 func isStalled(r *api.Release, service string) bool {
 	s := state.Step(r, service)
 	isOperatorRollback := state.PaceOf(r, service) != ""
@@ -66,45 +64,18 @@ func isStalled(r *api.Release, service string) bool {
 	case s == nil:
 		return false // the release doesn't change it
 	case s.State == stepPending:
-		return slices.ContainsFunc(s.After, func(on string) bool {
-			return !state.Step(r, on).GetTolerated() && isStalled(r, on)
-		})
-	case isOperatorRollback && s.Action == api.ActionRollout:
+		return slices.ContainsFunc(s.After, func(before string) bool { return stallsLaterSteps(r, before) })
+	case s.Action == api.ActionRollout && isOperatorRollback:
 		return false // even if its rollout fails, the version that ran before serves its dependents again
 	case s.State == api.StepBegun:
-		return isFailing(s) || isBlocked(r, s)
+		return isFailing(s) || awaitsStalledDependency(r, s)
 	default:
 		return s.State == api.StepFailed
 	}
 }
 
-// skipDependents fails the pending steps whose predecessors have failed, directly or through other steps.
-func (p *plan) skipDependents() {
-	// The steps are sorted by name, not by dependency, so one round may not reach the end of a chain.
-	for again := true; again; {
-		again = false
-		for i, s := range p.draft.Steps {
-			if s.State != stepPending {
-				continue
-			}
-			if failed := p.failedPredecessor(s); failed != "" {
-				skipped := withState(s, api.StepFailed, phrase.DependencyFailed(failed))
-				skipped.Skipped = true
-				p.putStep(i, skipped)
-				again = true
-			}
-		}
-	}
-}
-
-// failedPredecessor returns the name of a service whose failure keeps a step from starting, or "". An operator's
-// rollback goes on past a service that it couldn't roll back, whatever the action of that step.
-func (p *plan) failedPredecessor(s *api.ReleaseStep) string {
-	for _, service := range s.After {
-		before := state.Step(p.draft, service)
-		if before.GetState() == api.StepFailed && !before.Tolerated && !p.isOperatorRollback(service) {
-			return service
-		}
-	}
-	return ""
+// stallsLaterSteps reports whether a stalled service keeps the steps after it from beginning. A tolerated failure,
+// where the service's policy is to continue, lets them begin, and only holds up the tasks that depend on it.
+func stallsLaterSteps(r *api.Release, service string) bool {
+	return !state.Step(r, service).GetTolerated() && isStalled(r, service)
 }
