@@ -1,12 +1,12 @@
 package rotate
 
 import (
-	"context"
 	"maps"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -23,24 +23,28 @@ func Stacks(v state.View, s *api.SecretValue) []string {
 
 // uses reports whether the next release of a stack would get a secret, with whichever value.
 func uses(v state.View, stack string, s *api.SecretValue) bool {
-	isClusterSecret := s.Stack == clusterWide
-	if !isClusterSecret && s.Stack != stack {
-		return false
+	if s.Stack != clusterWide && s.Stack != stack {
+		return false // it belongs to another stack
 	}
-	return slices.ContainsFunc(draft.Running(v, stack).GetSecrets(), func(declared *api.SecretSpec) bool {
-		if declared.Name != s.Name {
-			return false
-		}
-		// A stack's own secret hides the cluster's secret of the same name. External means that the playbook doesn't
-		// bring the value itself, and Own that the running release already has the stack's own value.
-		getsClusterSecret := declared.External && !declared.Own && !v.HasOwnSecret(stack, s.Name)
-		// The stack gets either the cluster's secret or its own, and s has to be that one.
-		return getsClusterSecret == isClusterSecret
-	})
+	declared := spec.Find(draft.Running(v, stack).GetSecrets(), s.Name)
+	return declared != nil && ownerOf(v, stack, declared) == s.Stack
 }
 
-// hasAnyValue reports whether a stack has one of these values. After a failed release, its services may have
-// other values than it declares.
+// ownerOf returns whose secret the next release of a stack gets for a declaration: the stack's name, or clusterWide.
+func ownerOf(v state.View, stack string, declared *api.SecretSpec) string {
+	switch {
+	case !declared.External:
+		return stack // its releases generate or bring the value
+	case declared.Own:
+		return stack // it runs with a value that an operator has created for this stack, which hides the cluster's
+	case v.HasOwnSecret(stack, declared.Name):
+		return stack // such a value has been created since its last release
+	}
+	return clusterWide
+}
+
+// hasAnyValue reports whether a stack has a secret value with one of these digests. It also looks at the services,
+// because after a failed release, they may have other values than the stack declares.
 func hasAnyValue(v state.View, stack string, digests ...string) bool {
 	s := draft.Running(v, stack)
 	var all []string
@@ -48,42 +52,12 @@ func hasAnyValue(v state.View, stack string, digests ...string) bool {
 		all = append(all, declared.Digest)
 	}
 	for _, svc := range s.GetServices() {
-		for _, ref := range svc.Task.GetSecrets() {
+		for _, ref := range svc.Task.GetSecrets() { // sidecars share these, and have none of their own
 			all = append(all, ref.Digest)
 		}
-		for _, route := range svc.Routes {
+		for _, route := range svc.Routes { // they have secrets too, such as a TLS key
 			all = slices.AppendSeq(all, maps.Values(route.Digests))
 		}
 	}
 	return slices.ContainsFunc(all, func(digest string) bool { return slices.Contains(digests, digest) })
-}
-
-// draft returns the release that gives a stack a value.
-func (p Planner) draft(v state.View, stack string, value *api.SecretValue) (*draft.Draft, error) {
-	b := draft.Builder{View: func() state.View { return v }, Key: p.Key}
-	return b.Rotate(context.Background(), stack, value) // it asks nobody, so there is nothing to cancel
-}
-
-// Refusals returns why the releases of a rotation's refused steps can't be built, by stack. The row doesn't keep these
-// sentences, so a stack is missing if the obstacle is gone.
-func (p Planner) Refusals(v state.View, r *api.SecretRotation) map[string]string {
-	all := map[string]string{}
-	for _, step := range r.Steps {
-		if value := storedValue(v, r.Name, targetDigest(r, step.Phase)); step.Refused && value != nil {
-			if _, err := p.draft(v, step.Stack, value); err != nil {
-				all[step.Stack] = err.Error()
-			}
-		}
-	}
-	return all
-}
-
-// storedValue returns a value of a secret of the cluster as a command brings it, or nil if it isn't kept.
-func storedValue(v state.View, name, digest string) *api.SecretValue {
-	for _, s := range v.SecretValues(clusterWide, name) {
-		if s.Digest == digest {
-			return &api.SecretValue{Name: name, Digest: digest, Sealed: s.Sealed}
-		}
-	}
-	return nil
 }
