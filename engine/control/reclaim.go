@@ -1,50 +1,36 @@
 package control
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"orch/engine/api"
 	"orch/engine/schedule"
-	"orch/engine/spec"
 	"orch/engine/state"
 )
 
-// A task that was scaled away may linger for long to finish its requests. Its room counts as free meanwhile: if a new
-// task needs that room, the lingering task's drain is ended, and the new task is placed in a later pass.
+// A task that was scaled away first drains, and then may linger for long to finish its requests. Its room counts as
+// free meanwhile: if a new task needs that room, the lingering task is ended, and a later pass places the new task.
 //
-// For example, web.3 and web.4 linger on node a, and db.1 fits nowhere. reclaim asks the scheduler again, first without
-// the tasks that are about to end anyway, and then also without all lingering tasks. If db.1 now fits on a, makeRoom
-// finds that web.3 can stay, and only ends web.4. These placements are trials, and give no task a node.
+// For example, web.3 and web.4 linger on node a, and db.1 fits nowhere. A trial placement shows that db.1 would fit on
+// a without them. makeRoom then finds that web.3 can stay, and only ends web.4.
 
-// reclaim finds room among the tasks that were scaled away for the requests that lack it, and ends the drain of only
-// the lingering tasks that are in their way. It returns the revised decisions: a task that would have stopped its
-// predecessor first waits for that room instead.
+// reclaim ends the lingering tasks that are in the way of requests without room. It gives no task a node. The decisions
+// that it returns only differ for a task that would have stopped its predecessor for lack of room: if there will be
+// room for both, it waits instead.
 func (p *planner) reclaim(
 	cluster loadedCluster, requests []schedule.Request, decisions []schedule.Decision, followed state.NodeProgress,
 ) []schedule.Decision {
-	search := roomSearch{requests: requests, decisions: slices.Clone(decisions)}
-	for i, d := range decisions {
-		if d.Node != "" && d.WhyStopFirst == nil {
-			search.placed = append(search.placed, pinTo(d.Node, requests[i]))
-		} else if requests[i].RebalanceFrom == "" { // a better balance isn't worth cutting requests
-			search.waiting = append(search.waiting, i)
-		}
-	}
-	if len(search.waiting) == 0 {
-		return search.decisions
-	}
-	// The first trial keeps all lingering tasks. If it places every request, no drain has to end in this pass.
+	search := newRoomSearch(requests, decisions)
 	search.retry(keepingLingering(cluster))
 	if len(search.waiting) == 0 {
-		return search.decisions
+		return search.decisions // no request needs the room of a lingering task
 	}
 	search.retry(withoutLingering(cluster))
 
 	// The requests that fitted from the start are included, because they take room on the same nodes.
 	byNode := map[string][]schedule.Request{}
-	for _, r := range search.placed {
+	for _, r := range search.fitting {
 		byNode[r.Pin] = append(byNode[r.Pin], r)
 	}
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
@@ -55,32 +41,56 @@ func (p *planner) reclaim(
 
 // roomSearch is the progress of reclaim.
 type roomSearch struct {
-	requests  []schedule.Request
-	decisions []schedule.Decision // one for each request
-	placed    []schedule.Request  // those that have or will have room, each pinned to its node
-	waiting   []int               // indexes of those that still lack room
+	decisions []schedule.Decision // one for each request of the pass
+	fitting   []schedule.Request  // have or will have room, and are pinned to that node
+	waiting   []waitingRequest
 }
 
-// retry places the waiting requests in a cluster with more room, after the ones that are placed already.
-func (s *roomSearch) retry(cluster clusterAfterScaleDown) {
-	var retried []schedule.Request
-	for _, i := range s.waiting {
-		r := s.requests[i]
-		if s.decisions[i].WhyStopFirst != nil {
-			r.Predecessor.ForbidLastResort() // the question is whether both tasks fit
+// waitingRequest is a request for which no room has been found yet.
+type waitingRequest struct {
+	request   schedule.Request
+	index     int // in roomSearch.decisions
+	whyNoRoom *api.Phrase
+}
+
+func newRoomSearch(requests []schedule.Request, decisions []schedule.Decision) *roomSearch {
+	s := &roomSearch{decisions: slices.Clone(decisions)}
+	for i, d := range decisions {
+		r := requests[i]
+		stopsPredecessor := d.WhyStopFirst != nil
+		switch {
+		case d.Node != "" && !stopsPredecessor:
+			s.fitting = append(s.fitting, pinTo(d.Node, r))
+		case r.RebalanceFrom != "":
+			continue // a better balance isn't worth cutting connections
+		case stopsPredecessor:
+			r.Predecessor.ForbidLastResort() // the trials look for room for both tasks
+			s.waiting = append(s.waiting, waitingRequest{r, i, d.WhyStopFirst})
+		default:
+			s.waiting = append(s.waiting, waitingRequest{r, i, d.Reason})
 		}
-		retried = append(retried, r)
 	}
-	results := schedule.Place(cluster, slices.Concat(s.placed, retried))[len(s.placed):]
-	var stillWaiting []int
-	for k, i := range s.waiting {
-		if results[k].Node == "" {
-			stillWaiting = append(stillWaiting, i)
-			continue
+	return s
+}
+
+// retry tests which of the waiting requests would fit beside the fitting ones in a cluster with more room.
+func (s *roomSearch) retry(cluster clusterAfterScaleDown) {
+	if len(s.waiting) == 0 {
+		return
+	}
+	trial := slices.Clone(s.fitting)
+	for _, w := range s.waiting {
+		trial = append(trial, w.request)
+	}
+	results := schedule.Place(cluster, trial)[len(s.fitting):]
+	var stillWaiting []waitingRequest
+	for i, w := range s.waiting {
+		if node := results[i].Node; node != "" {
+			s.fitting = append(s.fitting, pinTo(node, w.request))
+			s.decisions[w.index] = schedule.Decision{Reason: w.whyNoRoom} // the room isn't free yet
+		} else {
+			stillWaiting = append(stillWaiting, w)
 		}
-		s.placed = append(s.placed, pinTo(results[k].Node, retried[k]))
-		// It waits, with the scheduler's first reason, until that room is really free.
-		s.decisions[i] = schedule.Decision{Reason: cmp.Or(s.decisions[i].Reason, s.decisions[i].WhyStopFirst)}
 	}
 	s.waiting = stillWaiting
 }
@@ -95,11 +105,14 @@ func pinTo(node string, r schedule.Request) schedule.Request {
 }
 
 // makeRoom ends the drain of the lingering tasks of a node that don't fit beside the requests for it. It starts from a
-// node without any of them, and puts back one after the other if all requests still fit then.
+// node without any of them, and puts back one after the other if all requests still fit then. followed has the
+// number of connections that this cuts, which is recorded with the task.
 func (p *planner) makeRoom(node string, requests []schedule.Request, followed state.NodeProgress) {
 	stays := map[string]bool{}
-	// This loadedCluster's TasksOf is empty. The scheduler uses that for the balance, but these requests are pinned.
-	cluster := clusterAfterScaleDown{loadedCluster{View: p.view}, func(t *api.Task) bool { return !stays[t.Id] }}
+	cluster := clusterAfterScaleDown{
+		loadedCluster: loadedCluster{View: p.view}, // pinned requests need no loaded tasks to compute a balance
+		keeps:         func(t *api.Task) bool { return stays[t.Id] },
+	}
 	isRefused := func(d schedule.Decision) bool { return d.Node == "" }
 	for _, t := range p.view.TasksOn(node) {
 		if !state.IsLingering(t) {
@@ -112,57 +125,4 @@ func (p *planner) makeRoom(node string, requests []schedule.Request, followed st
 			p.endedDrains = append(p.endedDrains, ended)
 		}
 	}
-}
-
-// clusterAfterScaleDown is a cluster without some of the lingering tasks, and without the other tasks that were scaled
-// away and are about to end or to linger.
-type clusterAfterScaleDown struct {
-	loadedCluster
-	leavesOut func(lingering *api.Task) bool
-}
-
-// keepingLingering leaves out only the tasks that are about to end or to linger.
-func keepingLingering(cluster loadedCluster) clusterAfterScaleDown {
-	return clusterAfterScaleDown{cluster, func(*api.Task) bool { return false }}
-}
-
-// withoutLingering also leaves out all lingering tasks.
-func withoutLingering(cluster loadedCluster) clusterAfterScaleDown {
-	return clusterAfterScaleDown{cluster, func(*api.Task) bool { return true }}
-}
-
-func (v clusterAfterScaleDown) isGone(t *api.Task) bool {
-	if state.IsLingering(t) {
-		return v.leavesOut(t)
-	}
-	if !state.IsScaledAway(t) {
-		return false
-	}
-	// A task in its default drain soon either ends or lingers. If it lingers, a later pass can end its drain. A task
-	// whose playbook asks for a longer drain is never cut short, so it keeps its room until it has drained.
-	return t.Drained || state.DrainEnd(v.View, t).Sub(t.StopSince.AsTime()) <= spec.DefaultDrain
-}
-
-// TasksOn, LiveOf and LiveByNode hide the tasks that are gone from the scheduler.
-func (v clusterAfterScaleDown) TasksOn(node string) []*api.Task {
-	return slices.DeleteFunc(v.loadedCluster.TasksOn(node), v.isGone)
-}
-
-func (v clusterAfterScaleDown) LiveOf(service, node string) (n int) {
-	for _, t := range v.TasksOn(node) {
-		if t.ServiceId == service && state.IsReplica(t) {
-			n++
-		}
-	}
-	return n
-}
-
-func (v clusterAfterScaleDown) LiveByNode(service string) map[string]int {
-	live := v.loadedCluster.LiveByNode(service)
-	for _, t := range v.TasksOf(service) { // a plan skips no slot whose task is stopping
-		if v.isGone(t) { // only live replicas are scaled away, so it was counted
-			live[t.NodeId]--
-		}
-	}
-	return live
 }

@@ -31,6 +31,7 @@ func (p *planner) request(pl servicePlan, t *api.Task) (r schedule.Request, home
 		r.TieTo(anchor.Node, phrase.Quote(anchor.Slot))
 	}
 	// A service that wakes may return to its paused or drained node, unless --stop would have ended its task there.
+	// A task with a choice only goes there if no other node fits. It keeps that fallback if an operation ties it below.
 	sleptOn := p.nodeKeptDuringSleep(r)
 	if !r.IsTied() && !p.view.Node(sleptOn).GetDrainStops() {
 		r.FallbackNode = sleptOn
@@ -40,22 +41,36 @@ func (p *planner) request(pl servicePlan, t *api.Task) (r schedule.Request, home
 	return r, home
 }
 
-// acceptsInactivePin decides whether a task may start on its pinned node even if that is drained or paused.
+// acceptsInactivePin decides whether a task may start on its pinned node even if that is drained or paused. sleptOn is
+// the node that its service has kept during sleep, or "".
 func (p *planner) acceptsInactivePin(r schedule.Request, op slotOperation, sleptOn string) bool {
-	switch {
-	case r.Pin == "":
+	if r.Pin == "" {
 		return false
-	case p.view.Node(r.Pin).GetDrainStops() && !state.IsStandby(r.Task):
-		// A drain with --stop is meant to empty the node. But if db.1 crashes there before the drain could stop it, it
-		// restarts: the drain may have been waiting because the service can't spare it. A standby goes where its
-		// operation sends it.
-		return p.isRestartInPlace(r)
-	case op.hasPreparedTask:
-		return op.row.Operation.Target == op.row.Operation.Source // the data stays on its node
-	case r.Pin == op.uncommittedSource:
-		return true // a drain is the usual reason for a move, and the slot has to run until that succeeds
 	}
-	return r.IsTied() && r.Pin == sleptOn // a task that has a choice gets that node as its FallbackNode instead
+	// A drain with --stop is meant to empty the node, so what was stopped stays down, even after a failed move. But if
+	// db.1 crashes there, it restarts: the drain may have been waiting because the service can't spare it.
+	isOnlyPrepared := state.IsStandby(r.Task) // it doesn't run before its operation commits, so --stop ignores it
+	if p.view.Node(r.Pin).GetDrainStops() && !isOnlyPrepared {
+		return p.isRestartInPlace(r)
+	}
+	// An operation may prepare its task on an inactive node if the data stays there, as in a restore. But it must not
+	// bring data to such a node.
+	if op.hasPreparedTask {
+		return op.row.Operation.Target == op.row.Operation.Source
+	}
+	// An ordinary drain is the usual reason for a move, and the slot has to run until that succeeds.
+	hasYetToMove := r.Pin == op.uncommittedSource
+	wakesInPlace := r.IsTied() && r.Pin == sleptOn
+	return hasYetToMove || wakesInPlace
+}
+
+// isRestartInPlace reports whether a replica is tied to the node on which its previous task has ended by itself.
+func (p *planner) isRestartInPlace(r schedule.Request) bool {
+	if !r.IsTied() || r.Service.Spec.Mode != api.ModeReplicated {
+		return false
+	}
+	prev := p.previousAttempt(r.Task)
+	return prev.GetNodeId() == r.Pin && !state.Live(prev) && prev.Desired != api.TaskDesired_TASK_DESIRED_STOP
 }
 
 // stackOf returns the stack that declares a service. Consecutive requests mostly have the same one.
@@ -73,13 +88,4 @@ func (p *planner) nodeOfGlobalSlot(t *api.Task) string {
 		return n.Id
 	}
 	return "none" // no node has this id, whereas an empty pin would allow every node
-}
-
-// isRestartInPlace reports whether a replica is tied to the node on which its previous task has ended by itself.
-func (p *planner) isRestartInPlace(r schedule.Request) bool {
-	if !r.IsTied() || r.Service.Spec.Mode != api.ModeReplicated {
-		return false
-	}
-	prev := p.previousAttempt(r.Task)
-	return prev.GetNodeId() == r.Pin && !state.Live(prev) && prev.Desired != api.TaskDesired_TASK_DESIRED_STOP
 }
