@@ -70,6 +70,9 @@ func (p *planner) isRestartInPlace(r schedule.Request) bool {
 		return false
 	}
 	prev := p.previousAttempt(r.Task)
+	for state.IsStandby(prev) { // it has never run, as when its move was canceled
+		prev = p.previousAttempt(prev)
+	}
 	return prev.GetNodeId() == r.Pin && !state.Live(prev) && prev.Desired != api.TaskDesired_TASK_DESIRED_STOP
 }
 

@@ -31,7 +31,7 @@
 //	    drain drain_stop_first drain_keeps_min_available drain_nowhere_to_go
 //	    drain_in_a_rollout drain_waits_for_dependencies drain_keeps_max_surge TestMovesKeepAvailability
 //	    drain_stop drain_stop_without_volumes drain_stop_in_a_rollout stop_first_after_a_waiting_successor
-//	    drain_stop_together
+//	    drain_stop_together drain_stop_after_a_move
 //	global: new nodes, removed nodes, constraints:
 //	    global global_with_constraint global_follows_nodes
 //	roles: dependents wait for one, and updates and rollbacks take its holder last:
