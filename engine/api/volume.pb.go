@@ -63,10 +63,12 @@ type Volume struct {
 	// VolumeSpec.formerly, in the first rows of a volume until they exist. The agent looks for these first.
 	Formerly []string `protobuf:"bytes,24,rep,name=formerly,proto3" json:"formerly,omitempty"`
 	// The one of those Docker volumes that this copy is. It is unowned or adopted, and orch never deletes it.
-	Former        string           `protobuf:"bytes,25,opt,name=former,proto3" json:"former,omitempty"`
-	OptionsHash   string           `protobuf:"bytes,26,opt,name=options_hash,json=optionsHash,proto3" json:"options_hash,omitempty"` // as in HostVolume
-	Trash         *VolumeTrash     `protobuf:"bytes,19,opt,name=trash,proto3" json:"trash,omitempty"`                                // unset: it is not in the trash
-	Operation     *VolumeOperation `protobuf:"bytes,20,opt,name=operation,proto3" json:"operation,omitempty"`                        // the newest one, in progress or ended
+	Former      string           `protobuf:"bytes,25,opt,name=former,proto3" json:"former,omitempty"`
+	OptionsHash string           `protobuf:"bytes,26,opt,name=options_hash,json=optionsHash,proto3" json:"options_hash,omitempty"` // as in HostVolume
+	Trash       *VolumeTrash     `protobuf:"bytes,19,opt,name=trash,proto3" json:"trash,omitempty"`                                // unset: it is not in the trash
+	Operation   *VolumeOperation `protobuf:"bytes,20,opt,name=operation,proto3" json:"operation,omitempty"`                        // the newest one, in progress or ended
+	// Unset: no operation has replaced its data, or the last one did so before command set 14.
+	Origin        *VolumeOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +292,67 @@ func (x *Volume) GetOperation() *VolumeOperation {
 	return nil
 }
 
+func (x *Volume) GetOrigin() *VolumeOrigin {
+	if x != nil {
+		return x.Origin
+	}
+	return nil
+}
+
+// VolumeOrigin records the last import, restore or recovery that replaced a copy's data. A move keeps it.
+type VolumeOrigin struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Generation uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // that the operation filled
+	// As in the Backup that was restored; unset: the data came from an archive, or from another volume's backup.
+	TakenAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeOrigin) Reset() {
+	*x = VolumeOrigin{}
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeOrigin) ProtoMessage() {}
+
+func (x *VolumeOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeOrigin.ProtoReflect.Descriptor instead.
+func (*VolumeOrigin) Descriptor() ([]byte, []int) {
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *VolumeOrigin) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *VolumeOrigin) GetTakenAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.TakenAt
+	}
+	return nil
+}
+
 // VolumeNames has the names of a stack's renamed volumes. Each is still stored under its first name, which is in its
 // id. The row stays for as long as the stack, or any of its volumes and backups.
 type VolumeNames struct {
@@ -303,7 +366,7 @@ type VolumeNames struct {
 
 func (x *VolumeNames) Reset() {
 	*x = VolumeNames{}
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +378,7 @@ func (x *VolumeNames) String() string {
 func (*VolumeNames) ProtoMessage() {}
 
 func (x *VolumeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +391,7 @@ func (x *VolumeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
 func (*VolumeNames) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *VolumeNames) GetStack() string {
@@ -372,7 +435,7 @@ type VolumeTrash struct {
 
 func (x *VolumeTrash) Reset() {
 	*x = VolumeTrash{}
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +447,7 @@ func (x *VolumeTrash) String() string {
 func (*VolumeTrash) ProtoMessage() {}
 
 func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +460,7 @@ func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTrash.ProtoReflect.Descriptor instead.
 func (*VolumeTrash) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VolumeTrash) GetAt() *timestamppb.Timestamp {
@@ -482,7 +545,7 @@ type ReleaseSnapshot struct {
 
 func (x *ReleaseSnapshot) Reset() {
 	*x = ReleaseSnapshot{}
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -494,7 +557,7 @@ func (x *ReleaseSnapshot) String() string {
 func (*ReleaseSnapshot) ProtoMessage() {}
 
 func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -507,7 +570,7 @@ func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSnapshot.ProtoReflect.Descriptor instead.
 func (*ReleaseSnapshot) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseSnapshot) GetRelease() uint64 {
@@ -606,14 +669,16 @@ type VolumeOperation struct {
 	TakenAt    *timestamppb.Timestamp `protobuf:"bytes,28,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"` // restore, recover: as in this row's Backup
 	Forced     bool                   `protobuf:"varint,29,opt,name=forced,proto3" json:"forced,omitempty"`                 // move: it stops its tasks whatever min_available says
 	// restore: of a whole stack. Each row stays on its node, which is that row's source and target.
-	OfStack       bool `protobuf:"varint,30,opt,name=of_stack,json=ofStack,proto3" json:"of_stack,omitempty"`
+	OfStack bool `protobuf:"varint,30,opt,name=of_stack,json=ofStack,proto3" json:"of_stack,omitempty"`
+	// restore: this row has never had data, because this restore or a failed one created it; see state.IsUnfilled.
+	FillsNewRow   bool `protobuf:"varint,31,opt,name=fills_new_row,json=fillsNewRow,proto3" json:"fills_new_row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeOperation) Reset() {
 	*x = VolumeOperation{}
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +690,7 @@ func (x *VolumeOperation) String() string {
 func (*VolumeOperation) ProtoMessage() {}
 
 func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +703,7 @@ func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperation.ProtoReflect.Descriptor instead.
 func (*VolumeOperation) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeOperation) GetId() string {
@@ -851,6 +916,13 @@ func (x *VolumeOperation) GetOfStack() bool {
 	return false
 }
 
+func (x *VolumeOperation) GetFillsNewRow() bool {
+	if x != nil {
+		return x.FillsNewRow
+	}
+	return false
+}
+
 // VolumeWork is the result or the progress of what the target of an operation does for one row in one step.
 type VolumeWork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -872,7 +944,7 @@ type VolumeWork struct {
 
 func (x *VolumeWork) Reset() {
 	*x = VolumeWork{}
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +956,7 @@ func (x *VolumeWork) String() string {
 func (*VolumeWork) ProtoMessage() {}
 
 func (x *VolumeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +969,7 @@ func (x *VolumeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeWork.ProtoReflect.Descriptor instead.
 func (*VolumeWork) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeWork) GetKey() string {
@@ -998,7 +1070,7 @@ type ChangeVolumes struct {
 
 func (x *ChangeVolumes) Reset() {
 	*x = ChangeVolumes{}
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1082,7 @@ func (x *ChangeVolumes) String() string {
 func (*ChangeVolumes) ProtoMessage() {}
 
 func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1095,7 @@ func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumes.ProtoReflect.Descriptor instead.
 func (*ChangeVolumes) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChangeVolumes) GetPut() []*Volume {
@@ -1065,7 +1137,7 @@ type FirstReport struct {
 
 func (x *FirstReport) Reset() {
 	*x = FirstReport{}
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1149,7 @@ func (x *FirstReport) String() string {
 func (*FirstReport) ProtoMessage() {}
 
 func (x *FirstReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1162,7 @@ func (x *FirstReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstReport.ProtoReflect.Descriptor instead.
 func (*FirstReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FirstReport) GetNodeId() string {
@@ -1111,7 +1183,7 @@ var File_engine_api_volume_proto protoreflect.FileDescriptor
 
 const file_engine_api_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\xd7\a\n" +
+	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\x90\b\n" +
 	"\x06Volume\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12\x1a\n" +
@@ -1143,7 +1215,13 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\x06former\x18\x19 \x01(\tB\x04\x88\xb5\x18\vR\x06former\x12/\n" +
 	"\foptions_hash\x18\x1a \x01(\tB\f\x88\xb5\x18\f\x90\xb5\x18\x01\x98\xb5\x18\x01R\voptionsHash\x120\n" +
 	"\x05trash\x18\x13 \x01(\v2\x14.orch.v1.VolumeTrashB\x04\x88\xb5\x18\vR\x05trash\x12<\n" +
-	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\"\xa3\x02\n" +
+	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\x127\n" +
+	"\x06origin\x18\x1c \x01(\v2\x15.orch.v1.VolumeOriginB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06origin\"y\n" +
+	"\fVolumeOrigin\x12(\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04B\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
+	"generation\x12?\n" +
+	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\atakenAt\"\xa3\x02\n" +
 	"\vVolumeNames\x12\x1a\n" +
 	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x05stack\x12A\n" +
 	"\aaliases\x18\x02 \x03(\v2!.orch.v1.VolumeNames.AliasesEntryB\x04\x88\xb5\x18\fR\aaliases\x12>\n" +
@@ -1173,7 +1251,8 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\tserved_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bservedAt\x12!\n" +
 	"\tserved_by\x18\a \x01(\tB\x04\x88\xb5\x18\vR\bservedBy\x12#\n" +
 	"\n" +
-	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\xdb\t\n" +
+	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\x8d\n" +
+	"\n" +
 	"\x0fVolumeOperation\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x18\n" +
 	"\x04kind\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04kind\x12\x18\n" +
@@ -1210,7 +1289,8 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\x03run\x18\x1b \x01(\tB\x04\x88\xb5\x18\vR\x03run\x12;\n" +
 	"\btaken_at\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\atakenAt\x12\x1c\n" +
 	"\x06forced\x18\x1d \x01(\bB\x04\x88\xb5\x18\fR\x06forced\x12\x1f\n" +
-	"\bof_stack\x18\x1e \x01(\bB\x04\x88\xb5\x18\rR\aofStack\"\xe9\x02\n" +
+	"\bof_stack\x18\x1e \x01(\bB\x04\x88\xb5\x18\rR\aofStack\x120\n" +
+	"\rfills_new_row\x18\x1f \x01(\bB\f\x88\xb5\x18\x0e\x90\xb5\x18\x01\x98\xb5\x18\x01R\vfillsNewRow\"\xe9\x02\n" +
 	"\n" +
 	"VolumeWork\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03key\x12\"\n" +
@@ -1247,57 +1327,60 @@ func file_engine_api_volume_proto_rawDescGZIP() []byte {
 	return file_engine_api_volume_proto_rawDescData
 }
 
-var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_engine_api_volume_proto_goTypes = []any{
 	(*Volume)(nil),                // 0: orch.v1.Volume
-	(*VolumeNames)(nil),           // 1: orch.v1.VolumeNames
-	(*VolumeTrash)(nil),           // 2: orch.v1.VolumeTrash
-	(*ReleaseSnapshot)(nil),       // 3: orch.v1.ReleaseSnapshot
-	(*VolumeOperation)(nil),       // 4: orch.v1.VolumeOperation
-	(*VolumeWork)(nil),            // 5: orch.v1.VolumeWork
-	(*ChangeVolumes)(nil),         // 6: orch.v1.ChangeVolumes
-	(*FirstReport)(nil),           // 7: orch.v1.FirstReport
-	nil,                           // 8: orch.v1.VolumeNames.AliasesEntry
-	nil,                           // 9: orch.v1.VolumeNames.NewestEntry
-	(*timestamppb.Timestamp)(nil), // 10: google.protobuf.Timestamp
-	(*Phrase)(nil),                // 11: orch.v1.Phrase
-	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
-	(*Wait)(nil),                  // 13: orch.v1.Wait
+	(*VolumeOrigin)(nil),          // 1: orch.v1.VolumeOrigin
+	(*VolumeNames)(nil),           // 2: orch.v1.VolumeNames
+	(*VolumeTrash)(nil),           // 3: orch.v1.VolumeTrash
+	(*ReleaseSnapshot)(nil),       // 4: orch.v1.ReleaseSnapshot
+	(*VolumeOperation)(nil),       // 5: orch.v1.VolumeOperation
+	(*VolumeWork)(nil),            // 6: orch.v1.VolumeWork
+	(*ChangeVolumes)(nil),         // 7: orch.v1.ChangeVolumes
+	(*FirstReport)(nil),           // 8: orch.v1.FirstReport
+	nil,                           // 9: orch.v1.VolumeNames.AliasesEntry
+	nil,                           // 10: orch.v1.VolumeNames.NewestEntry
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
+	(*Phrase)(nil),                // 12: orch.v1.Phrase
+	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
+	(*Wait)(nil),                  // 14: orch.v1.Wait
 }
 var file_engine_api_volume_proto_depIdxs = []int32{
-	10, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
-	10, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
-	2,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
-	4,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
-	8,  // 4: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
-	9,  // 5: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
-	10, // 6: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	10, // 7: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	11, // 8: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	3,  // 9: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	10, // 10: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	10, // 11: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	10, // 12: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	12, // 13: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	10, // 14: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	10, // 15: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	13, // 16: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	5,  // 17: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	5,  // 18: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	11, // 19: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	10, // 20: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	12, // 21: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	10, // 22: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	10, // 23: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	12, // 24: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 25: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 26: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	7,  // 27: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	11, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
+	11, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
+	3,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
+	5,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
+	1,  // 4: orch.v1.Volume.origin:type_name -> orch.v1.VolumeOrigin
+	11, // 5: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
+	9,  // 6: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	10, // 7: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	11, // 8: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	11, // 9: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	12, // 10: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	4,  // 11: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	11, // 12: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	11, // 13: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	11, // 14: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	13, // 15: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	11, // 16: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	11, // 17: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	14, // 18: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	6,  // 19: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	6,  // 20: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	12, // 21: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	11, // 22: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	13, // 23: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	11, // 24: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	11, // 25: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	13, // 26: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 27: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 28: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	8,  // 29: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }
@@ -1313,7 +1396,7 @@ func file_engine_api_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_volume_proto_rawDesc), len(file_engine_api_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
