@@ -76,6 +76,10 @@ func candidateRows(v state.View, r *api.RestoreVolumeRequest, named namedRows, a
 	if named.backup != nil {
 		return filter(all, func(row *api.Volume) bool { return isOfRow(v, named.backup, row) })
 	}
+	// A failed restore is retried from that copy's own backups, even if its row isn't in use, as it lists no slot yet.
+	if row := v.CopyOn(r.Volume, named.node.GetId()); isRetryFor(v, r, row) {
+		return []*api.Volume{row}
+	}
 	if len(all) <= 1 {
 		return all
 	}
@@ -96,6 +100,11 @@ func candidateRows(v state.View, r *api.RestoreVolumeRequest, named namedRows, a
 		return all[:1] // operation.Recover refuses it, and says that it isn't lost
 	}
 	return lost
+}
+
+// isRetryFor reports whether a request can give an unfilled row one of its own backups. row may be nil.
+func isRetryFor(v state.View, r *api.RestoreVolumeRequest, row *api.Volume) bool {
+	return !r.Recover && r.As == "" && state.IsUnfilled(row) && len(backupsOfRow(v, row)) > 0
 }
 
 // belongsToNode reports whether a row is a node's copy. The copy of a global service also belongs to a new host that

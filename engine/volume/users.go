@@ -53,8 +53,10 @@ func InUse(id, node string, slots []string) error {
 
 // Users returns the slots that use a row. View.VolumeUsers only considers the slots that the row lists. This also reads
 // the tasks on the row's node, to find the users of a volume that isn't pinned.
-func Users(v state.View, row *api.Volume) []string {
-	users := v.VolumeUsers(row)
+func Users(v state.View, row *api.Volume) (users []string) {
+	if !state.IsUnfilled(row) { // a slot only waits for such a row, and removing the row lets it start empty
+		users = v.VolumeUsers(row)
+	}
 	for _, t := range v.TasksOn(row.NodeId) {
 		if row.InTrash() || !state.Live(t) || v.Service(t.ServiceId).GetStack() != row.Stack() {
 			continue

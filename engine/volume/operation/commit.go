@@ -33,7 +33,8 @@ func (r *runner) commit() {
 
 // trashOldData keeps the generation that a row has had until the commit in the trash.
 func (r *runner) trashOldData(row *api.Volume) {
-	mayExist := row.Exists || len(row.Slots) > 0 // the report that a task has created it may still be on its way
+	// The report that a slot's task has created it may still be on its way. But no task starts on a restore's new row.
+	mayExist := row.Exists || (len(row.Slots) > 0 && !row.Operation.FillsNewRow)
 	if row.Kind != api.VolumeManaged || !mayExist {
 		return
 	}

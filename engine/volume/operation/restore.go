@@ -178,6 +178,8 @@ func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []
 		op.RunSubject = b.Subject
 		op.Run = fmt.Sprintf("%s-%d", op.Id, i+1)
 		op.TakenAt = b.TakenAt
+		stored := v.Volume(row.Key())
+		op.FillsNewRow = stored == nil || state.IsUnfilled(stored)
 		started.Runs = append(started.Runs, newRestoreRun(v, row, b))
 	}
 	return started
