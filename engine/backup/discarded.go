@@ -8,7 +8,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // A volume's newest backup may have data that an operator has since replaced, by a restore or from the trash.
@@ -36,50 +35,19 @@ func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
 
 // isUndoneByRestore reports whether a restore has taken a row back to one of its backups from before b. For
 // example, an operator restores Monday's backup because Tuesday's data is bad. If the node is then lost, a recovery
-// must not bring Tuesday's back. op.RunSubject and op.TakenAt are the volume and the time of the restored backup.
+// must not bring Tuesday's back.
 func isUndoneByRestore(v state.View, b *api.Backup, row *api.Volume) bool {
-	if restore := earlierRestore(v, row); restore != nil {
-		return b.Generation < restore.Generation && takenAt(b).After(takenAt(restore.Backup))
+	if row.Origin == nil {
+		return legacyIsUndoneByRestore(v, b, row)
 	}
-	op := row.Operation
-	if op.GetKind() != api.OperationRestore || op.RunSubject != row.Id || !op.Committed() {
-		return false
-	}
-	// A backup of the present generation was made after the restore, so it stays valid.
-	return b.Generation != row.Generation && takenAt(b).After(op.TakenAt.AsTime())
+	wentBackTo := row.Origin.TakenAt // nil: the data isn't from one of its own backups
+	return wentBackTo != nil && takenAt(b).After(wentBackTo.AsTime()) && !isSinceOrigin(b, row)
 }
 
-// earlierRestore returns the run that restored a row's data before the row's last operation, or nil. A row only records
-// that last operation, so a move or a backup that stops tasks would otherwise hide the restore.
-func earlierRestore(v state.View, row *api.Volume) *api.BackupRun {
-	op := row.Operation
-	if op == nil {
-		return nil
-	}
-	hasMadeGeneration := op.Generation == row.Generation && op.Kind != api.OperationBackup
-	if hasMadeGeneration && op.Kind != api.OperationMove {
-		return nil // the data comes from that operation itself, such as an import
-	}
-	restore := first(v.BackupRunsOf(row.Id), func(run *api.BackupRun) bool {
-		return run.Kind == api.RunRestore && run.VolumeKey == row.Key() && run.Outcome == api.OutcomeSucceeded
-	})
-	if restore == nil || restore.EndedAt.AsTime().Before(row.CreatedAt.AsTime()) { // of a removed volume with that key
-		return nil
-	}
-	if hasMadeGeneration && wasMoved(v, row.Id, restore.Generation) {
-		return restore
-	}
-	if !hasMadeGeneration && restore.Generation == row.Generation { // as after a move that has failed
-		return restore
-	}
-	return nil
-}
-
-// wasMoved reports whether a move has copied a generation of a volume, which it then leaves in the trash.
-func wasMoved(v state.View, volume string, generation uint64) bool {
-	return slices.ContainsFunc(v.Copies(volume), func(old *api.Volume) bool {
-		return old.Generation == generation && old.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
-	})
+// isSinceOrigin reports whether a backup was made after a row got its present data. If a restore has filled generation
+// 2, and a move has made that 3, the backups of both generations were.
+func isSinceOrigin(b *api.Backup, row *api.Volume) bool {
+	return row.Origin.Generation <= b.Generation && b.Generation <= row.Generation
 }
 
 // withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
@@ -124,22 +92,11 @@ func originOfData(v state.View, row *api.Volume, backups []*api.Backup) *api.Bac
 	if row == nil {
 		return nil
 	}
-	op := row.Operation
-	restore := earlierRestore(v, row)
+	if row.Origin == nil {
+		return legacyOriginOfData(v, row, backups)
+	}
 	return first(backups, func(b *api.Backup) bool {
-		switch {
-		case b.Generation == row.Generation:
-			return true
-		case restore != nil:
-			// A restore has filled generation 2, and a move has made that 3. The origin is a backup of generation 2,
-			// or else the one that was restored.
-			isSinceRestore := restore.Generation <= b.Generation && b.Generation < row.Generation
-			return isSinceRestore || b.Id == restore.Backup.GetId()
-		case op.GetGeneration() != row.Generation:
-			return false // the data doesn't come from the row's last operation
-		case op.GetKind() == api.OperationMove:
-			return true // it has changed the generation, but not the data
-		}
-		return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
+		wasRestored := proto.Equal(b.TakenAt, row.Origin.TakenAt)
+		return wasRestored || isSinceOrigin(b, row)
 	})
 }

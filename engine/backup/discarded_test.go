@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -124,4 +125,36 @@ func TestAnUnfinishedMoveDoesNotHideARestore(t *testing.T) {
 	w.pass(5 * time.Minute)
 	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: uploads, Recover: true})
 	require.Equal(t, first[uploads].Id, chosen[uploads].Id)
+}
+
+func TestARestoreIsRememberedAfterAMove(t *testing.T) {
+	for name, next := range map[string]func(world){
+		"and a cancelled one": func(w world) {
+			w.must(w.Move(simulate.Move{Volume: uploads, To: "a"}))
+			w.must(w.Cancel(uploads))
+		},
+		"and a purge": func(w world) {
+			w.must(w.Act(volume.Purge, &api.VolumeRequest{Volume: uploads, Generation: new(uint64(1))}))
+		},
+		"by a release without origins": func(w world) {
+			for _, row := range w.view().Volumes() {
+				row = proto.CloneOf(row)
+				row.Origin = nil
+				_, err := w.Propose(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{row}}))
+				w.must(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, first, _ := withOldData(t)
+			w.must(w.NodeUp(&api.Node{Id: "c"}))
+			w.must(w.Move(simulate.Move{Volume: uploads, To: "c"}))
+			w.pass(5 * time.Minute)
+			next(w)
+			w.pass(time.Minute)
+			w.must(w.NodeDown("c"))
+			chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: uploads, Recover: true})
+			require.Equal(t, first[uploads].Id, chosen[uploads].Id)
+		})
+	}
 }

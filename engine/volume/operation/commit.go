@@ -26,6 +26,7 @@ func (r *runner) commit() {
 		for _, row := range r.editRows() {
 			r.trashOldData(row) // first, while the row still describes the old copy
 			r.switchToNewData(row)
+			r.recordOrigin(row)
 		}
 	}
 	r.startSuccessors()
@@ -75,6 +76,22 @@ func (r *runner) switchToNewData(row *api.Volume) {
 	row.Adopted = false
 	row.Former = ""
 	row.Formerly = nil
+}
+
+// recordsOrigins is the command set since which rows have an origin. An older leader would replace a row's data, and
+// leave its origin as it was.
+const recordsOrigins = 14
+
+// recordOrigin notes where a row's new data comes from, which has to outlast the row's next operation.
+func (r *runner) recordOrigin(row *api.Volume) {
+	if r.isMove() || r.view.Cluster().GetVersion() < recordsOrigins {
+		return
+	}
+	op := row.Operation
+	row.Origin = &api.VolumeOrigin{Generation: op.Generation}
+	if op.RunSubject == row.Id { // it has restored a backup of this volume
+		row.Origin.TakenAt = op.TakenAt
+	}
 }
 
 // startSuccessors releases the held tasks in the entry of the commit. Without any, that ends the operation.
