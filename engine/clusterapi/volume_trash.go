@@ -19,7 +19,11 @@ import (
 func (s *Server) UndeleteVolume(
 	ctx context.Context, r *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return respond(s.commitDecision(ctx, r.Msg, volume.Undelete))
+	out, err := s.commitDecision(ctx, r.Msg, volume.Undelete)
+	if err == nil {
+		out.Warning = volume.UndeleteWarning(s.Store.View(), out.Volumes)
+	}
+	return respond(out, err)
 }
 
 // PurgeVolume deletes a volume in the trash for good.

@@ -150,6 +150,35 @@ func TestRequestsAboutVolumes(t *testing.T) {
 	}
 }
 
+func TestUndeleteWarnsOfANodeThatItsServiceCannotUse(t *testing.T) {
+	d := newDiskDesk(t, simulate.New(), map[string]uint32{"a": state.CommandSet})
+	settle := func(err error) {
+		require.NoError(t, err)
+		require.NoError(t, d.world.Advance(5*time.Minute))
+	}
+	warning := func(r *api.VolumeRequest) string {
+		out, err := d.UndeleteVolume(d.Context(), connect.NewRequest(r))
+		settle(err)
+		return out.Msg.Warning
+	}
+	dryRun := &api.VolumeRequest{Volume: "s/data", DryRun: true}
+	settle(d.world.NodeUp(&api.Node{Id: "b"}))
+	settle(d.world.Move(simulate.Move{Volume: "s/data", To: "b"}))
+	require.Empty(t, warning(dryRun))
+
+	d.stack = proto.CloneOf(d.stack)
+	d.stack.Services[0].Placement = &api.Placement{Constraints: []string{"node.name == b"}}
+	_, err := d.world.Apply(d.stack, "run")
+	settle(err)
+	const want = `service "s/db" can't run on node "a", because it needs "node.name == b": it will wait until you ` +
+		"change that, or move the data with `orch volume move s/data --node a`"
+	require.Equal(t, want, warning(dryRun))
+	require.Equal(t, want, warning(&api.VolumeRequest{Volume: "s/data"}))
+	require.Zero(t, d.world.Serving("s/db"))
+	settle(d.world.Move(simulate.Move{Volume: "s/data", From: "a"}))
+	require.Equal(t, 1, d.world.Serving("s/db"))
+}
+
 func TestANodeWithDataIsNotRemoved(t *testing.T) {
 	d := newDiskDesk(t, simulate.New(), map[string]uint32{"a": state.CommandSet})
 	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"),

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,7 +24,7 @@ func (c choice) checkSlotsCanFollow(h handover, adopted *api.Volume) error {
 		if svc.Spec.Mode == api.ModeGlobal || !canRunOn(c.view, svc, h.from) {
 			continue // its slots don't change their nodes, or have nothing to lose
 		}
-		if err := c.checkFit(svc, adopted); err != nil {
+		if err := cmp.Or(checkFit(c.view, svc, adopted), c.checkNodeIsActive(adopted)); err != nil {
 			return refuse(state.InUse, "cannot adopt volume %q on node %q, because that would leave service %q "+
 				`without a node: %v; change that first, or set copies = "per_node" in its playbook to keep a copy `+
 				"on each node", adopted.Id, adopted.NodeName, id, err)
@@ -37,31 +38,40 @@ func canRunOn(v state.View, svc *api.Service, row *api.Volume) bool {
 	if isUnusable(v, row) || !spec.Fits(svc.Spec, v.Node(row.NodeId)) {
 		return false
 	}
+	return isMountedBy(v, row, svc)
+}
+
+func isMountedBy(v state.View, row *api.Volume, svc *api.Service) bool {
 	return slices.ContainsFunc(v.Mounters(row), func(s *api.ServiceSpec) bool { return s.Name == svc.Name })
 }
 
-// checkFit returns why a service can't run on the node of an adopted copy, or nil.
-func (c choice) checkFit(svc *api.Service, adopted *api.Volume) error {
+// checkNodeIsActive returns an error if a merge with --only goes to a node that takes no tasks. Other adoptions may
+// come before their node is activated, such as the way back from a failed drain.
+func (c choice) checkNodeIsActive(adopted *api.Volume) error {
 	node := c.view.Node(adopted.NodeId)
-	if constraint := spec.FailedConstraint(svc.Spec, node); constraint != "" {
-		return fmt.Errorf("it needs %q", constraint)
-	}
-	// Only a merge with --only needs an active node. Other adoptions may come before their node is activated, such as
-	// the way back from a failed drain.
 	if c.replacesAll && (node.Status != api.NodeUp || node.Availability != api.NodeActive) {
 		return errors.New("that node is down, drained or paused")
 	}
-	// All slots of the adopted copy will run on its node, so they must fit there together.
+	return nil
+}
+
+// checkFit returns why a service can't run on the node of a chosen copy, or nil.
+func checkFit(v state.View, svc *api.Service, chosen *api.Volume) error {
+	node := v.Node(chosen.NodeId)
+	if constraint := spec.FailedConstraint(svc.Spec, node); constraint != "" {
+		return fmt.Errorf("it needs %q", constraint)
+	}
+	// All slots of the chosen copy will run on its node, so they must fit there together.
 	needsPorts := place.Slots(svc.Spec) > 0 // not while it is scaled to zero
 	replicas := 0
-	for _, id := range adopted.Slots {
-		slot := c.view.Slot(id)
+	for _, id := range chosen.Slots {
+		slot := v.Slot(id)
 		if !state.IsRegular(slot) {
 			continue
 		}
 		if slot.ServiceId == svc.Id {
 			replicas++
-		} else if needsPorts && hasSamePort(svc.Spec, c.view.Service(slot.ServiceId).GetSpec()) {
+		} else if needsPorts && hasSamePort(svc.Spec, v.Service(slot.ServiceId).GetSpec()) {
 			return fmt.Errorf("it needs the same port of its node as %q", slot.ServiceId)
 		}
 	}

@@ -1,7 +1,9 @@
 package volume
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"orch/engine/api"
@@ -38,6 +40,32 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 		}
 	}
 	return c.change(), nil
+}
+
+// UndeleteWarning says which services can't run where an undelete puts their data, and what to do about it, or returns
+// "". changed has the rows as they are after the undelete.
+func UndeleteWarning(v state.View, changed []*api.Volume) string {
+	var warnings []string
+	isNamed := map[string]bool{} // a service's volumes move together, so one warning covers them
+	for _, row := range filter(changed, isLive) {
+		if v.Node(row.NodeId) == nil {
+			continue // the wait of its tasks says that the node was removed
+		}
+		for _, id := range servicesOf(v, row.Slots) {
+			svc := v.Service(id)
+			followsRow := svc.Spec.Mode != api.ModeGlobal && isMountedBy(v, row, svc)
+			if !followsRow || isNamed[id] {
+				continue
+			}
+			if err := checkFit(v, svc, row); err != nil {
+				isNamed[id] = true
+				warnings = append(warnings, fmt.Sprintf("service %q can't run on node %q, because %v: it will wait "+
+					"until you change that, or move the data with `orch volume move %s --node %[2]s`",
+					id, row.NodeName, err, row.Id))
+			}
+		}
+	}
+	return strings.Join(warnings, "; ")
 }
 
 // findUndeletable returns the rows that a request to undelete means. It names either a volume or a whole stack.

@@ -85,6 +85,9 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 	if len(rows) > 1 {
 		style, p.Text = danger, append(p.Text, "They no longer see what was written since that copy was replaced.")
 	}
+	if r.Warning != "" {
+		p.Warnings = []string{asSentence(r.Warning)}
+	}
 	p.Buttons = []button{{
 		Label: "Undelete", Style: style, Action: "undelete-volume",
 		Fields: map[string]string{
@@ -92,7 +95,8 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 			"plan": undeleteDigest(r),
 		},
 		Ask: &question{
-			Title: fmt.Sprintf("Undelete %s on %s?", f.Get("volume"), f.Get("node")), Text: p.Text, Confirm: "Undelete",
+			Title: fmt.Sprintf("Undelete %s on %s?", f.Get("volume"), f.Get("node")),
+			Text:  slices.Concat(p.Text, p.Warnings), Confirm: "Undelete",
 		},
 	}}
 	return p

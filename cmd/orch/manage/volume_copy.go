@@ -44,8 +44,10 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 		if request.Volume = args[0]; cmd.Flags().Changed("generation") {
 			request.Generation = &generation
 		}
+		var shownWarning string
 		if !yes {
-			if err := c.confirm(cmd, client, request); err != nil {
+			var err error
+			if shownWarning, err = c.confirm(cmd, client, request); err != nil {
 				return err
 			}
 		}
@@ -65,6 +67,9 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 		if len(r.Msg.Volumes)+len(r.Msg.Forgotten) == 0 {
 			fmt.Fprintln(cmd.OutOrStdout(), "Nothing had to be changed.")
 		}
+		if r.Msg.Warning != shownWarning {
+			fmt.Fprint(cmd.ErrOrStderr(), warningLine(r.Msg.Warning))
+		}
 		return nil
 	})
 	cmd.Flags().StringVar(&request.Node, "node", "", "the copy on this `node`, if there are several")
@@ -79,16 +84,19 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-func (c copyChange) confirm(cmd *cobra.Command, client clients.Cluster, request *api.VolumeRequest) error {
+// confirm asks about the result of a dry run, if anything is at stake. It returns the warning in its question, or "".
+func (c copyChange) confirm(
+	cmd *cobra.Command, client clients.Cluster, request *api.VolumeRequest,
+) (shownWarning string, err error) {
 	dryRun := proto.CloneOf(request)
 	dryRun.DryRun = true
 	r, err := c.method(client, cmd.Context(), connect.NewRequest(dryRun))
 	if err != nil {
-		return err
+		return "", err
 	}
 	rows := slices.Concat(r.Msg.Volumes, r.Msg.Forgotten)
 	if len(rows) == 0 {
-		return nil
+		return "", nil
 	}
 	var known []*api.VolumeStatus
 	for _, trash := range []bool{false, true} {
@@ -97,23 +105,31 @@ func (c copyChange) confirm(cmd *cobra.Command, client clients.Cluster, request 
 		if err == nil {
 			known = append(known, r.Volumes...)
 		} else if connect.CodeOf(err) != connect.CodeNotFound {
-			return err
+			return "", err
 		}
 	}
 	if question := c.question(rows, func(row *api.Volume) string { return describeCopy(row, known) }); question != "" {
-		if err := cli.Confirm(cmd, false, question); err != nil {
-			return err
+		shownWarning = r.Msg.Warning
+		if err := cli.Confirm(cmd, false, warningLine(shownWarning)+question); err != nil {
+			return "", err
 		}
 	}
 	// The question may have been open for long, and the same request may mean other copies by now.
 	if r, err = c.method(client, cmd.Context(), connect.NewRequest(dryRun)); err != nil {
-		return err
+		return "", err
 	}
 	if !slices.EqualFunc(rows, slices.Concat(r.Msg.Volumes, r.Msg.Forgotten), isSameCopy) {
-		return fmt.Errorf("the copies of volume %q have changed meanwhile, so nothing was done: run the command again",
-			request.Volume)
+		return "", fmt.Errorf("the copies of volume %q have changed meanwhile, so nothing was done: run the "+
+			"command again", request.Volume)
 	}
-	return nil
+	return shownWarning, nil
+}
+
+func warningLine(warning string) string {
+	if warning == "" {
+		return ""
+	}
+	return "Warning: " + warning + ".\n"
 }
 
 func isSameCopy(a, b *api.Volume) bool {

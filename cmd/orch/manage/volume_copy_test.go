@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -15,13 +16,14 @@ import (
 // oneCopy is a cluster in which every request means the same row.
 type oneCopy struct {
 	clients.Cluster
-	row *api.Volume
+	row     *api.Volume
+	warning string
 }
 
 func (c *oneCopy) PurgeVolume(
 	context.Context, *connect.Request[api.VolumeRequest],
 ) (*connect.Response[api.VolumeResponse], error) {
-	return connect.NewResponse(&api.VolumeResponse{Volumes: []*api.Volume{c.row}}), nil
+	return connect.NewResponse(&api.VolumeResponse{Volumes: []*api.Volume{c.row}, Warning: c.warning}), nil
 }
 
 func (*oneCopy) ListVolumes(
@@ -41,7 +43,19 @@ func TestAnAnswerOnlyCountsForTheCopiesInTheQuestion(t *testing.T) {
 				return ""
 			},
 		}
-		err := change.confirm(cmd, cluster, &api.VolumeRequest{Volume: "shop/data"})
+		_, err := change.confirm(cmd, cluster, &api.VolumeRequest{Volume: "shop/data"})
 		require.Equal(t, isSame, err == nil, err)
 	}
+}
+
+func TestTheQuestionAboutACopyHasTheWarning(t *testing.T) {
+	cmd := &cobra.Command{}
+	cmd.SetIn(strings.NewReader("")) // without a terminal, the error has the question
+	cluster := &oneCopy{row: &api.Volume{Id: "shop/data"}, warning: "db will wait"}
+	change := copyChange{
+		method:   clients.Cluster.PurgeVolume,
+		question: func([]*api.Volume, func(*api.Volume) string) string { return "Continue?" },
+	}
+	_, err := change.confirm(cmd, cluster, &api.VolumeRequest{Volume: "shop/data"})
+	require.ErrorContains(t, err, "Warning: db will wait.\nContinue?")
 }
