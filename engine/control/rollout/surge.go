@@ -25,7 +25,7 @@ func (s *step) groupOf(name string) []*api.Slot {
 	return filter(s.surgeSlots(), func(slot *api.Slot) bool { return slot.Group == name })
 }
 
-// resizeSurge brings a surge to its count: extra tasks of the new version, for which no other task has to stop.
+// resizeSurge brings a surge to its count: extra tasks of the new version, for which no serving task has to stop.
 // Existing ones stay. The op stays open until there are free slots for all.
 func (s *step) resizeSurge(op *api.Op) {
 	existing := s.groupOf(op.Group)
@@ -52,6 +52,7 @@ func (s *step) resizeSurge(op *api.Op) {
 		s.refuse(op, fmt.Sprintf("there are only %d nodes for it, not %d", len(keys)+len(existing), want))
 		return
 	}
+	s.cancelSupersededUpdates()
 	op.Slots = append(op.Slots, ids(existing)...)
 	for _, key := range keys {
 		slot := &api.Slot{

@@ -83,6 +83,8 @@
 //	    superseded_and_rolled_back
 //	a release takes over the rollouts that it still wants, and ends the others:
 //	    release_joins_a_rollout superseded_before_its_turn
+//	the stuck task of a superseded update makes room for a surge:
+//	    superseded_by_a_surge superseded_by_a_twin superseded_by_a_global_surge
 //	faults of a host (its runtime, disk, addresses) aren't failures of the version:
 //	    host_faults
 //	a task that its node can't observe isn't ready, and one that is known to run stays:
