@@ -36,13 +36,15 @@ func TestAnEngineRemovesItselfAndAnother(t *testing.T) {
 	f.voters("n1", "n1")
 }
 
-func TestADrainedEngineRemovesItself(t *testing.T) {
+// Once it is demoted, the host has no engine that could forward the removal.
+func TestADrainedEngineIsToldHowToFinishItsOwnRemoval(t *testing.T) {
 	f := newFleet(t)
 	f.three()
-	for _, name := range []string{"n3", "n1"} { // n1 has founded the cluster, and usually leads it
-		f.on(name, "node", "drain", name, "--wait")
-		e2e.Says(t, f.on(name, "node", "rm", name), "Removed node "+name+".")
-		f.left(name)
-	}
-	f.voters("n2", "n2")
+	f.on("n3", "node", "drain", "n3", "--wait")
+	out, _ := f.try("n3", "node", "rm", "n3")
+	e2e.Says(t, out, "demoted, but not removed", "through another engine")
+
+	f.on("n1", "node", "rm", "n3")
+	f.left("n3")
+	f.voters("n1", "n1", "n2")
 }

@@ -79,8 +79,6 @@ type Daemon struct {
 	engine    *engine.Engine
 	agent     *agent.Agent
 	announced *api.Membership // the one that trustChanged was last sent for
-
-	selfRemovalUntil time.Time // guarded by mu; see expectSelfRemoval
 }
 
 // Open locks the data folder and listens on its socket. The caller must call Run
@@ -106,7 +104,6 @@ func Open(cfg Config) (*Daemon, error) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewHostServiceHandler(host{d}, apiconnect.Uncompressed()))
-	mux.HandleFunc(apiconnect.ClusterServiceDeleteNodeProcedure, d.serveDeleteNode)
 	mux.HandleFunc("/", d.serveCluster)
 	d.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols)}
 	d.server.Protocols.SetHTTP1(true) // curl
@@ -165,18 +162,12 @@ func (d *Daemon) serveCluster(w http.ResponseWriter, r *http.Request) {
 	case reason != "":
 		err = connect.NewError(connect.CodeUnavailable, errors.New(reason))
 	case m != nil && m.Role != string(ca.Engine):
-		err = workerError(m)
+		err = connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
+			"this host is a worker of cluster %q: connect to one of its engines (%s), or use a context",
+			m.ClusterName, render.EngineNames(m.Engines)))
+		err.Meta().Set(api.ReasonHeader, api.ReasonWorker)
 	}
 	_ = connect.NewErrorWriter().Write(w, r, err) // fails only if the client has disconnected
-}
-
-// workerError refuses a request that needs an engine.
-func workerError(m *api.Membership) *connect.Error {
-	err := connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf(
-		"this host is a worker of cluster %q: connect to one of its engines (%s), or use a context",
-		m.GetClusterName(), render.EngineNames(m.GetEngines())))
-	err.Meta().Set(api.ReasonHeader, api.ReasonWorker)
-	return err
 }
 
 // setState sets the state and its reason, unless the host is leaving its cluster.

@@ -91,7 +91,6 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 			changed := d.roleChange()
 			if !d.hasRole(ca.Engine) && d.folder.Membership().GetRole() != string(ca.Engine) {
 				d.retire(within)
-				d.expectSelfRemoval()
 				stop(errDemoted)
 				return
 			}
