@@ -50,7 +50,7 @@ func (t *trial) repair(n *api.Node, r schedule.Request, scope repairScope) (step
 	}
 	// Some requests accept a paused or drained node, as when a service wakes where it fell asleep. The copy needn't be
 	// activated, as pinTo below accepts it anyway.
-	toleratesInactive := r.AcceptsInactive || r.FallbackNode == n.Id
+	toleratesInactive := (r.AcceptsInactive && r.Pin == n.Id) || r.FallbackNode == n.Id
 	if n.Availability != api.NodeActive && !toleratesInactive {
 		steps = append(steps, "run `orch node activate "+n.Name+"`")
 	}
