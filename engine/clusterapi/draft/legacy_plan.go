@@ -31,10 +31,10 @@ func (b *Builder) redraftForLegacyPlan(ctx context.Context, d *Draft, req *api.A
 		}
 	}
 	legacy, err = b.completePlaybook(ctx, legacy, req)
-	if err == nil && legacy.differsFromSavedPlan() {
-		return d, nil
+	if err != nil || legacy.differsFromSavedPlan() {
+		return d, nil // an error would be about a draft that the operator hasn't asked for
 	}
-	return legacy, err
+	return legacy, nil
 }
 
 // unusedPlannedImages returns what the saved plan has resolved the tags to that running services keep without a digest,
