@@ -38,7 +38,7 @@ func (w *writer) putNetworks(r *api.Release) error {
 		if err := w.checkNetwork(r.Stack, n); err != nil {
 			return err
 		}
-		if spec.IsDockerNetwork(n) && w.set >= switchesToExternal {
+		if spec.IsDockerNetwork(n) && w.set >= SwitchesToExternal {
 			w.switchToExternal(r.Stack, n.Name)
 		}
 		isOwn := !spec.IsInOtherStack(n.Name) && !n.External
@@ -53,8 +53,8 @@ func (w *writer) putNetworks(r *api.Release) error {
 	return nil
 }
 
-// switchesToExternal is the command set since which switchToExternal applies.
-const switchesToExternal = 14
+// SwitchesToExternal is the command set since which switchToExternal applies.
+const SwitchesToExternal = 14
 
 // switchToExternal deletes a stack's own network of a name that now means Docker's. Tasks join the own network as long
 // as it has a row. Versions only have the name, so all tasks have to switch at once, which takes a stopped stack.

@@ -14,6 +14,9 @@ import (
 // rollout. The warning goes by the state, so later plans repeat it until the tasks have switched.
 func networkSwitchWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	advice := fmt.Sprintf("To switch, run `orch stack stop %s`, and then deploy again.", stack.Name)
+	if hasEnginesThatCannotSwitch(v) {
+		advice += " Upgrade all engines first."
+	}
 	for _, n := range stack.Networks {
 		switch {
 		case spec.IsDockerNetwork(n) && staysOnOwnNetwork(v, stack, n.Name):
@@ -27,9 +30,16 @@ func networkSwitchWarnings(v state.View, stack *api.StackSpec) (all []string) {
 	return all
 }
 
+func hasEnginesThatCannotSwitch(v state.View) bool {
+	return v.Cluster().GetVersion() < state.SwitchesToExternal
+}
+
 // staysOnOwnNetwork reports whether services that ask for Docker's network get the stack's own one instead.
 func staysOnOwnNetwork(v state.View, stack *api.StackSpec, network string) bool {
-	if v.Network(state.NetworkID(stack.Name, network)) == nil || v.CanSwitchToExternal(stack.Name, network) {
+	if v.Network(state.NetworkID(stack.Name, network)) == nil {
+		return false
+	}
+	if !hasEnginesThatCannotSwitch(v) && v.CanSwitchToExternal(stack.Name, network) {
 		return false
 	}
 	joins := func(s *api.ServiceSpec) bool { return slices.Contains(s.Task.GetNetworks(), network) }
