@@ -670,7 +670,8 @@ type VolumeOperation struct {
 	Forced     bool                   `protobuf:"varint,29,opt,name=forced,proto3" json:"forced,omitempty"`                 // move: it stops its tasks whatever min_available says
 	// restore: of a whole stack. Each row stays on its node, which is that row's source and target.
 	OfStack bool `protobuf:"varint,30,opt,name=of_stack,json=ofStack,proto3" json:"of_stack,omitempty"`
-	// restore: this row has never had data, because this restore or a failed one created it; see state.IsUnfilled.
+	// restore, recover, import: this row has never had data, because this restore or a failed one created it; see
+	// state.IsUnfilled. Such an import keeps the run_subject of the failed restore.
 	FillsNewRow   bool `protobuf:"varint,31,opt,name=fills_new_row,json=fillsNewRow,proto3" json:"fills_new_row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

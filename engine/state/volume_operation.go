@@ -112,10 +112,10 @@ func isIntact(row *api.Volume) bool { return row.Exists && !row.Missing && !row.
 // has ended. No task starts on such a row, as it would be empty.
 func IsUnfilled(row *api.Volume) bool {
 	op := row.GetOperation()
-	if op.GetKind() != api.OperationRestore || op.Committed() || row.Exists {
+	if op == nil || op.Committed() || row.Exists {
 		return false
 	}
-	// A new row may be reserved for a slot. On any other row, a listed slot's task may have created the volume, and not
-	// reported that yet.
-	return op.FillsNewRow || len(row.Slots) == 0
+	// Without FillsNewRow, a listed slot's task may have created the volume, and not reported that yet.
+	restoresUnusedRow := op.Kind == api.OperationRestore && len(row.Slots) == 0
+	return op.FillsNewRow || restoresUnusedRow
 }

@@ -212,7 +212,7 @@
 //	    volume_restore volume_restore_chooses volume_recover volume_recover_of_a_global_service
 //	    TestRestoreSurvivesAnyFault TestRecoveryAndTheReturnOfItsNode TestRestoresKeepData
 //	no task starts on a new volume that a restore hasn't filled:
-//	    volume_restore_before_the_start volume_unfilled_beside_other_copies
+//	    volume_restore_before_the_start volume_unfilled_beside_other_copies volume_stays_unfilled
 //	a backup that stops its tasks leaves none of them stopped:
 //	    volume_stopped_for_a_backup TestStopForBackupSurvivesAnyFault
 //	    volume_backup_holds_a_global_task

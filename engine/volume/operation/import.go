@@ -53,10 +53,17 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 	if err := checkImport(v, g, target); err != nil {
 		return nil, cannot("import", r.Volume, err)
 	}
-	return begin(v, g, &api.VolumeOperation{
+	op := &api.VolumeOperation{
 		Id: r.ID, Kind: api.OperationImport, By: r.By, Source: row.NodeId, Target: target.Id,
 		Deadline: timestamppb.New(now.Add(receiveTimeout)),
-	}, now), nil
+	}
+	// The import replaces the record of a failed restore. If it fails too, tasks still must not start on the empty row,
+	// and their wait advises repeating that restore.
+	if state.IsUnfilled(row) {
+		op.FillsNewRow = true
+		op.RunSubject = row.Operation.RunSubject
+	}
+	return begin(v, g, op, now), nil
 }
 
 // hasData reports whether a row's node has its data, as far as the cluster knows.
