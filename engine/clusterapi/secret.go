@@ -74,7 +74,7 @@ func (s *Server) ListSecrets(
 	ctx context.Context, _ *connect.Request[api.ListSecretsRequest],
 ) (*connect.Response[api.ListSecretsResponse], error) {
 	v, out := s.Store.View(), &api.ListSecretsResponse{}
-	users := v.SecretUsers()
+	users := listedSecretUsers(v)
 	for _, sec := range v.Secrets() {
 		sec = proto.CloneOf(sec)
 		sec.Sealed = nil
@@ -86,6 +86,21 @@ func (s *Server) ListSecrets(
 	}
 	slices.SortStableFunc(out.Secrets, compareSecrets)
 	return connect.NewResponse(out), nil
+}
+
+// listedSecretUsers returns the ids of the services that use each value, by its digest. That includes services for
+// which an unfinished release needs a secret. During a rotation, a service only counts for the values that it has.
+func listedSecretUsers(v state.View) map[string][]string {
+	users, pending := v.SecretUsers(), v.PendingSecretUsers()
+	for _, sec := range v.Secrets() {
+		for _, id := range pending[sec.Digest] {
+			listsService := func(value *api.SecretValue) bool { return slices.Contains(users[value.Digest], id) }
+			if !slices.ContainsFunc(v.SecretValues(sec.Stack, sec.Name), listsService) {
+				users[sec.Digest] = append(users[sec.Digest], id)
+			}
+		}
+	}
+	return users
 }
 
 func compareSecrets(a, b *api.SecretValue) int {

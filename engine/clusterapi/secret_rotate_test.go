@@ -240,3 +240,37 @@ func TestRotateSecretOfARoute(t *testing.T) {
 		t.Errorf("the new value is used by %q", got)
 	}
 }
+
+func TestListSecretsOfUnfinishedReleases(t *testing.T) {
+	d := secretDesk{newDesk(t)}
+	d.create("value")
+	deploy := func(image string, secrets ...*api.FileRef) {
+		d.declare("missing", image)
+		svc := d.stack.Services[0]
+		svc.Update = &api.RolloutPolicy{Monitor: durationpb.New(time.Minute), Supersede: api.SupersedeQueue}
+		svc.Update.Order = api.OrderStopFirst
+		svc.Task.Secrets = secrets
+		for _, s := range secrets {
+			svc.Task.Env = map[string]string{"PW": api.SecretPlaceholder(s.Name, false)}
+			d.stack.Secrets = append(d.stack.Secrets, &api.SecretSpec{Name: s.Name, External: true})
+		}
+		d.apply(&api.ApplyRequest{})
+	}
+	usersAfter := func(wait time.Duration) []string {
+		require.NoError(t, d.world.Advance(wait))
+		list, err := d.ListSecrets(t.Context(), connect.NewRequest(&api.ListSecretsRequest{}))
+		require.NoError(t, err)
+		return list.Msg.Secrets[0].Services
+	}
+	deploy("app:1")
+	require.Empty(t, usersAfter(5*time.Minute))
+	deploy("app:2")
+	require.Empty(t, usersAfter(time.Second))
+	deploy("app:3", &api.FileRef{Name: "pw", ValueOnly: true})
+	require.Equal(t, []string{"s/app"}, usersAfter(time.Second), "queued")
+	require.Equal(t, []string{"s/app"}, usersAfter(90*time.Second), "rolling out")
+	require.Equal(t, []string{"s/app"}, usersAfter(5*time.Minute), "running")
+	deploy("app:4")
+	require.Equal(t, []string{"s/app"}, usersAfter(40*time.Second), "a rollback would need it")
+	require.Empty(t, usersAfter(5*time.Minute))
+}

@@ -78,8 +78,7 @@ func (v View) checkNoReleaseNeeds(name string) error {
 			continue
 		}
 		for _, r := range v.Releases(st.Name) {
-			canBeResumed := r.Outcome == api.OutcomePaused && r.Number == st.Release
-			if r.Outcome != "" && !canBeResumed {
+			if !mayContinue(st, r) {
 				continue
 			}
 			if r.Phase != api.PhaseRollback && needsClusterSecret(r.Spec, name) {
@@ -102,15 +101,25 @@ func (v View) serviceReturningToSecret(r *api.Release, name string) *api.Service
 		return slices.ContainsFunc(v.SecretValues(ownedByCluster, name), isNeeded)
 	}
 	for _, svc := range v.ServicesOf(r.Stack) {
-		target := svc.StableSpec
-		if rollout := v.Rollout(svc.RolloutId); rollout.GetRelease() == r.Number && rollout.From != nil {
-			target = rollout.From
-		}
-		if needsSecret(target) {
+		if needsSecret(v.specAfterUndoing(r, svc)) {
 			return svc
 		}
 	}
 	return nil
+}
+
+// mayContinue reports whether a release of a stack is queued, is in progress, or can be resumed.
+func mayContinue(st *api.Stack, r *api.Release) bool {
+	canBeResumed := r.Outcome == api.OutcomePaused && r.Number == st.Release
+	return r.Outcome == "" || canBeResumed
+}
+
+// specAfterUndoing returns the spec that a service gets if a release is rolled back, or nil.
+func (v View) specAfterUndoing(r *api.Release, svc *api.Service) *api.ServiceSpec {
+	if rollout := v.Rollout(svc.RolloutId); rollout.GetRelease() == r.Number && rollout.From != nil {
+		return rollout.From
+	}
+	return svc.StableSpec
 }
 
 func needsClusterSecret(stack *api.StackSpec, name string) bool {

@@ -99,6 +99,33 @@ func (v View) SecretUsers() map[string][]string {
 	return all
 }
 
+// PendingSecretUsers is like SecretUsers for the values that services get if unfinished releases continue or are rolled
+// back. Such a service may not exist yet, and may be listed more than once.
+func (v View) PendingSecretUsers() map[string][]string {
+	all := map[string][]string{}
+	add := func(stack string, s *api.ServiceSpec) {
+		for digest := range digestsInSpec(s) {
+			all[digest] = append(all[digest], spec.ServiceID(stack, s.Name))
+		}
+	}
+	for _, st := range v.Stacks() {
+		for _, r := range v.Releases(st.Name) {
+			if st.Removed || !mayContinue(st, r) {
+				continue
+			}
+			if r.Phase != api.PhaseRollback {
+				for _, s := range r.Spec.GetServices() {
+					add(st.Name, s)
+				}
+			}
+			for _, svc := range v.ServicesOf(st.Name) {
+				add(st.Name, v.specAfterUndoing(r, svc))
+			}
+		}
+	}
+	return all
+}
+
 // HasSecretUser reports whether a service of a stack is among the SecretUsers of any value of a secret. The secret's
 // owner is the stack itself, or "" for the cluster.
 func (v View) HasSecretUser(stack, owner, name string) bool {

@@ -124,7 +124,8 @@ func secretLs() *cobra.Command {
 	}
 	cmd.Long = `List secrets, without their values. VERSION identifies a value without revealing
 it. Earlier values are listed as long as a rollback may need them. STACK says
-whose value it is, and is empty for the cluster's.`
+whose value it is, and is empty for the cluster's. USED BY includes services
+that need the secret if an unfinished release continues or is rolled back.`
 	return clients.ListCommand(cmd, fetch, func(all []*api.SecretValue) *cli.Table {
 		t := &cli.Table{Header: []string{"NAME", "STACK", "VERSION", "AGE", "USED BY"}}
 		for _, s := range all {
