@@ -97,8 +97,8 @@ def canary(
 def blue_green(r, bake = "0s", promote = False, standby = "0s"):
     """Starts all new tasks beside the old ones, then switches all requests to them at once.
 
-    Until the switch, the new tasks receive no requests through published ports, but other
-    services on their networks reach both versions.
+    Until the switch, the new tasks receive no requests through published ports, unless no old
+    task is ready: then they receive all. Other services on their networks reach both versions.
 
     Args:
       r: the rollout; see `orch doc r`.

@@ -18,7 +18,7 @@ import (
 func StackState(s *api.StackStatus) (state, why string) {
 	for _, svc := range s.Services {
 		if !svc.Converged && svc.Reason != "" && why == "" {
-			why = svc.Name + ": " + svc.Reason
+			why = svc.Name + ": " + status.Why(svc, svc.Reason)
 		}
 	}
 	symptom := ""

@@ -88,7 +88,7 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
-		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: cmp.Or(status.OwnReason(st, svc), svc.Warning)}
+		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: status.Why(svc, status.OwnReason(st, svc))}
 		if svc.Reason == "" {
 			state.Note = cmp.Or(state.Note, svc.LastFailure)
 		}

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/orch/deploy"
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/spec"
 )
 
@@ -48,7 +48,7 @@ func serviceLs() *cobra.Command {
 				_, digest, _ := strings.Cut(s.Image, "@sha256:")
 				row := []string{
 					stack.Stack + "/" + s.Name, s.Mode, fmt.Sprintf("%d/%d", s.Ready, s.Want), s.State,
-					spec.ShortImage(s.Image), strings.Join(ports, " "), cmp.Or(s.Reason, s.Warning),
+					spec.ShortImage(s.Image), strings.Join(ports, " "), status.Why(s, s.Reason),
 					cli.ShortID(digest), s.Version, strconv.FormatUint(s.Release, 10),
 				}
 				if autoscale {

@@ -147,7 +147,7 @@ func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackSt
 		if autoscale {
 			row = append(row, autoscaleCell(svc))
 		}
-		why := cmp.Or(status.OwnReason(s, svc), svc.Warning)
+		why := status.Why(svc, status.OwnReason(s, svc))
 		for _, p := range svc.Problems {
 			why = cmp.Or(why, p.Text)
 		}

@@ -35,6 +35,15 @@ func OtherWarning(s *api.ServiceStatus) string {
 
 const onlySurgeWarning = "none of its regular tasks is ready, so its rollout's new ones get all requests"
 
+// Why returns what a table says about a service: the given reason, or else its warning. A rollout always has a reason,
+// which must not hide that its new tasks already get all requests.
+func Why(s *api.ServiceStatus, reason string) string {
+	if reason != "" && strings.Contains(s.Warning, onlySurgeWarning) {
+		return onlySurgeWarning + "; " + reason
+	}
+	return cmp.Or(reason, s.Warning)
+}
+
 // firstWarning returns the first of these warnings that applies to the service, or "". Closed ports come before all
 // others, even if they are shown as the service's reason instead.
 func (s *summary) firstWarning() string {

@@ -78,5 +78,9 @@ func TestStatusCountsASurgeThatServesAlone(t *testing.T) {
 		require.EqualValues(t, 1, st.Services[0].Ready)
 		require.Empty(t, status.Outage(st, st.Services[0], r.Now))
 		require.Contains(t, st.Services[0].Warning, "get all requests")
+
+		alerted := proto.CloneOf(r.State.View().Service("app/web"))
+		alerted.Alerts = []*api.Alert{{Name: "errors"}}
+		require.Regexp(t, "alert errors.*get all requests", status.Service(r.State.View(), alerted, r.Now).Warning)
 	}
 }
