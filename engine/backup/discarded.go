@@ -8,29 +8,56 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 )
 
 // A volume's newest backup may have data that an operator has since replaced, by a restore or from the trash.
 //
 // For example, a restore sends generation 1 of a volume to the trash, and fills generation 2, which is backed up. The
 // operator then undeletes generation 1. The newest backup now has discarded data, and a recovery must not choose it.
+//
+// No row has the history of its data, so it is inferred from generations. A move, a restore or an import gives a row a
+// generation above all that the volume has, and only a return from the trash lowers it. If an undelete is followed by
+// two operations, or by a move whose source is purged, the evidence is gone, and discarded data passes for older data.
+// That only matters until the row's next backup.
 
 // isDiscarded reports whether a row has returned from the trash after a backup was taken of the data in its place.
 // backups are the row's.
-func isDiscarded(b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
-	// Backups from before the row belong to a volume that was removed, whose generations say nothing about this one.
-	isSinceCreation := func(b *api.Backup) bool { return takenAt(b).After(row.CreatedAt.AsTime()) }
-	if b.Generation == row.Generation || !isSinceCreation(b) {
+func isDiscarded(v state.View, b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
+	if b.Generation == row.Generation || !isSinceCreation(b, row) {
 		return false
 	}
-	if b.Generation > row.Generation {
-		return true // only a return from the trash lowers the generation
+	if b.Generation > row.Generation || isSkippedByMove(v, b, row) {
+		return true
 	}
 	// b has a lower generation, which usually means that it is just older. But take backups of the generations 2 and
 	// then 1, and a row that has 2 again: a second undelete has reverted the first, and so discarded generation 1.
 	return slices.ContainsFunc(backups, func(own *api.Backup) bool {
-		return own.Generation == row.Generation && isSinceCreation(own) && takenAt(own).Before(takenAt(b))
+		return own.Generation == row.Generation && isSinceCreation(own, row) && takenAt(own).Before(takenAt(b))
 	})
+}
+
+// isSinceCreation reports whether a backup is newer than a row. Otherwise it is from a removed volume with the same
+// name, whose generations say nothing about this one.
+func isSinceCreation(b *api.Backup, row *api.Volume) bool {
+	return takenAt(b).After(row.CreatedAt.AsTime())
+}
+
+// isSkippedByMove reports whether a row's last operation has moved it from a generation below a backup's to one above.
+// If an undelete of generation 1 discards 2, and a move then makes 1 into 3, the row has none of the data of 2.
+func isSkippedByMove(v state.View, b *api.Backup, row *api.Volume) bool {
+	if row.Operation.GetKind() != api.OperationMove || b.Generation >= row.Generation || !isSinceCreation(b, row) {
+		return false
+	}
+	source := first(v.Copies(row.Id), func(old *api.Volume) bool {
+		return isLeftByMove(old) && old.Trash.Operation == row.Operation.Id
+	})
+	return source != nil && source.Generation < b.Generation
+}
+
+// isLeftByMove reports whether a copy is in the trash because it was the source of a move.
+func isLeftByMove(row *api.Volume) bool {
+	return row.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
 }
 
 // isUndoneByRestore reports whether a restore has taken a row back to one of its backups from before b. For
@@ -47,7 +74,7 @@ func isUndoneByRestore(v state.View, b *api.Backup, row *api.Volume) bool {
 // isSinceOrigin reports whether a backup was made after a row got its present data. If a restore has filled generation
 // 2, and a move has made that 3, the backups of both generations were.
 func isSinceOrigin(b *api.Backup, row *api.Volume) bool {
-	return row.Origin.Generation <= b.Generation && b.Generation <= row.Generation
+	return isSinceCreation(b, row) && row.Origin.Generation <= b.Generation && b.Generation <= row.Generation
 }
 
 // withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
@@ -60,7 +87,7 @@ func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *a
 		if r.Recover && isUndoneByRestore(v, b, row) {
 			return false
 		}
-		return !isDiscarded(b, row, backups)
+		return !isDiscarded(v, b, row, backups)
 	})
 	if !slices.ContainsFunc(kept, isGood) {
 		return backups // discarded data is better than none
@@ -77,8 +104,11 @@ func (t *track) undeletedAt(b *api.Backup) time.Time {
 	if row.CreatedAt.AsTime().After(takenAt(b)) {
 		return time.Time{} // it is a new volume under an old name
 	}
-	// ChosenAt is when the row last became the volume's data. An undelete sets it, but so does the commit of a move or
-	// a restore. Only a time after the end of the row's last operation can be from an undelete.
+	if row.ChosenAt == nil {
+		return time.Time{} // it was only discovered on its node
+	}
+	// ChosenAt is when the row last became the volume's data. The commit of a move or a restore sets it too. A time
+	// after the end of the row's last operation is from an undelete, or from an adoption, which counts as one here.
 	chosenAt := row.ChosenAt.AsTime()
 	isChosenByOperation := row.Operation != nil && !row.Operation.EndedAt.AsTime().Before(chosenAt)
 	if row.Busy() || isChosenByOperation {
@@ -92,11 +122,12 @@ func originOfData(v state.View, row *api.Volume, backups []*api.Backup) *api.Bac
 	if row == nil {
 		return nil
 	}
+	backups = filter(backups, func(b *api.Backup) bool { return !isSkippedByMove(v, b, row) })
 	if row.Origin == nil {
 		return legacyOriginOfData(v, row, backups)
 	}
 	return first(backups, func(b *api.Backup) bool {
-		wasRestored := proto.Equal(b.TakenAt, row.Origin.TakenAt)
+		wasRestored := proto.Equal(b.TakenAt, row.Origin.TakenAt) // this one may be older than the row
 		return wasRestored || isSinceOrigin(b, row)
 	})
 }

@@ -158,3 +158,15 @@ func TestARestoreIsRememberedAfterAMove(t *testing.T) {
 		})
 	}
 }
+
+func TestAMoveDoesNotHideAnUndelete(t *testing.T) {
+	w, _, good := withOldData(t)
+	w.pass(time.Hour)
+	w.must(w.NodeUp(&api.Node{Id: "c"}))
+	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+	w.must(w.Move(simulate.Move{Volume: uploads, To: "c"}))
+	w.pass(5 * time.Minute)
+	w.must(w.NodeDown("c"))
+	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: uploads, Recover: true})
+	require.Equal(t, good[uploads].Id, chosen[uploads].Id)
+}

@@ -9,7 +9,6 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/state/phrase"
 )
 
 // legacyIsUndoneByRestore is isUndoneByRestore for a row without an origin.
@@ -54,7 +53,7 @@ func earlierRestore(v state.View, row *api.Volume) *api.BackupRun {
 // wasMoved reports whether a move has copied a generation of a volume, which it then leaves in the trash.
 func wasMoved(v state.View, volume string, generation uint64) bool {
 	return slices.ContainsFunc(v.Copies(volume), func(old *api.Volume) bool {
-		return old.Generation == generation && old.GetTrash().GetReasonPhrase().GetCode() == phrase.MovedTo("").Code
+		return old.Generation == generation && isLeftByMove(old)
 	})
 }
 

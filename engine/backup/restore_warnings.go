@@ -34,7 +34,7 @@ func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Back
 		if !isOfRow(v, b, row) {
 			r.warn(fmt.Sprintf("backup %s is of another copy of %s, which was on node %s",
 				b.ShortID(), b.Subject, cmp.Or(b.NodeName, "unknown")))
-		} else if isDiscarded(b, row, backupsOfRow(v, row)) {
+		} else if isDiscarded(v, b, row, backupsOfRow(v, row)) {
 			r.warn(fmt.Sprintf("backup %s has data that was in %s before its present copy came back from the "+
 				"trash, so more is lost than the time since that backup", b.ShortID(), b.Subject))
 		}
