@@ -42,8 +42,10 @@ func SkipsTurn(r *api.Release, service string) bool {
 	if pace == "" {
 		return false
 	}
-	// If only single services are rolled back, the other steps are updates that were already in progress.
-	return pace == api.PaceNow || len(r.Origins) > 0
+	// A rollback of web alone changes no other service. So the release's other steps, including its jobs, only continue
+	// an update that it has interrupted, and the earlier version of web doesn't need them.
+	isOfSingleServices := len(r.Origins) > 0
+	return pace == api.PaceNow || isOfSingleServices
 }
 
 // OnFailure returns what a release does when a step fails. Undoing a rollback would bring the bad release back.
@@ -80,26 +82,60 @@ func targetRelease(r *api.Release, service string) uint64 {
 // SkipsJob reports whether the operator's rollback r doesn't run a job, because the job is declared to skip rollbacks.
 func (v View) SkipsJob(r *api.Release, job string) bool {
 	target := targetRelease(r, job)
-	if v.isAheadOfData(r.Stack, target) {
-		return false // the rollback really goes forward, so the data may lack the job's work
+	if !v.hasJobSettingSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks) {
+		return false
 	}
-	return v.hasJobSettingSince(r, target, job, (*api.JobPolicy).GetSkipsRollbacks)
+	return !v.mayLackWork(r.Stack, job, target) // such a rollback really goes forward, and needs its migration
 }
 
-// isAheadOfData reports whether a release is newer than the one that a stack's data is known to fit.
-func (v View) isAheadOfData(stack string, release uint64) bool {
+// remembersDataRollbacks is the command set since which a rollback of the data still counts after later releases.
+const remembersDataRollbacks = 14
+
+// mayLackWork reports whether a stack's data may lack the work that a job does in the release target.
+func (v View) mayLackWork(stack, job string, target uint64) bool {
 	stable := v.Release(stack, v.Stack(stack).GetStableRelease())
 	if stable == nil {
 		return false
 	}
-	if release > stable.Number { // it is newer than the last success, so its migrations may not have run
+	if target > stable.Number { // it is newer than the last success, so its migrations may not have run
 		return true
 	}
-	// If release 5 has taken the data back to release 2, the work of releases 3 and 4 is undone.
-	if TakesDataBack(stable) && stable.Repeats > 0 {
-		return stable.Repeats < release && release < stable.Number
+	if v.Cluster().GetVersion() < remembersDataRollbacks {
+		return undoesWorkOf(stable, target)
 	}
-	return false
+	return v.isWorkStillUndone(stack, job, target)
+}
+
+// undoesWorkOf reports whether r has taken the data back past a release. If release 5 takes it back to release 2, the
+// work of 3 and 4 is undone. Data only goes back with the whole stack, so Origins don't matter.
+func undoesWorkOf(r *api.Release, release uint64) bool {
+	isDataRollback := TakesDataBack(r) && r.Repeats > 0 // and not a rename
+	return isDataRollback && r.Repeats < release && release < r.Number
+}
+
+// isWorkStillUndone reports whether the data was taken back past the release target, and no release has redone a job's
+// work since. A release that leaves the job as it is, such as a scale, hasn't. Nor has a rollback to before target.
+func (v View) isWorkStillUndone(stack, job string, target uint64) bool {
+	isUndone := false
+	previous := "" // the job's version before r
+	for _, r := range v.Releases(stack) {
+		if r.Outcome != api.OutcomeSucceeded && !TakesDataBack(r) { // data goes back whatever the outcome
+			continue
+		}
+		version := previous
+		if s := spec.Find(r.Spec.Services, job); s != nil {
+			version = spec.Version(s.Task)
+		}
+		returnsTo := targetRelease(r, job)
+		staysBeforeTarget := returnsTo > 0 && returnsTo < target
+		if TakesDataBack(r) {
+			isUndone = undoesWorkOf(r, target)
+		} else if version != previous && !staysBeforeTarget {
+			isUndone = false
+		}
+		previous = version
+	}
+	return isUndone
 }
 
 // JobsAfterRollback returns the jobs in a service's `after` that run when the rollback r skips its strategy.
@@ -129,7 +165,8 @@ func (v View) hasJobSettingSince(r *api.Release, target uint64, job string, sett
 	})
 }
 
-// rollBackJob adjusts a job that the rollback r has just declared, and returns the action that its step has instead.
+// rollBackJob adjusts a job that the rollback r has just declared. action is what its step would do in an ordinary
+// release, such as ActionRun. It returns that, or for a skipped job ActionChange, whose step is done at once.
 func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	job := shallowService(w.Service(spec.ServiceID(r.Stack, name)))
 	if !isStartedByReleases(job.Spec.Job) {
@@ -139,7 +176,7 @@ func (w *writer) rollBackJob(r *api.Release, name, action string) string {
 	hasYetToRun := DeclaredRun(job).GetVersion() != job.Version
 	if w.SkipsJob(r, name) && hasYetToRun {
 		if run := ActiveRun(job); run != nil {
-			// r is the rollback itself, so the reason names the release before it.
+			// The reason names the release that was the newest until r, even if an earlier one has started the run.
 			recordRun(job, w.endRun(job.Id, run, api.OutcomeCancelled, phrase.ReleaseRolledBack(r.Number-1)))
 		}
 		// Record a run of this version as succeeded without running it, so that the control loop starts none.
