@@ -9,9 +9,12 @@ import (
 	"orch/engine/state"
 )
 
-// The rule for a slot's first copy, as a user would state it: once the cluster is at rest, no slot has a copy that it
-// began empty while a copy that had data then is used by nobody, or by a slot that it is declared to share the volume
-// with. The oracle doesn't know which slot should have got which copy.
+// Two rules hold for a slot that began with an empty copy, once the cluster is at rest:
+//   - It hasn't opened a second copy of a volume that it must share with another slot (checkNotSplit).
+//   - No data that it could have had instead is left unused (checkNotLeftBehind).
+//
+// The oracle doesn't know which slot should have got which copy. Global slots aren't judged, as they can only use the
+// copy on their node. A twin is judged as its regular slot. firstPlacement.isExempt has the other exemptions.
 //
 // For example, a release renames the service db to pg. If pg.1 starts empty on node b while the data of db.1 lies
 // unused on node a, that is a mistake. It can't be judged at once, because another slot may still take the data. So
@@ -29,7 +32,8 @@ func (o *Oracle) CheckAtRest() {
 		}
 		for _, d := range o.datasetsOf(first.volume) {
 			if d != own {
-				o.checkOtherData(first, d)
+				o.checkNotSplit(first, d)
+				o.checkNotLeftBehind(first, d)
 			}
 		}
 	}
@@ -39,25 +43,27 @@ func (o *Oracle) CheckAtRest() {
 // number, if a canary has joined the slot and replaced it.
 func (o *Oracle) isStillUsed(first *firstPlacement, own *dataset) bool {
 	return slices.ContainsFunc(own.slots, func(slot string) bool {
-		isReplica := isNumberedSlot(slot) && o.serviceOf(slot) == o.serviceOf(first.slot)
+		isReplica := !isGlobalSlot(slot) && o.serviceOf(slot) == o.serviceOf(first.slot)
 		return isReplica && o.isDeclaredWith(slot, first.volume)
 	})
 }
 
-// checkOtherData fails if a slot that began empty should have got some other data of its volume instead.
-func (o *Oracle) checkOtherData(first *firstPlacement, d *dataset) {
-	isUsed := false
+// checkNotSplit fails if a slot has opened its own copy, although it must share one with a user of d. It doesn't matter
+// whether d had data then: two services that both start empty on different nodes never see each other's writes.
+func (o *Oracle) checkNotSplit(first *firstPlacement, d *dataset) {
+	if !first.opensCopy {
+		return // it has only joined the second copy, so the slot that opened it is to blame
+	}
 	for _, user := range d.slots {
-		if !o.isDeclaredWith(user, d.volume) {
-			continue
-		}
-		isUsed = true
-		// By default, different services must share a copy, and replicas needn't. Only the slot that has opened the
-		// second copy is to blame, and not those that have joined it.
-		if first.opensCopy && o.mustShare(first.slot, user, d.volume) {
+		if o.isDeclaredWith(user, d.volume) && o.mustShare(first.slot, user, d.volume) {
 			o.failf("%s began empty on %s, but it shares %s with %s", first.slot, first.host, where(d.copy), user)
 		}
 	}
+}
+
+// checkNotLeftBehind fails if nobody uses d, although a slot that began empty could have had it.
+func (o *Oracle) checkNotLeftBehind(first *firstPlacement, d *dataset) {
+	isUsed := slices.ContainsFunc(d.slots, func(user string) bool { return o.isDeclaredWith(user, d.volume) })
 	if isUsed || !d.isRequired() {
 		return
 	}
@@ -87,12 +93,14 @@ func (o *Oracle) isAtRest(volume string) bool {
 }
 
 // isOutOfReach reports whether each node has its own copy of some data, and a slot may not run on the node of this one.
+// Constraints alone are no excuse: a slot that they keep away from its data has to wait instead of starting empty.
 func (o *Oracle) isOutOfReach(slot string, d *dataset) bool {
 	if !o.isExcludedByConstraints(slot, d.copy.Host) {
 		return false
 	}
 	svc := o.serviceOf(slot)
 	nextTask := &api.Task{ServiceId: svc.Id, Version: svc.Version}
-	// Each node has its own copy if the playbook says so, or if no node fits all the services that aren't global.
+	// Each node has its own copy if the playbook says so, or if no node fits all the services that aren't global. The
+	// latter errs toward excusing the slot, as it also counts the stack's services that don't mount this volume.
 	return o.isPerNode(nextTask, d.volume) || o.lacksCommonNode(svc.Stack)
 }
