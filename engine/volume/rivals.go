@@ -11,6 +11,16 @@ import (
 
 // Which copies make way when an operator chooses one. A volume may rightly have several, one for each replica or for
 // each node of a global service (PerNode), so the choice must only replace the rivals, which stand for the same data.
+//
+// A live copy with the chosen one's node or one of its slots is always a rival. The others depend on what is chosen:
+//
+//	chosen copy                                 further rivals
+//	a global service's                          none
+//	from the trash, back to its slots or node   none
+//	otherwise from the trash, or unowned        copiesThatLoseTheirSlots
+//	live                                        copiesThatLoseTheirSlots, and each that wouldKeepTasksWaiting
+//
+// To choose a former volume may also decline the other offers.
 
 // rivalSearch has what the steps of rivalsOf need.
 type rivalSearch struct {
@@ -52,7 +62,7 @@ func (s rivalSearch) rivalsOfAddedCopy() ([]*api.Volume, error) {
 		declined = filter(others, func(row *api.Volume) bool { return isOffer(row) && !s.belongsToService(row) })
 	}
 	// A copy that returns to its own slots or its own node takes no other slots. If the move of db.1 is undone, the
-	// copy of db.2 is left alone.
+	// copy of db.2 is left alone. An unowned copy that was never in the trash has no such place to return to.
 	if s.chosen.InTrash() && (s.belongsToService(s.chosen) || len(s.conflicting) > 0) {
 		return slices.Concat(s.conflicting, declined), nil
 	}
@@ -84,24 +94,31 @@ func (s rivalSearch) rivalsOfLiveCopy() ([]*api.Volume, error) {
 
 // isFreeForReplicas reports whether no slot uses a copy, and only replicated services and jobs mount its volume.
 func (s rivalSearch) isFreeForReplicas(row *api.Volume) bool {
+	isMounted := s.view.DeclarationOf(s.chosen) == state.Pinned // by any service that it ties to a node
 	isMountedByGlobal := len(s.groups.Global(s.chosen.Name())) > 0
-	if isMountedByGlobal || len(s.view.VolumeUsers(row)) > 0 {
-		return false
-	}
-	return s.view.DeclarationOf(s.chosen) == state.Pinned
+	return isMounted && !isMountedByGlobal && len(s.view.VolumeUsers(row)) == 0
 }
 
 // wouldKeepTasksWaiting reports whether placement would still see another copy as an alternative to the chosen one.
+// It has to agree with findCandidates in package place, or tasks would still wait for a choice after it was made.
 func (s rivalSearch) wouldKeepTasksWaiting(other *api.Volume) bool {
-	switch {
-	case other.Unowned && !s.areReplicasSearching():
+	if other.Unowned && !s.areReplicasSearching() {
 		// Placement assumes that an unowned copy has data, but a slot that has its own copy never looks at it.
 		return false
-	case other.PerNode, !s.belongsToService(other):
-		return true // it is no replica's copy, but was left by a global or a removed service, or found on its node
-	case len(s.chosen.Slots) == 0:
-		return false // copiesThatLoseTheirSlots has decided whose place such a copy takes
-	case s.chosen.Outdated, other.Outdated:
+	}
+	isCopyOfReplica := !other.PerNode && s.belongsToService(other)
+	if isCopyOfReplica {
+		return s.decidesBetweenReplicas(other)
+	}
+	return true // it was left by a global or a removed service, or found on its node, so any slot could take it
+}
+
+// decidesBetweenReplicas reports whether the choice is a decision against the copy of another replica.
+func (s rivalSearch) decidesBetweenReplicas(other *api.Volume) bool {
+	if len(s.chosen.Slots) == 0 {
+		return false // copiesThatLoseTheirSlots decides whose place a copy without slots takes
+	}
+	if s.chosen.Outdated || other.Outdated {
 		// An operator adopts an outdated copy to confirm its data. That is no decision against the copies of other
 		// replicas, which would otherwise go to the trash if the service is scaled to zero.
 		return false
@@ -150,6 +167,8 @@ func (s rivalSearch) copiesThatLoseTheirSlots(others []*api.Volume) ([]*api.Volu
 // isForAllReplicas reports whether a chosen copy is meant for all slots that aren't global.
 func isForAllReplicas(groups *place.Groups, chosen *api.Volume) bool {
 	allShareOneCopy := groups.TiesToOneNode(chosen.Name())
+	// db was global, and now has one replica. The chosen copy may still list its global slot, so it would pass for the
+	// copy of another replica, and db.1 would keep the one that it has.
 	passesFromGlobalToOnlySlot := chosen.PerNode && groups.HasOneCopy(chosen.Name())
 	return allShareOneCopy || passesFromGlobalToOnlySlot
 }
