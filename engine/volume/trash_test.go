@@ -189,6 +189,18 @@ func TestRemovedNodesAreRememberedWhileRowsNameThem(t *testing.T) {
 	r.has()
 }
 
+func TestACopyOnARemovedNodeIsNotOfferedForAdoption(t *testing.T) {
+	r := newRig(t, "a", "b", "c")
+	r.run(service("db", 1, "data"))
+	r.must(r.NodeRemove("a"))
+	r.PutCopy("b", "orch_app_data", "ann")
+	r.pass(time.Minute)
+	r.waits(phrase.VolumePutBack(data, "a", "b"))
+	r.must(r.NodeRemove("b"))
+	r.pass(time.Minute)
+	r.waits(phrase.VolumeOnRemovedNode(data, "a"))
+}
+
 func TestAdopt(t *testing.T) {
 	t.Run("in place of a lost volume", func(t *testing.T) {
 		r := newRig(t, "a", "b")

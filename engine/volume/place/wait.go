@@ -15,7 +15,9 @@ import (
 // obstacle returns why a task can't be placed at its home now, or nil.
 func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	if h.Node == "" || h.NodeIsOptional {
-		return nil // the scheduler may choose another node
+		// The scheduler may choose another node, and Unfit rules out those with unusable copies. A row with a fault or
+		// an operation counts as having data, so it is never the Row of an optional home.
+		return nil
 	}
 	rows := []*api.Volume{h.Row}
 	for i, d := range h.task.volumes {
@@ -34,13 +36,17 @@ func (l *Ledger) obstacle(h *Home) *api.Phrase {
 	}
 	// An operation fixes its slots when it starts, so a move would leave behind a slot that joins its rows before the
 	// commit. And while an operation has its tasks stopped (Halts), Apply refuses to place any task on its rows.
+	// For example, web.3 is added while the volume of web.1 and web.2 is being moved. A slot that is new to just one of
+	// its rows waits for all of them: it needs them on one node, and a move of the others wouldn't take that one along.
 	joins := !h.isListedInAllRows(h.task.slot)
 	for _, row := range rows {
 		if (joins && isBeforeCommit(row)) || row.Operation.Halts() {
 			return phrase.AwaitsVolumeOperation(row.Id)
 		}
 	}
-	return l.whyOutOfReach(h.Row) // the row may be the group's, which wasn't checked above
+	// h.Row may be a volume of the group that the task doesn't mount. The task then needs its node, but not its data,
+	// so a fault is no obstacle.
+	return l.whyOutOfReach(h.Row)
 }
 
 // faultyCopyOn returns the live row of a volume on a node if it is faulty, or else nil.
@@ -102,7 +108,7 @@ func (l *Ledger) awaitAdoption(stack string, d spec.Data, own *api.Volume) *api.
 		return nil
 	}
 	for _, row := range l.Rows(stack, d) {
-		if row.Unowned && row.Key() != own.Key() {
+		if row.Unowned && l.isPresent(row) {
 			return phrase.VolumePutBack(row.Id, l.NodeName(own), l.NodeName(row))
 		}
 	}
