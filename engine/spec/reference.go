@@ -98,14 +98,18 @@ func (v *validator) checkReferences() {
 	}
 }
 
-// checkNetworks checks the networks of the stack, and how it refers to other stacks' networks.
-func (v *validator) checkNetworks() {
+func (v *validator) checkComposeProjects() {
 	for _, s := range v.spec.Services {
 		if s.ComposeProject != "" && !IsComposeProject(s.ComposeProject) {
 			v.problem(s.Origin, "service %q: compose_project %q: use 1 to 63 of a-z, 0-9, _ and -, starting with a "+
 				"letter or digit", s.Name, s.ComposeProject)
 		}
 	}
+}
+
+// checkNetworks checks the networks of the stack. For another stack's network, it only checks the name and that it is
+// external, so `shared` is accepted there.
+func (v *validator) checkNetworks() {
 	for _, n := range v.spec.Networks {
 		origin := cmp.Or(n.Origin, v.spec.Origin)
 		switch why := subnetProblem(n.Subnet); {

@@ -47,6 +47,7 @@ func Validate(s *api.StackSpec) error {
 	v.checkFiles()
 	v.checkBackups()
 	v.checkRenames()
+	v.checkComposeProjects()
 	v.checkNetworks()
 	v.checkReferences()
 	v.checkPorts()
