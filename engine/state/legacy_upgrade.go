@@ -52,6 +52,8 @@ func (w *writer) recordReleases(from, to uint32) {
 // After an upgrade, the leader grants each holder what its stacks already use (engine/security/grants). It does that
 // once for grants in general, and once for registries. The cluster's row records both.
 
+// repeatsUpgrade reports whether a command records either step again. The whole command is then refused as stale, even
+// if its other step is new, because it could bring back grants that an admin has revoked since.
 func (v View) repeatsUpgrade(m *api.PutAllowances) bool {
 	repeatsGrants := m.GetRecorded() && v.Cluster().GrantsRecorded
 	repeatsRegistries := m.GetRegistriesRecorded() && v.Cluster().RegistriesRecorded
@@ -76,6 +78,7 @@ func (w *writer) recordGrants() {
 			o = proto.CloneOf(o)
 			o.Holder = holder
 			w.put(operatorTable, o)
+			// After the put, the operator no longer counts as a holder, so this drops any allowance under its own name.
 			w.pruneAllowance(ownHolder(o.Name))
 		}
 	}
@@ -85,7 +88,8 @@ func (w *writer) recordGrants() {
 }
 
 // inferredRoleHolder returns the holder for an operator who logged in before the cluster recorded grants, and whose row
-// therefore doesn't name its role. It returns "" unless exactly one role has the operator's stacks.
+// therefore doesn't name its role. It returns "" unless exactly one role has the operator's stacks. A login copies
+// them from its role, so they are in the same order. Only deploy can be limited to stacks, so o.Role adds nothing.
 func (v View) inferredRoleHolder(o *api.Operator) (holder string) {
 	if o.Login == "" || len(o.Stacks) == 0 || v.Cluster().GetGrantsRecorded() {
 		return ""

@@ -18,6 +18,9 @@ import (
 // example, release 4 deploys a playbook with 2 replicas of web, and release 5 scales web to 6. If the playbook still
 // says 2, deploying it reverts release 5, so the operator is asked first. If it now says 3, the change is taken as
 // intended. With --keep, a deployment keeps the operators' counts and parameters instead.
+//
+// Only the outcome "rolled back" means that a release's changes are gone. A failed release leaves what it has changed.
+// So does a superseded one, whose changes the next release may carry on, as when an operator scales during a rollback.
 
 // lastDeployment returns the newest release that a playbook has made, or nil. It may have failed or been rolled back.
 // Later releases are operators' changes.
@@ -25,7 +28,8 @@ func lastDeployment(v state.View, stack string) *api.Release {
 	return lastWithCause(v, stack, phrase.Run, phrase.RunKeep)
 }
 
-// lastWithCause returns the newest release of a stack that has one of the causes and wasn't superseded, or nil.
+// lastWithCause returns the newest release of a stack that has one of the causes and wasn't superseded, or nil. A
+// superseded release may never have left the queue.
 func lastWithCause(v state.View, stack string, causes ...*api.Phrase) *api.Release {
 	for _, r := range slices.Backward(v.Releases(stack)) {
 		isCause := func(c *api.Phrase) bool { return c.Code == phrase.CauseOf(r).GetCode() }
@@ -76,7 +80,7 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 // droppedParams returns the parameters of the last deployment that are still in effect and that next doesn't give, as
 // --set flags, and the release that has their values.
 func droppedParams(v state.View, deployment, next *api.Release) (flags []string, setBy *api.Release) {
-	if deployment.Outcome == api.OutcomeRolledBack { // its parameters aren't in effect
+	if deployment.Outcome == api.OutcomeRolledBack { // its parameters are gone, unlike a failed one's
 		deployment = currentRelease(v, v.Stack(next.Stack))
 	}
 	setBy = deployment
@@ -124,18 +128,23 @@ func removedBy(v state.View, deployment *api.Release, service string) *api.Relea
 }
 
 // introducedBy returns the release that last made a condition true: after scaling to 6, 3 and 6, the third has brought
-// the count 6. The result may be older than the deployment, but it is nil unless the condition holds for that or a
-// later release.
+// the count 6. The condition must be true of what the stack runs now. The result may be older than the deployment, but
+// it is nil unless the condition holds for that or a later release.
 func introducedBy(v state.View, deployment *api.Release, holds func(*api.Release) bool) *api.Release {
 	releases := v.Releases(deployment.Stack)
+	// The search may start at a release that was rolled back. If release 5 scales to 6, and a deployment with --keep is
+	// then rolled back, only that deployment leads back to release 5.
 	since := filter(releases, func(r *api.Release) bool { return r.Number >= deployment.Number && holds(r) })
 	if len(since) == 0 {
 		return nil
 	}
 	first := since[len(since)-1]
 	for _, r := range slices.Backward(releases) {
-		if r.Number >= first.Number || r.Outcome == api.OutcomeRolledBack {
+		if r.Number >= first.Number {
 			continue
+		}
+		if r.Outcome == api.OutcomeRolledBack {
+			continue // it has left the condition as it was, whatever it declares
 		}
 		if !holds(r) {
 			break
@@ -164,7 +173,8 @@ func keepParams(v state.View, stack, given string) (string, error) {
 	return string(b), err
 }
 
-// Amendments returns what operators did to a stack since it was last deployed from a playbook, oldest first.
+// Amendments returns what operators did to a stack since it was last deployed from a playbook, oldest first. It
+// leaves out the releases that were undone or cut short by a newer one.
 func Amendments(v state.View, stack string) (all []string) {
 	last := lastDeployment(v, stack)
 	for _, r := range v.Releases(stack) {

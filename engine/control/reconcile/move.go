@@ -115,11 +115,16 @@ func (s *service) planEviction(e eviction) {
 	if s.stopsIfStranded(t) {
 		move.ifNoNode, move.whyCannotStop = s.decideDrainStop(t)
 	}
-	move.HasOtherWait = !s.claimWait(t) // on behalf of package control
+	// Package control sets the wait if the task has to stay. The claim keeps this plan from clearing that as stale. The
+	// first plan without a claim clears it.
+	move.HasOtherWait = !s.claimWait(t)
 	s.Moves = append(s.Moves, move)
 }
 
 // decideDrainStop returns what a drain with --stop does to a task if the scheduler finds no other node for it.
+//
+// The scheduler hasn't looked yet, so admitDrainStop may note the node of a task that then moves instead. That errs on
+// the safe side: it only keeps this plan from making an exception to min_available on another node.
 func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyCannotStop *api.Phrase) {
 	if why := s.admitDrainStop(t); why != nil {
 		return awaitStop, why
@@ -127,7 +132,10 @@ func (s *service) decideDrainStop(t *api.Task) (action noNodeAction, whyCannotSt
 	if s.budget.stops > 0 {
 		return stopAsSpare, nil // other moves of this plan may use up those stops first
 	}
-	return stopBeyondBounds, nil // it doesn't serve, or stops together with the other replicas that can't leave
+	// With no task to spare, admitDrainStop only admits one whose stop costs nothing, as it doesn't serve, or one that
+	// is exempt from min_available. For example, web.1 and web.2 share a volume on the node. web.1 has stopped as the
+	// spare and can't come back, so web.2 would wait forever for Plan.Spare.
+	return stopBeyondBounds, nil
 }
 
 // whyNoSuccessor returns why a slot's next task, which may be nil, couldn't be placed now; or nil.

@@ -55,7 +55,8 @@ func (c claims) emailVerification() verification {
 
 // name returns what to call the user, or "".
 func (c claims) name() string {
-	// The name decides no role, so the address is only passed over if the provider explicitly calls it unverified.
+	// The name decides no role, so it may be an unverified address. Only the boolean false in email_verified rules that
+	// out. Using emailVerification, which also reads strings and xms_edov, would rename existing operators.
 	if c["email_verified"] == false {
 		return c.text("preferred_username")
 	}
