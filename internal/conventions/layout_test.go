@@ -254,6 +254,7 @@ var may = map[string][]string{
 	"engine/control/console": {"engine/api", "engine/api/volumeop", "engine/spec", "engine/state", "engine/schedule"},
 	"engine/control/rotate": {
 		"engine/api", "engine/state", "engine/clusterapi/draft", "engine/control/status", "engine/security/seal",
+		"engine/spec",
 	},
 	"engine/clusterapi/leaderproxy": {
 		"engine/api", "engine/api/apiconnect", "engine/security/access", "engine/security/ca", "engine/state",
