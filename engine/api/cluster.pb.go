@@ -1864,11 +1864,12 @@ type ServiceStatus struct {
 	Conflicts map[string]string `protobuf:"bytes,29,rep,name=conflicts,proto3" json:"conflicts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Roles     []*RoleStatus     `protobuf:"bytes,30,rep,name=roles,proto3" json:"roles,omitempty"` // sorted by name
 	// What goes wrong although its tasks look healthy. `warning` starts with the first that is no note.
-	Problems      []*ServiceProblem `protobuf:"bytes,31,rep,name=problems,proto3" json:"problems,omitempty"`
-	Maintenance   string            `protobuf:"bytes,32,opt,name=maintenance,proto3" json:"maintenance,omitempty"` // which of its hostnames are in maintenance; `warning` ends with this
-	Finishing     []string          `protobuf:"bytes,33,rep,name=finishing,proto3" json:"finishing,omitempty"`     // ids of the tasks that were scaled away and still run, which nothing waits for
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problems        []*ServiceProblem `protobuf:"bytes,31,rep,name=problems,proto3" json:"problems,omitempty"`
+	Maintenance     string            `protobuf:"bytes,32,opt,name=maintenance,proto3" json:"maintenance,omitempty"`                                   // which of its hostnames are in maintenance; `warning` ends with this
+	Finishing       []string          `protobuf:"bytes,33,rep,name=finishing,proto3" json:"finishing,omitempty"`                                       // ids of the tasks that were scaled away and still run, which nothing waits for
+	OnlySurgeServes bool              `protobuf:"varint,34,opt,name=only_surge_serves,json=onlySurgeServes,proto3" json:"only_surge_serves,omitempty"` // no regular task is ready, so `ready` counts the extra tasks of its rollout
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ServiceStatus) Reset() {
@@ -2130,6 +2131,13 @@ func (x *ServiceStatus) GetFinishing() []string {
 		return x.Finishing
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetOnlySurgeServes() bool {
+	if x != nil {
+		return x.OnlySurgeServes
+	}
+	return false
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -12018,7 +12026,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\x91\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xbd\n" +
 	"\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -12056,7 +12064,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05roles\x18\x1e \x03(\v2\x13.orch.v1.RoleStatusR\x05roles\x123\n" +
 	"\bproblems\x18\x1f \x03(\v2\x17.orch.v1.ServiceProblemR\bproblems\x12 \n" +
 	"\vmaintenance\x18  \x01(\tR\vmaintenance\x12\x1c\n" +
-	"\tfinishing\x18! \x03(\tR\tfinishing\x1a<\n" +
+	"\tfinishing\x18! \x03(\tR\tfinishing\x12*\n" +
+	"\x11only_surge_serves\x18\" \x01(\bR\x0fonlySurgeServes\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

@@ -26,7 +26,10 @@ func TestStatusSaysThatOnlyNewTasksServe(t *testing.T) {
 	const warning = "none of its regular tasks is ready, so its rollout's new ones get all requests"
 	const reason = "waiting for an operator: orch rollout promote shop/web"
 	stack := &api.StackStatus{Stack: "shop", Release: 2, Services: []*api.ServiceStatus{
-		{Name: "web", Ready: 1, Want: 1, State: api.ServiceUpdating, Reason: reason, Warning: warning},
+		{
+			Name: "web", Ready: 1, Want: 1, State: api.ServiceUpdating, Reason: reason,
+			Warning: warning, OnlySurgeServes: true,
+		},
 	}}
 	var out strings.Builder
 	cmd := &cobra.Command{}

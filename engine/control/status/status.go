@@ -24,14 +24,15 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s.Problems = append(s.problems(), staleNotes...)
 
 	mainWarning := s.firstWarning()
-	surgeWarning := ""
 	// If the old version fails while a canary awaits its promotion, the canary serves all clients. Only operators see
 	// it counted as ready: releases go by Progress, where a surge must not make up for a replica.
 	if s.Ready == 0 {
 		s.Ready = min(s.countServingSurge(), s.Want)
-		if s.Ready > 0 {
-			surgeWarning = onlySurgeWarning
-		}
+		s.OnlySurgeServes = s.Ready > 0
+	}
+	surgeWarning := ""
+	if s.OnlySurgeServes {
+		surgeWarning = onlySurgeWarning
 	}
 	s.Warning = fullWarning(s.ServiceStatus, mainWarning, surgeWarning, staleWarning, s.hiddenClientsWarning())
 	return s.ServiceStatus

@@ -38,7 +38,7 @@ const onlySurgeWarning = "none of its regular tasks is ready, so its rollout's n
 // Why returns what a table says about a service: the given reason, or else its warning. A rollout always has a reason,
 // which must not hide that its new tasks already get all requests.
 func Why(s *api.ServiceStatus, reason string) string {
-	if reason != "" && strings.Contains(s.Warning, onlySurgeWarning) {
+	if reason != "" && s.OnlySurgeServes {
 		return onlySurgeWarning + "; " + reason
 	}
 	return cmp.Or(reason, s.Warning)
