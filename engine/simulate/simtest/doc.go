@@ -59,6 +59,7 @@
 //	no job keeps the services from going back:
 //	    rollback_with_a_failing_job rollback_skips_a_job rollback_with_jobs_around rollback_beside_a_running_job
 //	    rollback_forward_runs_the_job rollback_keeps_the_order_past_a_job rollback_with_jobs_after
+//	    rollback_forward_after_data
 //	a service whose old version doesn't start returns to the one that ran:
 //	    rollback_keeps_a_database rollback_keeps_an_aborted_database rollback_to_a_broken_version
 //	    rollback_makes_what_it_keeps_stable rollback_makes_its_fallback_stable rollback_of_a_database_is_overtaken
