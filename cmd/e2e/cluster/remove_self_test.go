@@ -36,15 +36,18 @@ func TestAnEngineRemovesItselfAndAnother(t *testing.T) {
 	f.voters("n1", "n1")
 }
 
-// Once it is demoted, the host has no engine that could forward the removal.
-func TestADrainedEngineIsToldHowToFinishItsOwnRemoval(t *testing.T) {
+// The command demotes the host's own engine, which may stop before it has forwarded the removal. Either way, what the
+// command says must be true.
+func TestADrainedEngineRemovesItselfOrSaysHowToFinish(t *testing.T) {
 	f := newFleet(t)
 	f.three()
 	f.on("n3", "node", "drain", "n3", "--wait")
-	out, _ := f.try("n3", "node", "rm", "n3")
-	e2e.Says(t, out, "demoted, but not removed", "through another engine")
-
-	f.on("n1", "node", "rm", "n3")
+	out, err := f.try("n3", "node", "rm", "n3")
+	if err != nil {
+		e2e.Says(t, out, "demoted, but not removed", "through another engine")
+		out = f.on("n1", "node", "rm", "n3")
+	}
+	e2e.Says(t, out, "Removed node n3.")
 	f.left("n3")
 	f.voters("n1", "n1", "n2")
 }
