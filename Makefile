@@ -20,7 +20,7 @@ export RAPID_SEED ?= 1
 .PHONY: all install uninstall dist help demo build check check-tags lint fmt docs screenshots proto clean FORCE \
 	test test-tour test-packages test-e2e test-all test-race test-race-core test-hosts test-hosts-core \
 	test-browser test-install test-arm64 test-restic test-unprivileged test-demo test-docker29 test-vm search slowest \
-	search-sequences compare bench bench-cluster bench-network bench-scale soak
+	test-changed search-sequences compare bench bench-cluster bench-network bench-scale soak
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -130,6 +130,9 @@ test-packages: $(test-programs)
 
 test-e2e: $(test-programs) ## the other tests for one machine, with real programs; it lists those that lack root or a program
 	@$(call run-tests,-p 4 $(if $(RUN),,-skip '$(tour)') $(e2e-packages))
+
+test-changed: ## the parts of test-all that CI leaves out and your changes since BASE=main call for; DRY=1 only prints them
+	@go run ./cmd/changed -base '$(or $(BASE),main)' $(if $(filter-out 0,$(DRY)),-dry-run)
 
 test-all: ## check, test, test-e2e, the demos and the targets down to test-demo; installs missing packages, so it needs root
 	@.ci/run --all

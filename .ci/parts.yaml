@@ -1,0 +1,206 @@
+# The parts of `make test-all` that CI leaves out, and the changes that call for each. `make test-changed` reads this
+# file, and the tests of cmd/changed check that each pattern selects something and that no test on hosts is forgotten.
+#
+#   target      the Makefile's target
+#   run         patterns for the names of its tests, as in RUN; without them, the whole target runs
+#   time        how long the part takes, measured as CONTRIBUTING.md describes
+#   paths       patterns as in .dockerignore: a folder stands for everything in it, and ! makes an exception
+#   containing  a regular expression that a file in paths must also contain
+#   note        what to know before it runs
+
+- target: test-arm64
+  time: 20s
+  paths: [playbooks/eval, go.mod, cmd/e2e/arm64]
+
+- target: test-demo
+  time: 70s
+  paths: [cmd/demo, playbooks/tick.star]
+
+- target: test-install
+  time: 2m
+  note: It tests the last commit, so commit your change first.
+  paths: [cmd/dist, Makefile, cmd/e2e/install]
+
+- target: test-browser
+  time: 3m
+  paths: [cmd/internal/web, agent/dataplane/ingress, cmd/e2e/browser]
+
+- target: test-restic
+  time: 4m
+  note: Its first run builds a current restic and the S3 server versitygw.
+  paths: [internal/restic, engine/api/repository]
+
+- target: test-unprivileged
+  time: 14m
+  paths: [agent/runtime/process, agent/runtime/docker, agent/runtime/taskfiles, agent/backup, .ci/unprivileged]
+
+- target: test-race
+  time: 16m
+  paths: ["**/*.go", "!cmd/e2e", "!cmd/internal/testhosts"]
+  containing: '(?m)^\s*go [a-zA-Z]|\.Go\(|sync\.(RW)?Mutex|\.R?Lock\(\)'
+
+- target: test-hosts
+  run: [NetworkOnHosts, PublishedOnHosts, Sleep, OnThreeHosts, LostTask, Firewalls]
+  time: 20m
+  paths:
+    - agent/dataplane
+    - engine/dispatch
+    - engine/control/scale
+    - cmd/e2e/hosts/firewall_test.go
+    - cmd/e2e/hosts/leader_test.go
+    - cmd/e2e/hosts/lost_test.go
+    - cmd/e2e/hosts/network_test.go
+    - cmd/e2e/hosts/overlay*
+    - cmd/e2e/hosts/port53_test.go
+    - cmd/e2e/hosts/sleep_test.go
+
+- target: test-hosts
+  run: [BehindNAT]
+  time: 4m
+  paths:
+    - agent/dataplane
+    - agent/image
+    - agent/volume
+    - engine/dispatch
+    - engine/image
+    - engine/volume
+    - cmd/internal/push
+    - cmd/e2e/hosts/image_test.go
+    - cmd/e2e/hosts/*nat_test.go
+
+- target: test-hosts
+  run: [VolumesOnHosts, SetsKeep, Presets, DatabaseRecipes]
+  time: 10m
+  paths:
+    - agent/backup
+    - agent/volume
+    - engine/backup
+    - engine/volume
+    - internal/restic
+    - playbooks/lib/database.star
+    - playbooks/lib/presets.star
+    - cmd/e2e/hosts/databases_test.go
+    - cmd/e2e/hosts/presets_test.go
+    - cmd/e2e/hosts/sets*
+    - cmd/e2e/hosts/testdata/presets.star
+    - cmd/e2e/hosts/volume_cases_test.go
+
+- target: test-hosts
+  run: [Restore]
+  time: 4m
+  paths:
+    - agent/backup
+    - agent/volume
+    - engine/backup
+    - engine/membership
+    - engine/volume
+    - internal/restic
+    - cmd/internal/bootstrap
+    - cmd/internal/daemon
+    - cmd/internal/sshexec
+    - cmd/e2e/hosts/rehearsal_test.go
+    - cmd/e2e/hosts/restore_test.go
+
+- target: test-hosts
+  run: [Bootstrap, Identities, WithARole]
+  time: 4m
+  paths:
+    - engine/membership
+    - cmd/internal/bootstrap
+    - cmd/internal/daemon
+    - cmd/internal/sshexec
+    - cmd/e2e/hosts/bootstrap_test.go
+    - cmd/e2e/hosts/identity_test.go
+    - cmd/e2e/hosts/rented_test.go
+    - cmd/e2e/hosts/reset_test.go
+    - cmd/e2e/hosts/role_test.go
+
+- target: test-hosts
+  run: [BuiltImagesOnHosts, ImagesFill, Registry, Outage]
+  time: 6m
+  paths:
+    - agent/image
+    - agent/runtime/docker
+    - engine/image
+    - cmd/internal/build
+    - cmd/internal/push
+    - cmd/e2e/hosts/image*
+    - cmd/e2e/hosts/outage_test.go
+    - cmd/e2e/hosts/registry_test.go
+
+- target: test-hosts
+  run: [Compose]
+  time: 4m
+  note: Its first run downloads Debian 13's Compose.
+  paths: [agent/runtime/docker, playbooks/compose, cmd/e2e/hosts/compose*, cmd/e2e/hosts/testdata/compose*]
+
+- target: test-hosts
+  run: [FirstChange]
+  time: 6m
+  note: It builds earlier releases from Git's history.
+  paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_change_test.go]
+
+- target: test-hosts
+  run: [LogArchive]
+  time: 1m
+  paths: [agent/logs, cmd/e2e/hosts/log_archive_test.go]
+
+- target: test-hosts
+  run: [Problems]
+  time: 14m
+  note: RUN=Problems/NAME repeats one fault.
+  paths: [engine/monitor/problem, engine/monitor/examiner, agent/symptom, cmd/e2e/hosts/problems*]
+
+- target: test-hosts
+  run: [Guarded, RollbackUnderLoad]
+  time: 4m
+  paths:
+    - engine/control/rollout
+    - playbooks/lib/traffic.star
+    - cmd/e2e/hosts/guarded_test.go
+    - cmd/e2e/hosts/rollback_test.go
+
+- target: test-hosts
+  run: [Postgres.*Recipes]
+  time: 10m
+  note: Its first run downloads Debian 13's packages.
+  paths:
+    - agent/backup
+    - agent/volume
+    - engine/backup
+    - engine/volume
+    - internal/restic
+    - docs/point-in-time.md
+    - docs/postgres.md
+    - playbooks/lib/postgres
+    - playbooks/lib/postgres.star
+    - cmd/e2e/hosts/**/postgres*
+
+- target: test-hosts
+  run: [Postgres.*Faults, PostgresFailover, ArchiveTrials, ArchiveScripts, PostgresDatabases, PostgresExtension,
+        PostgresImage, PostgresRefresh]
+  time: 65m
+  paths: [playbooks/lib/postgres, playbooks/lib/postgres.star, cmd/e2e/hosts/**/postgres*]
+
+- target: test-hosts
+  run: [MariaDB, WordPress]
+  time: 10m
+  note: Its first run downloads Debian 13's packages.
+  paths:
+    - docs/mariadb.md
+    - playbooks/examples/wordpress.star
+    - playbooks/lib/mariadb
+    - playbooks/lib/mariadb.star
+    - cmd/e2e/hosts/mariadb_test.go
+    - cmd/e2e/hosts/testdata/wordpress-images.sh
+
+- target: test-hosts
+  run: [Guides]
+  time: 9m
+  note: Its first run downloads Debian 13's packages.
+  paths: [README.md, docs/*.md, playbooks/examples, cmd/e2e/hosts/guides_test.go]
+  containing: 'stack\(|compose\(|TestGuides' # a page without a playbook has nothing to deploy
+
+- target: test-hosts
+  time: 5h
+  paths: [cmd/internal/testhosts, cmd/e2e/*.go, cmd/e2e/hosts/main_test.go, cmd/e2e/hosts/world_test.go]
