@@ -104,7 +104,8 @@ func candidateRows(v state.View, r *api.RestoreVolumeRequest, named namedRows, a
 
 // isRetryFor reports whether a request can give an unfilled row one of its own backups. row may be nil.
 func isRetryFor(v state.View, r *api.RestoreVolumeRequest, row *api.Volume) bool {
-	return !r.Recover && r.As == "" && state.IsUnfilled(row) && len(backupsOfRow(v, row)) > 0
+	restoresInPlace := !r.Recover && r.As == ""
+	return restoresInPlace && state.IsUnfilled(row) && len(backupsOfRow(v, row)) > 0
 }
 
 // belongsToNode reports whether a row is a node's copy. The copy of a global service also belongs to a new host that
