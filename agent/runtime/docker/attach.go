@@ -13,8 +13,8 @@ import (
 	"orch/agent/task"
 )
 
-// stalledFor is how long an attached operator may take no output. Docker stops a container's output meanwhile.
-const stalledFor = 5 * time.Second
+// attachWriteTimeout is how long an attached operator may take no output. Docker stops a container's output meanwhile.
+const attachWriteTimeout = 5 * time.Second
 
 // Attach implements worker.Runtime. With a terminal, Docker ends the stream at Ctrl-P Ctrl-Q.
 func (r *Runtime) Attach(ctx context.Context, id string, c *task.Command) error {
@@ -25,6 +25,7 @@ func (r *Runtime) Attach(ctx context.Context, id string, c *task.Command) error 
 	if err != nil {
 		return fmt.Errorf("cannot attach to task %q: %w", id, r.plain(err))
 	}
+	// The wait is deferred first so that it runs last: the goroutines only end once the streams are closed.
 	var work sync.WaitGroup
 	defer work.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -36,9 +37,9 @@ func (r *Runtime) Attach(ctx context.Context, id string, c *task.Command) error 
 	}
 	if c.Terminal != nil {
 		work.Go(func() { r.resizeContainer(ctx, name, c.Sizes) })
-		_, err = io.Copy(impatient{c.Stdout, cancel}, conn.Reader)
+		_, err = io.Copy(timedWriter{c.Stdout, cancel}, conn.Reader)
 	} else {
-		_, err = stdcopy.StdCopy(impatient{c.Stdout, cancel}, impatient{c.Stderr, cancel}, conn.Reader)
+		_, err = stdcopy.StdCopy(timedWriter{c.Stdout, cancel}, timedWriter{c.Stderr, cancel}, conn.Reader)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -64,16 +65,17 @@ func (r *Runtime) resize(ctx context.Context, name string, size task.Size) {
 	_ = r.docker().ContainerResize(ctx, name, to) // fails once the task has ended
 }
 
-// impatient is a writer that calls giveUp when a write takes longer than stalledFor.
-type impatient struct {
+// timedWriter is a writer that calls giveUp when a write takes longer than attachWriteTimeout.
+type timedWriter struct {
 	io.Writer
 	giveUp func(error)
 }
 
 // Write implements io.Writer.
-func (w impatient) Write(p []byte) (int, error) {
-	defer time.AfterFunc(stalledFor, func() {
-		w.giveUp(fmt.Errorf("detached: the output was not read for %s, which blocks the task", stalledFor))
-	}).Stop()
+func (w timedWriter) Write(p []byte) (int, error) {
+	timer := time.AfterFunc(attachWriteTimeout, func() {
+		w.giveUp(fmt.Errorf("detached: the output was not read for %s, which blocks the task", attachWriteTimeout))
+	})
+	defer timer.Stop()
 	return w.Writer.Write(p)
 }

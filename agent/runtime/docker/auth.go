@@ -68,7 +68,9 @@ func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.Reg
 				"`orch registry login %[1]s` again", host, err)
 		}
 	default:
-		c.Username, c.Password, c.IdentityToken = shared.Username, shared.Password, shared.IdentityToken
+		c.Username = shared.Username
+		c.Password = shared.Password
+		c.IdentityToken = shared.IdentityToken
 	}
 	if c != (dockerlogin.Credential{}) {
 		l.auth = registry.AuthConfig{
@@ -103,19 +105,26 @@ func (l login) header() (string, error) {
 // explain adds to the error of a pull or a lookup why the cluster's login wasn't used and, if the registry has refused
 // access, what to do.
 func (l login) explain(err error, isRefused bool) error {
-	switch command := "`orch registry login " + l.host + "`"; {
-	case !isRefused, l.unused == errMirrored:
-	case l.isClusters:
-		err = fmt.Errorf("%w; the registry refused the cluster's login for stack %s: check the image's name, or run "+
-			"%s again, with the --stack that `orch registry ls` shows", err, l.stack, command)
-	case l.auth != (registry.AuthConfig{}):
-		err = fmt.Errorf("%w; if the image is private, run %s: the node's own credentials in %s may have expired",
-			err, command, dockerlogin.ConfigPath())
-	default:
-		err = fmt.Errorf("%w; if the image is private, run %s", err, command)
+	// With mirrors, logging the cluster in wouldn't help, and errMirrored says what does.
+	if isRefused && l.unused != errMirrored {
+		err = l.suggestLogin(err)
 	}
 	if l.unused != nil {
 		err = fmt.Errorf("%w; %v", err, l.unused)
 	}
 	return err
+}
+
+// suggestLogin adds to a registry's refusal how to log in.
+func (l login) suggestLogin(err error) error {
+	command := "`orch registry login " + l.host + "`"
+	if l.isClusters {
+		return fmt.Errorf("%w; the registry refused the cluster's login for stack %s: check the image's name, or run "+
+			"%s again, with the --stack that `orch registry ls` shows", err, l.stack, command)
+	}
+	if l.auth != (registry.AuthConfig{}) {
+		return fmt.Errorf("%w; if the image is private, run %s: the node's own credentials in %s may have expired",
+			err, command, dockerlogin.ConfigPath())
+	}
+	return fmt.Errorf("%w; if the image is private, run %s", err, command)
 }

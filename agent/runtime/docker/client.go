@@ -95,7 +95,7 @@ func (r *Runtime) negotiate(ctx context.Context) error {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return err
-	case client.IsErrConnectionFailed(err):
+	case client.IsErrConnectionFailed(err): // it may come back with another version or other settings
 		r.apiVersion, r.traitsAt = "", time.Time{}
 		return err
 	case ping.APIVersion == "", ping.APIVersion == r.apiVersion: // a proxy in front of the socket may forbid pings
@@ -162,15 +162,20 @@ func (t limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	timeout := timeoutOf(q)
 	ctx, cancel := context.WithCancelCause(q.Context())
 	timer := time.AfterFunc(timeout, func() { cancel(silenceError{t.host, timeout}) })
-	resume, pause := func() { timer.Reset(timeout) }, func() { timer.Stop() }
+	resume := func() { timer.Reset(timeout) }
+	pause := func() { timer.Stop() }
 	defer pause()
-	if q = q.WithContext(ctx); q.Body != nil && q.Body != http.NoBody {
+	q = q.WithContext(ctx)
+	if q.Body != nil && q.Body != http.NoBody {
+		// While the request's body is being read, Docker is waiting for orch.
 		isLoad := strings.HasSuffix(q.URL.Path, "/images/load")
-		q.Body = watchedBody{q.Body, pause, func() {
-			if resume(); isLoad {
+		afterRead := func() {
+			resume()
+			if isLoad { // a load may take minutes, and a daemon that keeps accepting the archive is working
 				t.work.Add(1)
 			}
-		}, func() {}}
+		}
+		q.Body = watchedBody{body: q.Body, beforeRead: pause, afterRead: afterRead, afterClose: func() {}}
 	}
 	response, err := t.next.RoundTrip(q)
 	if err != nil {
@@ -180,7 +185,10 @@ func (t limitedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	if response.StatusCode < 300 && (q.Method == http.MethodDelete || workCall.MatchString(q.URL.Path)) {
 		t.work.Add(1)
 	}
-	response.Body = watchedBody{response.Body, resume, pause, func() { cancel(nil) }}
+	// With the response it is the other way around: orch only waits for Docker during a read.
+	response.Body = watchedBody{
+		body: response.Body, beforeRead: resume, afterRead: pause, afterClose: func() { cancel(nil) },
+	}
 	return response, nil
 }
 

@@ -32,7 +32,8 @@ func (r *Runtime) Console(
 	ctx context.Context, t *task.Task, c *task.Command, started func(task.Observed),
 ) (int, error) {
 	t = withCommand(t, c)
-	defer r.use(t.Stacks())()
+	releaseNetworks := r.reserveNetworks(t.Stacks())
+	defer releaseNetworks()
 	// A call that is canceled could create the container after its removal.
 	starting, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleStartTimeout)
 	defer cancel()
@@ -80,30 +81,47 @@ func (r *Runtime) Console(
 	if err != nil && !errors.Is(err, syscall.ECONNRESET) { // which only means that some input was left
 		return -1, err
 	}
-	switch seen, err = r.Wait(ctx, t.ID); {
-	case err != nil:
-	case seen.Phase != task.Exited:
-		err = errors.New("something other than orch has removed its container")
-	case seen.Error != "":
-		err = errors.New(seen.Error)
+	return r.waitForConsole(ctx, t.ID)
+}
+
+// waitForConsole waits until a console has ended, and returns its exit code.
+func (r *Runtime) waitForConsole(ctx context.Context, id string) (int, error) {
+	seen, err := r.Wait(ctx, id)
+	code := int(seen.Code())
+	if err != nil {
+		return code, err
 	}
-	return int(seen.Code()), err
+	if seen.Phase != task.Exited {
+		return code, errors.New("something other than orch has removed its container")
+	}
+	if seen.Error != "" {
+		return code, errors.New(seen.Error)
+	}
+	return code, nil
 }
 
 // withCommand returns a copy of a console's task that runs an operator's command, and keeps no log.
 func withCommand(t *task.Task, c *task.Command) *task.Task {
-	own, s := *t, proto.CloneOf(t.Spec)
-	own.Spec, own.Terminal = s, c.Terminal
-	if s.Command = c.Argv; c.SkipEntrypoint {
-		s.Entrypoint, s.Command = c.Argv, nil
+	s := proto.CloneOf(t.Spec)
+	if c.SkipEntrypoint {
+		s.Entrypoint = c.Argv
+		s.Command = nil
+	} else {
+		s.Command = c.Argv
 	}
-	s.User, s.Workdir = cmp.Or(c.User, s.User), cmp.Or(c.Workdir, s.Workdir)
-	s.Stdin, s.Tty, s.Log = c.Stdin != nil, c.Terminal != nil, &api.LogPolicy{Driver: "none"}
+	s.User = cmp.Or(c.User, s.User)
+	s.Workdir = cmp.Or(c.Workdir, s.Workdir)
+	s.Stdin = c.Stdin != nil
+	s.Tty = c.Terminal != nil
+	s.Log = &api.LogPolicy{Driver: "none"}
 	for _, e := range c.Env {
 		name, value, _ := strings.Cut(e, "=")
 		proto.Merge(s, &api.TaskSpec{Env: map[string]string{name: value}})
 	}
-	return &own
+	console := *t
+	console.Spec = s
+	console.Terminal = c.Terminal
+	return &console
 }
 
 // programIn returns the program that a reason for notStarted names. It may be the entrypoint of the image.

@@ -21,13 +21,16 @@ import (
 // copy carries out c.Copy without any program of the image: from this host if it can, else through Docker's API.
 func (r *Runtime) copy(ctx context.Context, id string, c *task.Command) (int, error) {
 	info, err := r.docker().ContainerInspect(ctx, containerName(r.cfg.Cluster, id))
-	if absent(err) || err == nil && !info.State.Running {
-		err = errNotRunning
+	if isNotFound(err) {
+		return -1, errNotRunning
 	}
 	if err != nil {
 		return -1, r.plain(err)
 	}
-	is, err := r.traits(ctx, traitsMaxAge)
+	if !info.State.Running {
+		return -1, errNotRunning
+	}
+	daemon, err := r.traits(ctx, traitsMaxAge)
 	if err != nil {
 		return -1, err
 	}
@@ -37,7 +40,7 @@ func (r *Runtime) copy(ctx context.Context, id string, c *task.Command) (int, er
 			return -1, r.plain(err)
 		}
 	}
-	if root := openRoot(info, is); root != nil {
+	if root := openRoot(info, daemon); root != nil {
 		defer root.Close()
 		return 0, taskcopy.Run(ctx, c, in, func(ctx context.Context, c *task.Command) (int, error) {
 			return runHelper(ctx, c, root)
@@ -50,15 +53,15 @@ func (r *Runtime) copy(ctx context.Context, id string, c *task.Command) (int, er
 var sharedKernel = []string{"", "runc", "crun", "io.containerd.runc.v2"}
 
 // openRoot opens a container's root folder, with its mounts. It returns nil if this agent can't work in there.
-func openRoot(info container.InspectResponse, is traits) *os.File {
-	if os.Geteuid() != 0 || is.remapped || !slices.Contains(sharedKernel, info.HostConfig.Runtime) {
+func openRoot(info container.InspectResponse, daemon traits) *os.File {
+	if os.Geteuid() != 0 || daemon.remapped || !slices.Contains(sharedKernel, info.HostConfig.Runtime) {
 		return nil
 	}
 	root, err := os.Open(fmt.Sprintf("/proc/%d/root", info.State.Pid))
 	if err != nil {
 		return nil
 	}
-	if !visible(info.State.Pid, info.ID) { // checked afterwards, as the id may have passed to another process
+	if !isVisible(info.State.Pid, info.ID) { // checked afterwards, as the id may have passed to another process
 		root.Close()
 		return nil
 	}
@@ -68,7 +71,10 @@ func openRoot(info container.InspectResponse, is traits) *os.File {
 // runHelper runs a helper of package taskcopy on this host, and passes it a container's root folder.
 func runHelper(ctx context.Context, c *task.Command, root *os.File) (int, error) {
 	cmd := exec.CommandContext(ctx, c.Argv[0], c.Argv[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.Env = c.Stdout, c.Stderr, []*os.File{root}, []string{}
+	cmd.Stdout = c.Stdout
+	cmd.Stderr = c.Stderr
+	cmd.ExtraFiles = []*os.File{root}
+	cmd.Env = []string{} // with nil, it would inherit the agent's environment
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return -1, err

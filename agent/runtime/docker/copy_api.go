@@ -2,7 +2,6 @@ package docker
 
 import (
 	"archive/tar"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -86,7 +85,7 @@ func (a archiveAPI) stat(ctx context.Context, path string) (taskcopy.Target, err
 		stat, err = a.docker().ContainerStatPath(ctx, a.info.ID, path)
 	}
 	switch {
-	case absent(err):
+	case isNotFound(err):
 		return taskcopy.Target{Path: path, Kind: taskcopy.Missing}, nil
 	case err != nil:
 		return taskcopy.Target{}, fmt.Errorf("%s: %w", path, a.plain(err))
@@ -94,6 +93,7 @@ func (a archiveAPI) stat(ctx context.Context, path string) (taskcopy.Target, err
 	return taskcopy.Target{Path: path, Kind: taskcopy.KindOf(stat.Mode)}, nil
 }
 
+// get writes an archive of a file or folder. With follow, a link's target is archived under the link's name.
 func (a archiveAPI) get(ctx context.Context, w io.Writer, path string, follow bool) error {
 	_, name := taskcopy.Split(path)
 	if follow {
@@ -104,18 +104,21 @@ func (a archiveAPI) get(ctx context.Context, w io.Writer, path string, follow bo
 		path = target.Path
 	}
 	archive, _, err := a.docker().CopyFromContainer(ctx, a.info.ID, path)
-	if absent(err) {
+	if isNotFound(err) {
 		return fmt.Errorf("%s: no such file or directory", path)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, a.plain(err))
 	}
 	defer archive.Close()
-	first := ""
+	top := "" // the name of the first entry, which is the file or folder that is copied
 	return taskcopy.Rewrite(w, archive, func(h *tar.Header) error {
-		first = cmp.Or(first, h.Name)
-		err := taskcopy.Rebase(h, first, name)
-		if h.Name = taskcopy.Dotted(h.Name); h.Typeflag == tar.TypeLink {
+		if top == "" {
+			top = h.Name
+		}
+		err := taskcopy.Rebase(h, top, name)
+		h.Name = taskcopy.Dotted(h.Name)
+		if h.Typeflag == tar.TypeLink {
 			h.Linkname = taskcopy.Dotted(h.Linkname)
 		}
 		return err
@@ -141,7 +144,7 @@ func spool(r io.Reader, owners taskcopy.Owners) (*os.File, error) {
 	os.Remove(f.Name())
 	err = taskcopy.Rewrite(f, r, func(h *tar.Header) error {
 		o := owners.Of(h)
-		h.Uid, h.Gid, h.Uname, h.Gname = o.UID, o.GID, "", ""
+		setEntryOwner(h, o.UID, o.GID)
 		return nil
 	})
 	if err == nil {

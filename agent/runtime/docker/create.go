@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,9 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
-	"github.com/docker/docker/api/types/versions"
 	"github.com/docker/go-connections/nat"
 
 	"orch/agent/runtime/taskfiles"
@@ -32,11 +29,14 @@ type request struct {
 	more   []attached // networks to connect before the start, beyond the first
 }
 
-// containerName is readable, and unique by a hash over cluster and task.
+// hashLength is the length of the hash with which each result of taskfiles.FolderName ends.
+const hashLength = 6
+
+// containerName returns a name that shows the task's id. A hash of the cluster and the task makes it unique.
 func containerName(cluster, id string) string {
 	unique := taskfiles.FolderName(cluster + " " + id)
-	plain := strings.ReplaceAll(taskfiles.FolderName(id), "+", "-") // Docker refuses it
-	return "orch-" + plain[:len(plain)-6] + unique[len(unique)-6:]
+	readable := strings.ReplaceAll(taskfiles.FolderName(id), "+", "-") // Docker refuses a plus sign
+	return "orch-" + readable[:len(readable)-hashLength] + unique[len(unique)-hashLength:]
 }
 
 // build turns a task into a request, without its files; networks and volumes are the names that they have on this node.
@@ -46,7 +46,7 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	q.config = &container.Config{
 		Image: s.Image, Entrypoint: s.Entrypoint, Cmd: s.Command, User: s.User,
 		WorkingDir: s.Workdir, Hostname: s.Hostname, Tty: s.Tty, OpenStdin: s.Stdin, StdinOnce: t.Console,
-		Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}, // agent/health asks
+		Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}, // agent/health runs the checks
 		Labels:      map[string]string{},
 	}
 	if s.StopSignal != api.StopByImage {
@@ -88,7 +88,7 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	err := errors.Join(addResources(q, t), addDevices(q, t), addSecurity(q, t), addPorts(q, t),
 		addMounts(q, t, volumes))
 	r.addNetworks(q, t, networks)
-	r.share(q, t)
+	r.joinHolder(q, t)
 	return q, err
 }
 
@@ -96,7 +96,8 @@ func addResources(q *request, t *task.Task) error {
 	if res := t.Spec.Resources; res != nil {
 		q.host.NanoCPUs = res.CpusLimitMilli * 1e6
 		if res.CpusMilli > 0 {
-			q.host.CPUShares = max(2, res.CpusMilli*1024/1000)
+			const sharesPerCPU, minShares = 1024, 2 // as in the kernel's cpu.shares
+			q.host.CPUShares = max(minShares, res.CpusMilli*sharesPerCPU/1000)
 		}
 		q.host.Memory = res.MemoryLimit
 		q.host.MemorySwap = res.MemoryLimit // no swap on top
@@ -115,8 +116,8 @@ func addResources(q *request, t *task.Task) error {
 			hard = soft
 		}
 		var err1, err2 error
-		u.Soft, err1 = limit(soft)
-		u.Hard, err2 = limit(hard)
+		u.Soft, err1 = parseUlimit(soft)
+		u.Hard, err2 = parseUlimit(hard)
 		if err := errors.Join(err1, err2); err != nil {
 			return fmt.Errorf("bad ulimit %s=%q: %w", name, text, err)
 		}
@@ -125,7 +126,7 @@ func addResources(q *request, t *task.Task) error {
 	return nil
 }
 
-func limit(text string) (int64, error) {
+func parseUlimit(text string) (int64, error) {
 	if text == "unlimited" {
 		return -1, nil
 	}
@@ -147,7 +148,7 @@ func addDevices(q *request, t *task.Task) error {
 		q.host.Devices = append(q.host.Devices, m)
 	}
 	if g := t.Spec.Gpus; g != "" {
-		count := -1
+		count := -1 // Docker's value for all GPUs
 		if g != "all" {
 			var err error
 			if count, err = strconv.Atoi(g); err != nil || count < 1 {
@@ -195,109 +196,5 @@ func addPorts(q *request, t *task.Task) error {
 	return nil
 }
 
-func addMounts(q *request, t *task.Task, volumes map[string]string) error {
-	for _, m := range t.Spec.Mounts {
-		out := mount.Mount{Type: mount.Type(m.Type), Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly}
-		switch m.Type {
-		case api.MountVolume:
-			name, ok := volumes[m.Source]
-			if !ok {
-				return fmt.Errorf("mount at %q names volume %q, which the task doesn't have", m.Target, m.Source)
-			}
-			out.Source, out.VolumeOptions = name, existingOnly()
-			out.VolumeOptions.NoCopy = slices.ContainsFunc(t.Volumes, func(v *api.VolumeSpec) bool {
-				return v.Name == m.Source && len(v.Files) > 0
-			})
-		case api.MountTmpfs:
-			if len(m.Flags) > 0 || m.Uid != 0 || m.Gid != 0 {
-				addTmpfs(q, m)
-				continue
-			}
-			out.Source = ""
-			out.TmpfsOptions = &mount.TmpfsOptions{SizeBytes: m.Size, Mode: os.FileMode(m.Mode)}
-		case api.MountBind:
-			// Every version of Docker creates the source of a bind in the older syntax, which can't express a colon.
-			if m.Create && !strings.Contains(m.Source+m.Target, ":") {
-				access := ":rw"
-				if m.ReadOnly {
-					access = ":ro"
-				}
-				q.host.Binds = append(q.host.Binds, m.Source+":"+m.Target+access)
-				continue
-			}
-			if m.Create {
-				out.BindOptions = &mount.BindOptions{CreateMountpoint: true} // since API 1.42
-			}
-		default:
-			return fmt.Errorf("mount at %q is of unknown type %q", m.Target, m.Type)
-		}
-		q.host.Mounts = append(q.host.Mounts, out)
-	}
-	return nil
-}
-
-// addTmpfs mounts a tmpfs in Docker's older syntax, which has all options in every version.
-func addTmpfs(q *request, m *api.Mount) {
-	options := append(slices.Clone(m.Flags), fmt.Sprintf("uid=%d,gid=%d", m.Uid, m.Gid))
-	if m.Size > 0 {
-		options = append(options, fmt.Sprintf("size=%d", m.Size))
-	}
-	if m.Mode != 0 {
-		options = append(options, fmt.Sprintf("mode=%o", m.Mode))
-	}
-	if q.host.Tmpfs == nil {
-		q.host.Tmpfs = map[string]string{}
-	}
-	q.host.Tmpfs[m.Target] = strings.Join(options, ",")
-}
-
-func (r *Runtime) addNetworks(q *request, t *task.Task, networks []attached) {
-	if len(networks) == 0 {
-		return
-	}
-	first := networks[0]
-	q.host.NetworkMode = container.NetworkMode(first.name)
-	if first.name == "host" || first.name == "none" {
-		return
-	}
-	q.net = &network.NetworkingConfig{
-		EndpointsConfig: map[string]*network.EndpointSettings{first.name: r.endpoint(t, first)},
-	}
-	if !r.hardware() {
-		q.more = networks[1:]
-		return
-	}
-	for _, n := range networks[1:] { // Docker forgets the hardware addresses of networks that are connected later
-		q.net.EndpointsConfig[n.name] = r.endpoint(t, n)
-	}
-}
-
-// hardwareSince is the version of Docker's API since which a container may be
-// created on several networks, with a hardware address in each. Before, that went
-// by the IP address; since about then it is drawn.
-const hardwareSince = "1.44"
-
-// hardware reports whether the daemon takes hardware addresses.
-func (r *Runtime) hardware() bool {
-	return versions.GreaterThanOrEqualTo(r.docker().ClientVersion(), hardwareSince)
-}
-
-func (r *Runtime) endpoint(t *task.Task, n attached) *network.EndpointSettings {
-	e := &network.EndpointSettings{}
-	if n.name != "bridge" && r.cfg.Plane == nil && !t.Console { // Docker's default network knows no aliases
-		e.Aliases = append([]string{t.Service, t.Service + "." + t.Stack}, t.Aliases...)
-	}
-	if n.name != "bridge" && (n.Spec.GetExternal() || r.cfg.Plane == nil) && !t.Console {
-		e.Aliases = append(e.Aliases, t.Spec.DockerAliases...)
-	}
-	if ip := net.ParseIP(n.Address).To4(); ip != nil {
-		e.IPAMConfig = &network.EndpointIPAMConfig{IPv4Address: n.Address}
-		if r.hardware() {
-			e.MacAddress = api.HardwareAddress(ip).String()
-		}
-	}
-	return e
-}
-
-// seconds rounds up: a grace of 100 ms isn't none.
+// seconds rounds a duration up, so that a grace period of 100 ms doesn't become an immediate kill.
 func seconds(d time.Duration) int { return int((d + time.Second - 1) / time.Second) }

@@ -90,21 +90,26 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 		return t, err
 	}
 	defer unlock()
-	if t, isFresh = r.cachedTraits(maxAge); isFresh {
+	t, isFresh = r.cachedTraits(maxAge)
+	if isFresh { // another caller has fetched them while this one waited for the lock
 		return t, nil
 	}
+	// After a failure, the caller gets the last known traits with the error.
 	v, err := r.docker().ServerVersion(ctx)
 	if err != nil {
 		return t, err
 	}
 	info, err := r.docker().Info(ctx)
-	if err != nil && !cerrdefs.IsPermissionDenied(err) { // a proxy in front of the socket may forbid /info
+	isInfoForbidden := cerrdefs.IsPermissionDenied(err) // by a proxy in front of the socket
+	if err != nil && !isInfoForbidden {
 		return t, fmt.Errorf("cannot read Docker's settings: %w", r.plain(err))
 	}
-	if t = traitsOf(v, info); err == nil {
+	t = traitsOf(v, info)
+	if !isInfoForbidden {
 		t.registries = new(newRegistries(info))
 	}
-	if t.root = info.DockerRootDir; t.root != "" {
+	t.root = info.DockerRootDir
+	if t.root != "" {
 		_, err := os.Stat(t.root)
 		t.elsewhere = errors.Is(err, fs.ErrNotExist)
 	}
@@ -122,6 +127,16 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 	r.knownTraits, r.traitsAt = t, time.Now()
 	r.mu.Unlock()
 	return t, nil
+}
+
+// recentTraits returns the daemon's traits, usually without a request: Facts refreshes them before they are too old.
+func (r *Runtime) recentTraits(ctx context.Context) (traits, error) {
+	return r.traits(ctx, 2*traitsMaxAge)
+}
+
+// sharesHost reports whether the daemon runs on this host, and sees the same files as orch.
+func (r *Runtime) sharesHost(daemon traits) bool {
+	return r.isLocal() && !daemon.desktop && !daemon.elsewhere
 }
 
 func (r *Runtime) cachedTraits(maxAge time.Duration) (t traits, isFresh bool) {

@@ -17,7 +17,7 @@ func (r *Runtime) Started(ctx context.Context) (time.Time, error) {
 	_ = r.docker().Close() // only idle connections, on which a daemon that is shutting down still answers
 	n, err := r.docker().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
 	switch {
-	case absent(err), err == nil && n.Created.After(time.Now()): // the clock was set back
+	case isNotFound(err), err == nil && n.Created.After(time.Now()): // the clock was set back
 		return proctree.Booted(), nil
 	case err != nil:
 		return time.Time{}, fmt.Errorf("cannot inspect Docker's default network: %w", r.plain(err))

@@ -2,7 +2,6 @@ package docker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,36 +41,72 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	if err != nil {
 		return &api.ImageDigest{Problem: r.plain(err).Error(), Silent: true}
 	}
-	mayBeBuilt := q.Pull != api.PullAlways && own.origin == originUnknown
-	switch {
-	case q.Pull != api.PullAlways && own.origin == originBuilt:
-		return own.describe(&api.ImageDigest{Local: true})
-	case q.Pull == api.PullNever && own.origin == originNone:
-		return &api.ImageDigest{Problem: "it doesn't have the image, which is never pulled", Absent: true}
-	case q.LocalOnly && !mayBeBuilt, q.Pull == api.PullNever:
-		return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: "the registry was not asked"})
+	if q.Pull != api.PullAlways && own.origin == originBuilt {
+		return own.asLocalBuild()
 	}
+	if q.Pull == api.PullNever && own.origin == originNone {
+		return &api.ImageDigest{Problem: "it doesn't have the image, which is never pulled", Absent: true}
+	}
+	if !needsRegistry(q, own) {
+		return own.asFallback("the registry was not asked")
+	}
+	return r.resolveInRegistry(ctx, image, q, own)
+}
+
+// needsRegistry reports whether a query can't be answered from this node's own image alone.
+func needsRegistry(q *api.ImageQuery, own localImage) bool {
+	if q.Pull == api.PullNever {
+		return false
+	}
+	return !q.LocalOnly || mayBeLocalBuild(q, own)
+}
+
+// mayBeLocalBuild reports whether only the registry can tell if this node's image is a build that takes precedence.
+func mayBeLocalBuild(q *api.ImageQuery, own localImage) bool {
+	return q.Pull != api.PullAlways && own.origin == originUnknown
+}
+
+// resolveInRegistry looks a tag up in its registry, and chooses between the result and this node's own image.
+func (r *Runtime) resolveInRegistry(
+	ctx context.Context, image reference.Named, q *api.ImageQuery, own localImage,
+) *api.ImageDigest {
 	login, err := r.login(ctx, reference.Domain(image), q.Stack, q.Credential)
 	if err != nil {
-		return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: err.Error()})
+		return own.asFallback(err.Error())
 	}
 	found, err := r.registryDigest(ctx, image, login, q.Unmetered || q.LocalOnly)
-	switch {
-	case err == nil && slices.Contains(own.digests, found.Digest):
-		return own.describe(found)
-	case err == nil && mayBeBuilt:
-		var published bool
-		if published, err = r.isPublished(ctx, image, login, own.digest()); published {
-			return found
-		} else if err == nil {
-			return own.describe(&api.ImageDigest{Local: true})
+	if err != nil {
+		if isOnlyLocal(q, own, err) {
+			return own.asLocalBuild()
 		}
-	case err == nil:
-		return found
-	case mayBeBuilt && isDenied(err), q.Pull != api.PullAlways && own.origin != originNone && absent(err):
-		return own.describe(&api.ImageDigest{Local: true}) // Docker Hub denies access to what doesn't exist
+		return own.afterFailedLookup(err)
 	}
-	return own.describe(&api.ImageDigest{Digest: own.digest(), Problem: err.Error(), Absent: absent(err)})
+	if slices.Contains(own.digests, found.Digest) {
+		return own.describe(found)
+	}
+	if !mayBeLocalBuild(q, own) {
+		return found
+	}
+	// This node has another image under the tag. It is an older pull if the registry knows its digest.
+	isOlderPull, err := r.isPublished(ctx, image, login, own.digest())
+	if err != nil {
+		return own.afterFailedLookup(err)
+	}
+	if isOlderPull {
+		return found
+	}
+	return own.asLocalBuild()
+}
+
+// isOnlyLocal reports whether the error of a lookup means that this node has an image which its registry lacks.
+func isOnlyLocal(q *api.ImageQuery, own localImage, err error) bool {
+	if q.Pull == api.PullAlways || own.origin == originNone {
+		return false
+	}
+	if isNotFound(err) {
+		return true
+	}
+	return own.origin == originUnknown && isDenied(err) // Docker Hub denies access to what doesn't exist
 }
 
 // registryDigest returns the digest of an image in its registry. If a HEAD request is inconclusive, Docker is asked
@@ -83,25 +118,37 @@ func (r *Runtime) registryDigest(
 	var err error
 	found := &api.ImageDigest{}
 	found.Digest, err = r.head(ctx, image, login.auth)
-	isFinal := absent(err) || cerrdefs.IsResourceExhausted(err) || ctx.Err() != nil
+	isFinal := isNotFound(err) || cerrdefs.IsResourceExhausted(err) || ctx.Err() != nil
 	if err != nil && !isFinal && !unmetered {
 		found.Metered = err.Error()
-		var status *statusError
-		var second error
-		found.Digest, second = r.daemonDigest(ctx, image, login)
-		if second == nil || !errors.As(err, &status) || absent(second) || isDenied(second) {
-			err = second // otherwise the first error is clearer: Docker reports most as its own failures
+		var daemonErr error
+		found.Digest, daemonErr = r.daemonDigest(ctx, image, login)
+		if daemonErr == nil {
+			return found, nil
 		}
+		err = clearerError(err, daemonErr)
 	}
 	switch {
 	case err == nil:
 		return found, nil
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%s: %w", reference.Domain(image), context.Cause(ctx))
-	case absent(err):
+	case isNotFound(err):
 		return nil, fmt.Errorf("the image does not exist: %w", err)
 	}
 	return nil, login.explain(err, isDenied(err))
+}
+
+// clearerError chooses between the errors of the agent's and the daemon's lookup. Docker reports most responses of a
+// registry as its own failures, so the status that the agent has seen usually says more.
+func clearerError(headErr, daemonErr error) error {
+	if isNotFound(daemonErr) || isDenied(daemonErr) {
+		return daemonErr
+	}
+	if isRegistryResponse(headErr) {
+		return headErr
+	}
+	return daemonErr
 }
 
 func (r *Runtime) daemonDigest(ctx context.Context, image reference.Named, login login) (string, error) {
@@ -119,7 +166,7 @@ func (r *Runtime) isPublished(ctx context.Context, image reference.Named, login 
 	if err != nil {
 		return false, err
 	}
-	if _, err = r.registryDigest(ctx, exact, login, false); absent(err) {
+	if _, err = r.registryDigest(ctx, exact, login, false); isNotFound(err) {
 		return false, nil
 	}
 	return err == nil, err
@@ -130,5 +177,5 @@ func isDenied(err error) bool {
 	return cerrdefs.IsUnauthorized(err) || cerrdefs.IsPermissionDenied(err)
 }
 
-// pinned reports whether ref includes a digest, so that it always means the same image.
-func pinned(ref string) bool { return strings.Contains(ref, "@") }
+// hasDigest reports whether ref includes a digest, so that it always means the same image.
+func hasDigest(ref string) bool { return strings.Contains(ref, "@") }

@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +30,7 @@ func (r *Runtime) head(ctx context.Context, image reference.Named, login registr
 		return "", err
 	}
 	digest, err := rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
-	r.unreached.Store(err != nil && !errors.As(err, new(*statusError)))
+	r.unreached.Store(err != nil && !isRegistryResponse(err))
 	return digest, err
 }
 
@@ -43,11 +42,14 @@ func (r *Runtime) registries(ctx context.Context) (registries, error) {
 	if r.unreached.Load() {
 		maxAge = 0 // the operator may just have corrected them
 	}
-	is, err := r.traits(ctx, maxAge)
-	if err != nil || is.registries == nil {
-		return registries{}, cmp.Or(r.plain(err), errors.New("the agent may not read Docker's settings"))
+	daemon, err := r.traits(ctx, maxAge)
+	if err != nil {
+		return registries{}, r.plain(err)
 	}
-	return *is.registries, nil
+	if daemon.registries == nil {
+		return registries{}, errors.New("the agent may not read Docker's settings")
+	}
+	return *daemon.registries, nil
 }
 
 func (rs registries) head(
@@ -83,8 +85,11 @@ func (rs registries) try(
 ) (err error) {
 	for _, e := range endpoints {
 		err = rs.tryAt(e, image, login, use)
-		if err == nil || ctx.Err() != nil || !e.isMirror && errors.As(err, new(*statusError)) {
-			break
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if !e.isMirror && isRegistryResponse(err) {
+			return err
 		}
 	}
 	return err
@@ -144,6 +149,12 @@ func tagOrDigest(image reference.Named) string {
 type statusError struct {
 	host string
 	code int
+}
+
+// isRegistryResponse reports whether a registry has sent err, which means that it is reachable.
+func isRegistryResponse(err error) bool {
+	_, ok := errors.AsType[*statusError](err)
+	return ok
 }
 
 func (e *statusError) Error() string {

@@ -22,8 +22,8 @@ type disk struct {
 }
 
 // disks measures the disks of some of the daemon's folders, each once. It leaves out those that aren't on this host.
-func (r *Runtime) disks(is traits, folders ...string) (all []disk, failed error) {
-	if is.elsewhere || is.desktop || !r.isLocal() {
+func (r *Runtime) disks(daemon traits, folders ...string) (all []disk, failed error) {
+	if !r.sharesHost(daemon) {
 		return nil, nil
 	}
 	var devices []uint64
@@ -33,7 +33,8 @@ func (r *Runtime) disks(is traits, folders ...string) (all []disk, failed error)
 			continue
 		}
 		if space, err := diskspace.Of(folder); err == nil {
-			all, devices = append(all, disk{space, folder}), append(devices, uint64(stat.Dev))
+			all = append(all, disk{space, folder})
+			devices = append(devices, uint64(stat.Dev))
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			failed = err
 		}
@@ -42,18 +43,19 @@ func (r *Runtime) disks(is traits, folders ...string) (all []disk, failed error)
 }
 
 // allDisks returns the disks of images, containers and volumes.
-func (r *Runtime) allDisks(is traits) []disk {
-	all, _ := r.disks(is, is.root, is.imageFolders[0], is.imageFolders[1]) // the cleaner logs the errors of DiskUse
+func (r *Runtime) allDisks(daemon traits) []disk {
+	// The error can be ignored, because the cleaner logs the errors of DiskUse.
+	all, _ := r.disks(daemon, daemon.root, daemon.imageFolders[0], daemon.imageFolders[1])
 	return all
 }
 
 // DiskUse implements clean.Docker.
 func (r *Runtime) DiskUse(ctx context.Context) (use float64, err error) {
-	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
+	daemon, err := r.recentTraits(ctx)
 	if err != nil {
 		return 0, r.plain(err)
 	}
-	all, err := r.disks(is, is.imageFolders[:]...)
+	all, err := r.disks(daemon, daemon.imageFolders[:]...)
 	for _, d := range all {
 		use = max(use, d.Use())
 	}
@@ -61,8 +63,8 @@ func (r *Runtime) DiskUse(ctx context.Context) (use float64, err error) {
 }
 
 // fullFolders returns RuntimeFacts.full_folders. It has no figures, as each change is an entry of the engines' log.
-func (r *Runtime) fullFolders(is traits) (folders []string) {
-	for _, d := range r.allDisks(is) {
+func (r *Runtime) fullFolders(daemon traits) (folders []string) {
+	for _, d := range r.allDisks(daemon) {
 		if d.IsNearlyFull() {
 			folders = append(folders, d.folder)
 		}
@@ -104,11 +106,12 @@ const settleTimeout = 5 * time.Second
 func (r *Runtime) settledDisks(ctx context.Context) []disk {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	is, _ := r.traits(ctx, 2*traitsMaxAge) // without them, no disk is known
+	daemon, _ := r.recentTraits(ctx) // without them, no disk is known
 	for {
-		all := r.allDisks(is)
-		isFull := slices.ContainsFunc(all, func(d disk) bool { return d.Free < 1<<20 })
-		if !is.containerd || !isFull || !wake.Sleep(ctx, settleTimeout/100) {
+		all := r.allDisks(daemon)
+		const roomForLogs = 1 << 20
+		isFull := slices.ContainsFunc(all, func(d disk) bool { return d.Free < roomForLogs })
+		if !daemon.containerd || !isFull || !wake.Sleep(ctx, settleTimeout/100) {
 			return all
 		}
 	}

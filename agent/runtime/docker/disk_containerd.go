@@ -21,13 +21,13 @@ const (
 
 // findImageFolders returns the one or two folders that hold a daemon's images. The containerd store is outside of
 // Docker's data folder unless Docker has started containerd itself, and only containerd knows where it is.
-func (r *Runtime) findImageFolders(ctx context.Context, is traits, info system.Info) [2]string {
-	if !is.containerd || is.rootless || is.elsewhere || is.desktop || !r.isLocal() {
-		return [2]string{is.root}
+func (r *Runtime) findImageFolders(ctx context.Context, daemon traits, info system.Info) [2]string {
+	if !daemon.containerd || daemon.rootless || !r.sharesHost(daemon) {
+		return [2]string{daemon.root}
 	}
-	folders, err := askContainerd(ctx, info)
+	folders, err := queryContainerd(ctx, info)
 	if err != nil {
-		folders = [2]string{is.root, defaultContainerdRoot}
+		folders = [2]string{daemon.root, defaultContainerdRoot}
 		r.guessedFolders.Do(func() {
 			r.log.Warn("cannot ask containerd where it stores images; measuring the usual folders",
 				"folders", folders, "error", err)
@@ -36,10 +36,10 @@ func (r *Runtime) findImageFolders(ctx context.Context, is traits, info system.I
 	return folders
 }
 
-// askContainerd returns the folders of the packed and the unpacked layers, which containerd's plugins export as "root".
-// The messages are in github.com/containerd/containerd, api/services/introspection/v1/introspection.proto. Reading
-// four fields by number saves depending on containerd's client and on gRPC's.
-func askContainerd(ctx context.Context, info system.Info) (folders [2]string, err error) {
+// queryContainerd returns the folders of the packed and the unpacked layers, which containerd's plugins export as
+// "root". The messages are in github.com/containerd/containerd, api/services/introspection/v1/introspection.proto.
+// Reading four fields by number saves depending on containerd's client and on gRPC's.
+func queryContainerd(ctx context.Context, info system.Info) (folders [2]string, err error) {
 	if info.Containerd == nil {
 		return folders, errors.New("this version of Docker doesn't report its address")
 	}
@@ -58,16 +58,33 @@ func askContainerd(ctx context.Context, info system.Info) (folders [2]string, er
 	if err != nil {
 		return folders, err
 	}
-	const plugins, pluginType, pluginID, exports, key, value = 1, 1, 2, 5, 1, 2
-	for _, encoded := range fieldsOf(string(response.Msg.ProtoReflect().GetUnknown()))[plugins] {
+	return parseFolders(string(response.Msg.ProtoReflect().GetUnknown()), info.Driver)
+}
+
+// These are the numbers of the fields in containerd's messages.
+const (
+	fieldPlugins = 1 // PluginsResponse.plugins
+	fieldType    = 1 // Plugin.type
+	fieldID      = 2 // Plugin.id
+	fieldExports = 5 // Plugin.exports, which is a map
+	fieldKey     = 1 // of an entry in any map
+	fieldValue   = 2
+)
+
+// parseFolders returns the folders of the content store and of a snapshotter from an encoded PluginsResponse.
+func parseFolders(response, snapshotter string) (folders [2]string, err error) {
+	for _, encoded := range fieldsOf(response)[fieldPlugins] {
 		plugin := fieldsOf(encoded)
-		for _, encoded := range plugin[exports] {
-			switch export := fieldsOf(encoded); {
-			case !slices.Contains(export[key], "root") || len(export[value]) == 0:
-			case slices.Contains(plugin[pluginType], "io.containerd.content.v1"):
-				folders[0] = export[value][0]
-			case slices.Contains(plugin[pluginID], info.Driver):
-				folders[1] = export[value][0]
+		for _, encoded := range plugin[fieldExports] {
+			export := fieldsOf(encoded)
+			if !slices.Contains(export[fieldKey], "root") || len(export[fieldValue]) == 0 {
+				continue
+			}
+			root := export[fieldValue][0]
+			if slices.Contains(plugin[fieldType], "io.containerd.content.v1") {
+				folders[0] = root
+			} else if slices.Contains(plugin[fieldID], snapshotter) {
+				folders[1] = root
 			}
 		}
 	}

@@ -5,6 +5,15 @@
 // labels below, by which they are found after a restart of the agent. Its caches
 // (known images, created networks) only save round trips, and are dropped as soon as
 // Docker contradicts them. A Runtime is safe for concurrent use.
+//
+// The package uses these terms:
+//   - The traits of a daemon are how it differs from Docker Engine that runs as root on this host (daemon.go).
+//   - A stored image is one that the cluster's engines keep. It is loaded from them, and never pulled (stored.go).
+//   - A holder is the container that keeps the network of a task with sidecars (sidecar_network.go).
+//   - A guest is a container on a stack's network that doesn't belong to the cluster (network_guests.go).
+//   - A mark is an environment variable by which the processes of a command are found (kill.go).
+//   - A marker is an empty volume that records how far another volume has been filled (volume_files.go).
+//   - A task borrows a volume that orch manages if it declares that volume as external (writers.go).
 package docker
 
 // Labels of all containers, networks and volumes that this package creates, in

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,26 +30,27 @@ func (r *Runtime) Exec(ctx context.Context, id string, c *task.Command) (int, er
 	if c.Whole {
 		return r.execWhole(ctx, id, c)
 	}
-	fail := func(err error) (int, error) {
-		return -1, fmt.Errorf("cannot run %q in task %q: %w", c.Argv[0], id, r.plain(err))
+	wrap := func(err error) error {
+		return fmt.Errorf("cannot run %q in task %q: %w", c.Argv[0], id, r.plain(err))
 	}
-	name, mark := containerName(r.cfg.Cluster, id), proctree.NewMark()
-	made, code, err := r.exec(ctx, name, c, mark)
-	if made != "" && err != nil { // ctx ended, or its output can't be written any more
-		if err := r.killExec(context.WithoutCancel(ctx), name, made, mark); err != nil {
-			return fail(fmt.Errorf("it cannot be killed: %w", err))
+	name := containerName(r.cfg.Cluster, id)
+	mark := proctree.NewMark()
+	execID, code, err := r.exec(ctx, name, c, mark)
+	if err == nil {
+		return code, nil
+	}
+	if execID != "" { // the command may still run, although ctx has ended or its output can't be written
+		if err := r.killExec(context.WithoutCancel(ctx), name, execID, mark); err != nil {
+			return -1, wrap(fmt.Errorf("it cannot be killed: %w", err))
 		}
 		if ctx.Err() != nil {
 			return -1, ctx.Err()
 		}
 	}
-	if absent(err) {
+	if isNotFound(err) {
 		err = errNotRunning
 	}
-	if err != nil {
-		_, err = fail(err)
-	}
-	return code, err
+	return code, wrap(err)
 }
 
 // exec runs a command in a container to its end. id is the command's id in Docker, or "" if it can't have started. mark
@@ -56,17 +58,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, c *task.Command) (int, er
 func (r *Runtime) exec(
 	ctx context.Context, name string, c *task.Command, mark string,
 ) (id string, code int, err error) {
-	o := container.ExecOptions{
-		Cmd: c.Argv, Env: c.Env, User: c.User, WorkingDir: c.Workdir,
-		AttachStdin: c.Stdin != nil, AttachStdout: true, AttachStderr: true,
-	}
-	if mark != "" {
-		o.Env = append(o.Env[:len(o.Env):len(o.Env)], mark)
-	}
-	if c.Terminal != nil {
-		size := c.Terminal.OrDefault()
-		o.Tty, o.ConsoleSize = true, &[2]uint{uint(size.Rows), uint(size.Columns)}
-	}
+	o := execOptions(c, mark)
 	made, err := r.docker().ContainerExecCreate(ctx, name, o)
 	if err != nil {
 		return "", -1, err
@@ -79,7 +71,7 @@ func (r *Runtime) exec(
 	defer context.AfterFunc(ctx, conn.Close)()
 	var work sync.WaitGroup
 	running, cancel := context.WithCancel(ctx)
-	defer work.Wait()
+	defer work.Wait() // this runs after the deferred calls below, which make the goroutines end
 	defer conn.Close()
 	defer cancel()
 	if c.Stdin != nil {
@@ -109,70 +101,108 @@ func (r *Runtime) exec(
 	if err != nil {
 		return made.ID, -1, err
 	}
-	info, err := r.endedExec(ctx, made.ID)
-	if err == nil && info.Running && !o.Tty { // with a terminal, the operator may have detached
-		return made.ID, -1, fmt.Errorf("%w: the connection to Docker ended before the command did", task.ErrCutShort)
+	return r.execResult(ctx, made.ID, c, out)
+}
+
+// execOptions returns the request that creates a command.
+func execOptions(c *task.Command, mark string) container.ExecOptions {
+	o := container.ExecOptions{
+		Cmd: c.Argv, Env: c.Env, User: c.User, WorkingDir: c.Workdir,
+		AttachStdin: c.Stdin != nil, AttachStdout: true, AttachStderr: true,
 	}
-	if err == nil && info.Pid == 0 && out.held != nil {
+	if mark != "" {
+		o.Env = append(slices.Clip(o.Env), mark)
+	}
+	if c.Terminal != nil {
+		size := c.Terminal.OrDefault()
+		o.Tty = true
+		o.ConsoleSize = &[2]uint{uint(size.Rows), uint(size.Columns)}
+	}
+	return o
+}
+
+// execResult returns the results of exec for a command whose output has ended.
+func (r *Runtime) execResult(
+	ctx context.Context, execID string, c *task.Command, out *startOutput,
+) (id string, code int, err error) {
+	info, err := r.endedExec(ctx, execID)
+	if err != nil {
+		return execID, info.ExitCode, err
+	}
+	if info.Running && c.Terminal == nil { // with a terminal, the operator may have detached
+		return execID, -1, fmt.Errorf("%w: the connection to Docker ended before the command did", task.ErrCutShort)
+	}
+	if info.Pid == 0 && out.held != nil { // it never had a process, so the output is Docker's reason for that
 		code, err = notStarted(c.Argv[0], string(out.held))
 		return "", code, err
 	}
-	if err == nil {
-		err = out.release()
-	}
-	return made.ID, info.ExitCode, err
+	return execID, info.ExitCode, out.release()
 }
 
 // outlasts waits until a command's process has run for limit, and reports whether it still does. Most commands end
 // before it asks Docker for the first time.
 func (r *Runtime) outlasts(ctx context.Context, exec string, limit time.Duration) bool {
-	for pause := min(limit/4, time.Second/2); wake.Sleep(ctx, pause); {
-		if info, err := r.docker().ContainerExecInspect(ctx, exec); err == nil && info.Pid > 0 {
-			// A slow Docker also reports its end late.
-			return wake.Sleep(ctx, limit-pause) && (!r.seesProcesses(ctx) || visible(info.Pid, info.ContainerID))
+	interval := min(limit/4, time.Second/2)
+	for wake.Sleep(ctx, interval) {
+		info, err := r.docker().ContainerExecInspect(ctx, exec)
+		if err != nil || info.Pid <= 0 {
+			continue // the time that Docker takes to start the process doesn't count
 		}
+		if !wake.Sleep(ctx, limit-interval) {
+			return false
+		}
+		// A slow Docker also reports the end late, so /proc decides if it has the processes of containers.
+		return !r.seesProcesses(ctx) || isVisible(info.Pid, info.ContainerID)
 	}
 	return false
 }
 
+// execPollInterval is how often Docker is polled for a command's state. It has no call that waits for a command.
+const execPollInterval = 50 * time.Millisecond
+
 // endedExec returns the state of a command whose output has ended, once it has ended too, or as it is after a second.
 // Until then, its exit code reads as 0.
 func (r *Runtime) endedExec(ctx context.Context, exec string) (container.ExecInspect, error) {
-	patient, cancel := context.WithTimeout(ctx, time.Second)
+	polling, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for {
 		info, err := r.docker().ContainerExecInspect(ctx, exec)
-		if err != nil || !info.Running || !wake.Sleep(patient, 50*time.Millisecond) {
+		if err != nil || !info.Running || !wake.Sleep(polling, execPollInterval) {
 			return info, err
 		}
 	}
 }
 
-// resizeWithin is how long after its start a command may refuse a new size.
-const resizeWithin = 2 * time.Second
+// resizeTimeout is how long after its start a command may refuse a new size.
+const resizeTimeout = 2 * time.Second
 
 // controlExec passes sizes and signals on to a command until ctx ends.
 func (r *Runtime) controlExec(ctx context.Context, exec, mark string, c *task.Command) {
-	resize := func(size task.Size) {
-		within, cancel := context.WithTimeout(ctx, resizeWithin)
-		defer cancel()
-		size = size.OrDefault()
-		to := container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)}
-		for r.docker().ContainerExecResize(within, exec, to) != nil && wake.Sleep(within, resizeWithin/40) {
-		}
-	}
 	if c.Terminal != nil {
-		resize(*c.Terminal) // Docker before version 23 ignores the initial size
+		r.resizeExec(ctx, exec, *c.Terminal) // Docker before version 23 ignores the initial size
 	}
 	for {
 		select {
 		case size := <-c.Sizes:
-			resize(size)
+			r.resizeExec(ctx, exec, size)
 		case signal := <-c.Signals:
 			if err := r.signalExec(ctx, exec, mark, signal); err != nil && ctx.Err() == nil {
 				r.log.Warn("cannot send a signal to a command in a task", "signal", int(signal), "error", r.plain(err))
 			}
 		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// resizeExec sets the size of a command's terminal. It retries, as Docker refuses that until the command has started.
+func (r *Runtime) resizeExec(ctx context.Context, exec string, size task.Size) {
+	ctx, cancel := context.WithTimeout(ctx, resizeTimeout)
+	defer cancel()
+	size = size.OrDefault()
+	to := container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)}
+	for r.docker().ContainerExecResize(ctx, exec, to) != nil {
+		if !wake.Sleep(ctx, execPollInterval) {
 			return
 		}
 	}

@@ -24,7 +24,9 @@ func (r *Runtime) execWhole(ctx context.Context, id string, c *task.Command) (in
 	out := &markedOutput{to: c.Stdout, mark: []byte(first + second), arrived: release}
 	shell := *c
 	shell.Argv = append([]string{"sh", "-c", wholeScript, first, second}, c.Argv...)
-	shell.Stdin, shell.Stdout, shell.Whole = in, out, false
+	shell.Stdin = in
+	shell.Stdout = out
+	shell.Whole = false
 	code, err := r.Exec(ctx, id, &shell)
 	switch {
 	case err != nil && code == task.NotFound:
@@ -39,7 +41,7 @@ func (r *Runtime) execWhole(ctx context.Context, id string, c *task.Command) (in
 type markedOutput struct {
 	to      io.Writer
 	mark    []byte
-	arrived io.Closer // is closed when the mark has
+	arrived io.Closer // is closed when the mark has arrived, which lets the shell exit
 	held    []byte    // may be the start of the mark
 	ended   bool
 }
@@ -54,7 +56,7 @@ func (o *markedOutput) Write(p []byte) (int, error) {
 	o.held = append(o.held, p...)
 	n := bytes.Index(o.held, o.mark)
 	switch {
-	case n < 0:
+	case n < 0: // the mark may be split between two writes, so the last bytes are held back
 		n = max(0, len(o.held)-len(o.mark))
 	case n+len(o.mark) < len(o.held):
 		return 0, errStillWritten

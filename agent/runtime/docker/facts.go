@@ -21,7 +21,8 @@ const pingTimeout = 5 * time.Second
 // Facts returns the daemon's version, its networks and volumes, and the guests on networks of stacks. A daemon that
 // completes work, but is too busy to report them in time, keeps its last ones.
 func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
-	work, began := r.work.Load(), time.Now()
+	workBefore := r.work.Load()
+	began := time.Now()
 	pinging, cancel := context.WithTimeout(ctx, max(pingTimeout, 3*time.Duration(r.pingTook.Load())))
 	defer cancel()
 	// Until the client has negotiated a version, all calls but Ping wait for one lock, whatever their deadline.
@@ -33,18 +34,21 @@ func (r *Runtime) Facts(ctx context.Context) *api.RuntimeFacts {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isTimeout, isIncomplete := errors.Is(err, context.DeadlineExceeded), err == nil && ctx.Err() != nil
-	switch {
-	case r.lastFacts != nil && (isIncomplete || isTimeout && r.work.Load() != work):
+	isTimeout := errors.Is(err, context.DeadlineExceeded)
+	isBusy := isTimeout && r.work.Load() != workBefore // it has completed other calls in the meantime
+	isIncomplete := err == nil && ctx.Err() != nil     // it has reported its version, but perhaps not all the lists
+	if r.lastFacts != nil && (isBusy || isIncomplete) {
 		return proto.CloneOf(r.lastFacts)
-	case isTimeout:
+	}
+	if isTimeout {
 		//lint:ignore ST1005 Docker is a name
 		err = fmt.Errorf("Docker does not answer at %s: the request timed out", r.docker().DaemonHost())
-	case err == nil:
-		r.lastFacts = proto.CloneOf(f)
-		return f
 	}
-	return &api.RuntimeFacts{Name: api.RuntimeDocker, Error: r.plain(err).Error()}
+	if err != nil {
+		return &api.RuntimeFacts{Name: api.RuntimeDocker, Error: r.plain(err).Error()}
+	}
+	r.lastFacts = proto.CloneOf(f)
+	return f
 }
 
 // queryFacts only fails if the daemon doesn't report its version.
@@ -61,16 +65,17 @@ func (r *Runtime) queryFacts(ctx context.Context) (*api.RuntimeFacts, error) {
 		Name: api.RuntimeDocker, Version: versionOf(v), Guests: guests, Networks: r.foreignNetworks(ctx),
 		Platform: platformOf(v.Os, v.Arch),
 	}
-	is, err := r.traits(ctx, traitsMaxAge)
+	daemon, err := r.traits(ctx, traitsMaxAge)
 	if err != nil {
 		r.log.Warn("cannot tell whether containers are reachable", "error", r.plain(err))
 	}
-	if f.Isolated = is.isolated(); is.podman {
+	f.Isolated = daemon.isolated()
+	if daemon.podman {
 		f.Version = api.PodmanVersionPrefix + f.Version
 	}
-	f.FullFolders = r.fullFolders(is)
+	f.FullFolders = r.fullFolders(daemon)
 	f.Volumes, f.ListsVolumes = r.namedVolumes(ctx)
-	if err := r.checkDisks(ctx, is); err != nil {
+	if err := r.checkDisks(ctx, daemon); err != nil {
 		f.Error, f.Unwritable = err.Error(), true
 	}
 	return f, nil
@@ -78,8 +83,8 @@ func (r *Runtime) queryFacts(ctx context.Context) (*api.RuntimeFacts, error) {
 
 // checkDisks returns an error if a disk keeps containers from starting. They can do without writes to the agent's own
 // one, but not while those hang.
-func (r *Runtime) checkDisks(ctx context.Context, is traits) error {
-	for _, d := range r.allDisks(is) {
+func (r *Runtime) checkDisks(ctx context.Context, daemon traits) error {
+	for _, d := range r.allDisks(daemon) {
 		if err := diskspace.Unwritable(ctx, d.folder); err != nil {
 			return err
 		}

@@ -24,8 +24,8 @@ func (r *Runtime) user(t *task.Task) string {
 	if t.Spec.User != "" {
 		return t.Spec.User
 	}
-	is, _ := r.cachedImage(t.Spec.Image)
-	return is.user
+	image, _ := r.cachedImage(t.Spec.Image)
+	return image.user
 }
 
 // writeFiles writes the task's files and returns their paths. They belong to the agent until giveFiles changes that.
@@ -36,11 +36,11 @@ func (r *Runtime) writeFiles(t *task.Task) ([]string, error) {
 
 // addFiles mounts the task's files, which are at paths. With SELinux, Docker has to label them for this container,
 // which only its older syntax for mounts can request. The paths of bind() are never labelled: the host may need theirs.
-func addFiles(q *request, t *task.Task, paths []string, is traits) error {
+func addFiles(q *request, t *task.Task, paths []string, daemon traits) error {
 	mounts := taskfiles.Mounts(t.Files, paths)
 	for _, m := range mounts {
 		switch f, target := m.File, m.Target; {
-		case !is.selinux:
+		case !daemon.selinux:
 			q.host.Mounts = append(q.host.Mounts,
 				mount.Mount{Type: mount.TypeBind, Source: m.Source, Target: target, ReadOnly: !f.Writable})
 		case strings.Contains(target, ":"):
@@ -58,18 +58,22 @@ func addFiles(q *request, t *task.Task, paths []string, is traits) error {
 // labelScratch has Docker label the writable binds of a scratch task for SELinux, as it does volumes. They are all
 // folders of orch.
 func labelScratch(q *request) {
-	q.host.Mounts = slices.DeleteFunc(q.host.Mounts, func(m mount.Mount) bool {
-		own := m.Type == mount.TypeBind && !m.ReadOnly && !strings.Contains(m.Source+m.Target, ":")
-		if own {
+	var unlabelled []mount.Mount
+	for _, m := range q.host.Mounts {
+		isWritableBind := m.Type == mount.TypeBind && !m.ReadOnly
+		// Only the older syntax can request a label, and it can't express a colon.
+		if isWritableBind && !strings.Contains(m.Source+m.Target, ":") {
 			q.host.Binds = append(q.host.Binds, m.Source+":"+m.Target+":rw,z")
+		} else {
+			unlabelled = append(unlabelled, m)
 		}
-		return own
-	})
+	}
+	q.host.Mounts = unlabelled
 }
 
 // explainMount adds a hint to an error of Docker Desktop about one of a task's files, which are in dir.
-func explainMount(err error, dir string, is traits) error {
-	if !is.desktop || !strings.Contains(err.Error(), dir) {
+func explainMount(err error, dir string, daemon traits) error {
+	if !daemon.desktop || !strings.Contains(err.Error(), dir) {
 		return err
 	}
 	return fmt.Errorf("secrets and configs are in %s, which Docker Desktop can't see: share it under Settings > "+
@@ -78,16 +82,16 @@ func explainMount(err error, dir string, is traits) error {
 
 // giveFiles makes the task's user the owner of its files, which are at paths. The created container has the
 // /etc/passwd to resolve a name.
-func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string, paths []string, is traits) error {
+func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string, paths []string, daemon traits) error {
 	if len(t.Files) == 0 {
 		return nil
 	}
-	if !is.canChown() {
-		if !is.podman {
+	if !daemon.canChown() {
+		if !daemon.podman {
 			return r.handOver(ctx, t, container, paths)
 		}
 		if i := slices.IndexFunc(t.Files, isPrivate); i >= 0 {
-			return r.keepForRoot(ctx, t, container, t.Files[i], is)
+			return r.keepForRoot(ctx, t, container, t.Files[i], daemon)
 		}
 		return nil
 	}
@@ -95,6 +99,7 @@ func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string,
 	if err != nil {
 		return err
 	}
+	// After the task's own files, paths has those that the runtime adds, such as resolv.conf.
 	for i, path := range paths {
 		if i < len(t.Files) && t.Files[i].IsFolder {
 			continue
@@ -105,6 +110,13 @@ func (r *Runtime) giveFiles(ctx context.Context, t *task.Task, container string,
 	}
 	return nil
 }
+
+// These are the positions of the ids in the lines of /etc/passwd and /etc/group.
+const (
+	passwdUID = 2
+	passwdGID = 3
+	groupGID  = 2
+)
 
 // resolveUser returns the ids that "user[:group]" has in a container.
 func (r *Runtime) resolveUser(ctx context.Context, container, user string) (uid, gid int, err error) {
@@ -121,10 +133,10 @@ func (r *Runtime) resolveUser(ctx context.Context, container, user string) (uid,
 		if err != nil {
 			return 0, 0, err
 		}
-		entry[3] = g[2]
+		entry[passwdGID] = g[groupGID]
 	}
-	uid, err1 := strconv.Atoi(entry[2])
-	gid, err2 := strconv.Atoi(entry[3])
+	uid, err1 := strconv.Atoi(entry[passwdUID])
+	gid, err2 := strconv.Atoi(entry[passwdGID])
 	if err1 != nil || err2 != nil {
 		return 0, 0, fmt.Errorf("the image has an invalid passwd entry for user %q", name)
 	}
@@ -139,7 +151,7 @@ func (r *Runtime) lookup(ctx context.Context, container, file, name string) ([]s
 		return []string{name, "", name, "0"}, nil
 	}
 	body, _, err := r.docker().CopyFromContainer(ctx, container, file)
-	if absent(err) {
+	if isNotFound(err) {
 		return nil, none
 	}
 	if err != nil {

@@ -25,7 +25,7 @@ func (r *Runtime) Freeze(ctx context.Context, id string) error {
 	}
 	// The errors' codes and texts differ between the versions of Docker and Podman.
 	switch info, failed := r.docker().ContainerInspect(ctx, name); {
-	case absent(failed), failed == nil && !info.State.Running && !info.State.Paused:
+	case isNotFound(failed), failed == nil && !info.State.Running && !info.State.Paused:
 		err = task.ErrEnded
 	case failed == nil && info.State.Paused && cerrdefs.IsConflict(err):
 		err = fmt.Errorf("%w: resume it with `docker unpause %s`", task.ErrPaused, name)
@@ -39,7 +39,12 @@ func (r *Runtime) Thaw(ctx context.Context, id string) (wasFrozen bool, err erro
 	if err = r.docker().ContainerUnpause(ctx, name); err == nil {
 		return true, nil
 	}
-	if info, failed := r.docker().ContainerInspect(ctx, name); absent(failed) || failed == nil && !info.State.Paused {
+	// The error doesn't matter if the container is gone, or wasn't paused.
+	info, inspectErr := r.docker().ContainerInspect(ctx, name)
+	if isNotFound(inspectErr) {
+		return false, nil
+	}
+	if inspectErr == nil && !info.State.Paused {
 		return false, nil
 	}
 	return false, fmt.Errorf("cannot thaw task %q: %w", id, r.plain(err))

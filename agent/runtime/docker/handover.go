@@ -35,8 +35,12 @@ func needsOwner(f *api.TaskFile) bool { return f.Writable || isPrivate(f) }
 
 // isPrivate reports whether the permissions to read and execute a file depend on the user.
 func isPrivate(f *api.TaskFile) bool {
-	mode := taskfiles.Mode(f) & 0o555
-	return mode != 0o444 && mode != 0o555 && !f.IsLink && !f.IsFolder
+	if f.IsLink || f.IsFolder {
+		return false
+	}
+	const allRead, allReadAndExecute = 0o444, 0o555
+	mode := taskfiles.Mode(f) & allReadAndExecute
+	return mode != allRead && mode != allReadAndExecute
 }
 
 // handOver makes Docker give a task's files, which are at paths, to its user, as far as that matters.
@@ -59,10 +63,16 @@ func (r *Runtime) handOver(ctx context.Context, t *task.Task, container string, 
 
 // keepForRoot stands in for handOver with Podman, where an archive can't change the owner of a mount. The private file
 // f stays the agent's, so only root in the container can read it.
-func (r *Runtime) keepForRoot(ctx context.Context, t *task.Task, container string, f *api.TaskFile, is traits) error {
+func (r *Runtime) keepForRoot(
+	ctx context.Context, t *task.Task, container string, f *api.TaskFile, daemon traits,
+) error {
 	uid, _, err := r.resolveUser(ctx, container, r.user(t))
-	if err != nil || uid == 0 || uid == os.Geteuid() && !is.remapped {
+	if err != nil {
 		return err
+	}
+	isAgentsUser := uid == os.Geteuid() && !daemon.remapped
+	if uid == 0 || isAgentsUser {
+		return nil // the task can read the file as it is
 	}
 	return fmt.Errorf("cannot give file %q with mode %#o to user %d, as that needs root with Podman: "+
 		"leave its mode out, or use Docker Engine", f.Name, taskfiles.Mode(f), uid)
@@ -93,6 +103,7 @@ func overwriteGiven(file string, f *api.TaskFile, set chmod) error {
 	if err == nil {
 		defer open.Close()
 	}
+	// The mode is restored even if the file couldn't be opened.
 	if err := errors.Join(err, set(file, taskfiles.Mode(f))); err != nil {
 		return err
 	}
@@ -101,17 +112,17 @@ func overwriteGiven(file string, f *api.TaskFile, set chmod) error {
 
 // withChmod calls use with a chmod for dir, the folder of the files of the task id, whose container exists.
 func (r *Runtime) withChmod(ctx context.Context, id, container, dir string, use func(chmod) error) error {
-	is, err := r.docker().ContainerInspect(ctx, container)
+	info, err := r.docker().ContainerInspect(ctx, container)
 	if err != nil {
 		return err
 	}
-	uid, gid, err := r.resolveUser(ctx, container, is.Config.User)
+	uid, gid, err := r.resolveUser(ctx, container, info.Config.User)
 	if err != nil {
 		return err
 	}
 	const target, link = "orch-files", "link"
 	m := mount.Mount{Type: mount.TypeBind, Source: dir, Target: "/" + target}
-	return r.withMount(ctx, handoverName(r.cfg.Cluster, id), is.Image, m, func(helper string) error {
+	return r.withMount(ctx, handoverName(r.cfg.Cluster, id), info.Image, m, func(helper string) error {
 		return use(func(file string, mode fs.FileMode) error {
 			err := r.unpack(ctx, helper, &tar.Header{
 				Typeflag: tar.TypeLink, Name: path.Join(target, link), Linkname: target + strings.TrimPrefix(file, dir),

@@ -20,7 +20,7 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 	}
 	defer unlock()
 	r.cfg.Ledger.Use(ref)
-	if pull != api.PullAlways || pinned(ref) {
+	if pull != api.PullAlways || hasDigest(ref) {
 		_, wasSeen := r.cachedImage(ref)
 		_, found, err := r.image(ctx, ref)
 		if found && !wasSeen {
@@ -47,29 +47,29 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 
 // image returns what an image declares, by its name or id, and whether this node has it.
 func (r *Runtime) image(ctx context.Context, ref string) (declared, bool, error) {
-	if is, seen := r.cachedImage(ref); seen {
-		return is, true, nil
+	if image, seen := r.cachedImage(ref); seen {
+		return image, true, nil
 	}
 	info, err := r.docker().ImageInspect(ctx, ref)
-	if absent(err) {
+	if isNotFound(err) {
 		return declared{}, false, nil
 	}
 	if err != nil {
 		return declared{}, false, r.plain(err)
 	}
-	is := declaredBy(info)
+	image := declaredBy(info)
 	r.mu.Lock()
-	r.images[ref] = is
+	r.images[ref] = image
 	r.mu.Unlock()
-	return is, true, nil
+	return image, true, nil
 }
 
 // cachedImage returns what an image declares, if it was inspected before.
-func (r *Runtime) cachedImage(ref string) (is declared, seen bool) {
+func (r *Runtime) cachedImage(ref string) (image declared, seen bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	is, seen = r.images[ref]
-	return is, seen
+	image, seen = r.images[ref]
+	return image, seen
 }
 
 func (r *Runtime) forgetImage(ref string) {

@@ -55,7 +55,13 @@ func (r *Runtime) recordPull(ctx context.Context, ref string) (pulled func()) {
 // to a newer image, which is then kept.
 func (r *Runtime) isForeign(ctx context.Context, ref string) bool {
 	info, err := r.docker().ImageInspect(ctx, ref)
-	return !absent(err) && (err != nil || !r.cfg.Ledger.Owns(info.ID, ref))
+	if isNotFound(err) {
+		return false
+	}
+	if err != nil {
+		return true // in doubt, the image is kept
+	}
+	return !r.cfg.Ledger.Owns(info.ID, ref)
 }
 
 // repositoryOf returns a result of clean.Name without its tag or digest.
@@ -88,12 +94,15 @@ func (r *Runtime) Images(ctx context.Context) (all []clean.Image, neighbor strin
 	used, stopped := map[string]bool{}, map[string][]clean.Container{}
 	for _, c := range containers {
 		isStopped := slices.Contains(stoppedStates, c.State)
-		if id := c.Labels[labelTask]; isStopped && slices.Contains(c.Names, "/"+containerName(r.cfg.Cluster, id)) {
+		id := c.Labels[labelTask]
+		isStoppedTask := isStopped && slices.Contains(c.Names, "/"+containerName(r.cfg.Cluster, id))
+		if isStoppedTask {
 			stopped[c.ImageID] = append(stopped[c.ImageID], clean.Container{ID: c.ID, Task: id})
 		} else {
 			used[c.ImageID] = true
 		}
 		if cluster := c.Labels[labelCluster]; cluster != r.cfg.Cluster && c.State == container.StateRunning {
+			// Any other cluster will do. With max, a container without the label doesn't erase it.
 			neighbor = max(neighbor, cluster)
 		}
 	}
@@ -124,10 +133,14 @@ func (r *Runtime) RemoveStopped(ctx context.Context, c clean.Container) error {
 		return err
 	}
 	defer unlock()
-	switch seen, err := r.Inspect(ctx, c.Task); {
-	case err != nil || seen.RuntimeID != c.ID:
+	seen, err := r.Inspect(ctx, c.Task)
+	if err != nil {
 		return err
-	case seen.Phase == task.Running:
+	}
+	if seen.RuntimeID != c.ID {
+		return nil // the container was removed or replaced after it was listed
+	}
+	if seen.Phase == task.Running {
 		return clean.ErrInUse
 	}
 	return r.Remove(ctx, c.Task)
@@ -136,6 +149,7 @@ func (r *Runtime) RemoveStopped(ctx context.Context, c clean.Container) error {
 // RemoveImage implements clean.Docker. It never forces a removal, so Docker only deletes the image with its last
 // reference, and only if no container uses it.
 func (r *Runtime) RemoveImage(ctx context.Context, id string, names []string, isUnused func() bool) error {
+	// The locks are taken in a fixed order, so that two removals can't deadlock.
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		unlock, err := r.lockImage(ctx, name)
 		if err != nil {
@@ -167,14 +181,20 @@ func (r *Runtime) RemoveImage(ctx context.Context, id string, names []string, is
 // removeReference removes a name of an image, or the image by its id, unless someone has changed its names meanwhile.
 func (r *Runtime) removeReference(ctx context.Context, id, ref string) error {
 	info, err := r.docker().ImageInspect(ctx, ref)
-	switch {
-	case err != nil, info.ID != id:
-	case ref == id && len(namesOf(info.RepoTags, info.RepoDigests)) > 0:
-		return clean.ErrInUse
-	default:
-		_, err = r.docker().ImageRemove(ctx, ref, image.RemoveOptions{})
+	if isNotFound(err) {
+		return nil
 	}
-	if absent(err) {
+	if err != nil {
+		return r.plain(err)
+	}
+	if info.ID != id {
+		return nil // the name has moved to another image
+	}
+	if ref == id && len(namesOf(info.RepoTags, info.RepoDigests)) > 0 {
+		return clean.ErrInUse // someone has given it a name
+	}
+	_, err = r.docker().ImageRemove(ctx, ref, image.RemoveOptions{})
+	if isNotFound(err) {
 		return nil
 	}
 	return r.plain(err)

@@ -57,23 +57,26 @@ func healthOf(h *container.HealthConfig) *api.HealthCheck {
 	if h == nil || len(h.Test) < 2 { // NONE
 		return nil
 	}
-	command := h.Test[1:]
+	var command []string
 	switch h.Test[0] {
 	case "CMD":
+		command = h.Test[1:]
 	case "CMD-SHELL": // Docker ignores the image's SHELL here
-		command = slices.Concat([]string{"/bin/sh", "-c"}, command)
+		command = slices.Concat([]string{"/bin/sh", "-c"}, h.Test[1:])
 	default: // Docker ignores it, too
 		return nil
 	}
 	return &api.HealthCheck{
 		Type: api.HealthCmd, Command: command, Retries: int32(h.Retries),
-		Interval: given(h.Interval), Timeout: given(h.Timeout), StartPeriod: given(h.StartPeriod),
-		StartInterval: given(cmp.Or(h.StartInterval, startInterval)),
+		Interval:      optionalDuration(h.Interval),
+		Timeout:       optionalDuration(h.Timeout),
+		StartPeriod:   optionalDuration(h.StartPeriod),
+		StartInterval: optionalDuration(cmp.Or(h.StartInterval, startInterval)),
 	}
 }
 
-// given returns nil for 0, which means in images that a time is not declared.
-func given(d time.Duration) *durationpb.Duration {
+// optionalDuration returns nil for 0, which means in images that a time is not declared.
+func optionalDuration(d time.Duration) *durationpb.Duration {
 	if d == 0 {
 		return nil
 	}
@@ -103,8 +106,9 @@ func withoutMounted(paths []string, host *container.HostConfig) []string {
 	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return mounted[path.Clean(p)] })
 }
 
-// checkKept refuses a task that is to keep the data in its image's VOLUMEs, if its release didn't know one of them.
-func (r *Runtime) checkKept(ctx context.Context, t *task.Task, host *container.HostConfig) error {
+// checkImageVolumes refuses a task that is to keep the data in its image's VOLUMEs, if its release didn't know one of
+// them.
+func (r *Runtime) checkImageVolumes(ctx context.Context, t *task.Task, host *container.HostConfig) error {
 	if !t.Spec.KeepImageVolumes || t.Console || task.IsScratch(t.ID) {
 		return nil
 	}
@@ -112,13 +116,13 @@ func (r *Runtime) checkKept(ctx context.Context, t *task.Task, host *container.H
 	if err != nil {
 		return err
 	}
-	lost := slices.DeleteFunc(withoutMounted(declaredBy(info).volumes, host), func(p string) bool {
-		return !path.IsAbs(p) || path.Clean(p) == "/" || // no mount can be there
-			api.IsScratchPath(p)
-	})
-	if len(lost) > 0 {
+	for _, p := range withoutMounted(declaredBy(info).volumes, host) {
+		isMountable := path.IsAbs(p) && path.Clean(p) != "/"
+		if !isMountable || api.IsScratchPath(p) {
+			continue
+		}
 		return fmt.Errorf("its image has the VOLUME %s, which wasn't known when it was deployed, so the data there "+
-			"would be lost: deploy it again", lost[0])
+			"would be lost: deploy it again", p)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (r *Runtime) describe(ctx context.Context, image reference.Named, q *api.Im
 	switch info, err := r.docker().ImageInspect(ctx, q.Image); {
 	case err == nil:
 		return &api.ImageDigest{Volumes: declaredBy(info).volumes, Described: true}
-	case !absent(err):
+	case !isNotFound(err):
 		return &api.ImageDigest{Problem: r.plain(err).Error()}
 	case q.LocalOnly || !isPinned:
 		return &api.ImageDigest{Problem: "it doesn't have the image"}

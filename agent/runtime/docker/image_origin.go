@@ -47,9 +47,26 @@ func (l localImage) describe(d *api.ImageDigest) *api.ImageDigest {
 	return d
 }
 
+// asLocalBuild returns the response for an image that only this node has.
+func (l localImage) asLocalBuild() *api.ImageDigest {
+	return l.describe(&api.ImageDigest{Local: true})
+}
+
+// asFallback returns a response with this node's digest, if it has one, and why the registry hasn't confirmed it.
+func (l localImage) asFallback(problem string) *api.ImageDigest {
+	return l.describe(&api.ImageDigest{Digest: l.digest(), Problem: problem})
+}
+
+// afterFailedLookup is asFallback for an error of the registry.
+func (l localImage) afterFailedLookup(err error) *api.ImageDigest {
+	response := l.asFallback(err.Error())
+	response.Absent = isNotFound(err)
+	return response
+}
+
 func (r *Runtime) localImage(ctx context.Context, tag reference.Named) (localImage, error) {
 	info, err := r.docker().ImageInspect(ctx, reference.FamiliarString(tag))
-	if absent(err) {
+	if isNotFound(err) {
 		return localImage{}, nil
 	}
 	if err != nil {
@@ -57,8 +74,9 @@ func (r *Runtime) localImage(ctx context.Context, tag reference.Named) (localIma
 	}
 	l := newLocalImage(info, tag)
 	if l.origin == originUnknown {
-		if l.origin, err = r.recordedOrigin(ctx, info.ID, tag); l.origin == originBuilt {
-			l.digests = nil
+		l.origin, err = r.recordedOrigin(ctx, info.ID, tag)
+		if l.origin == originBuilt {
+			l.digests = nil // the containerd store lists a digest, but no other node could pull it
 		}
 	}
 	return l, err
@@ -76,7 +94,8 @@ func newLocalImage(info image.InspectResponse, tag reference.Named) localImage {
 		if !ok {
 			continue
 		}
-		l.digests, l.origin = append(l.digests, digest), originRegistry
+		l.digests = append(l.digests, digest)
+		l.origin = originRegistry
 		if digest == info.ID && !slices.Contains(info.RepoTags, known) {
 			l.origin = originUnknown
 		}

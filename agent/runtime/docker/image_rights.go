@@ -22,15 +22,15 @@ func isBuiltName(name string) bool {
 	return strings.HasPrefix(name, image.Repository) || strings.HasPrefix(name, "localhost/orch/build")
 }
 
-// checkImage returns an error unless a task may run the image that Docker finds by its name now. If there is none, the
-// error is absent, unless it is a name that must not be pulled.
+// checkImage returns an error unless a task may run the image that Docker currently finds by its name. If Docker
+// finds none, and the name may be pulled, the error satisfies isNotFound.
 func (r *Runtime) checkImage(ctx context.Context, t *task.Task) error {
 	if !isRestricted(t) {
 		return nil
 	}
 	ref := t.Spec.Image
 	switch info, err := r.docker().ImageInspect(ctx, ref); {
-	case absent(err) && isBuiltName(ref):
+	case isNotFound(err) && isBuiltName(ref):
 		return fmt.Errorf("image %q is not on this node, and its name is never pulled: use build()", ref)
 	case err != nil:
 		return r.plain(err)
@@ -41,7 +41,8 @@ func (r *Runtime) checkImage(ctx context.Context, t *task.Task) error {
 	return nil
 }
 
-// mayRun reports whether ref may stand for an image with these names. own has the ids of the stored images that it may.
+// mayRun reports whether a restricted task may run the image that Docker finds by ref. names are all the names of
+// that image, and own are the ids of the stored images that the task has a right to.
 func mayRun(ref string, names, own []string) bool {
 	switch {
 	case slices.ContainsFunc(own, func(id string) bool { return slices.Contains(names, image.Tag(id)) }):

@@ -19,26 +19,26 @@ import (
 )
 
 const (
-	// killWithin is the timeout for killing a command.
-	killWithin = 5 * time.Second
-	// startWithin is how long after its creation a command may lack its environment.
-	startWithin = time.Second
+	// killTimeout is the timeout for killing a command.
+	killTimeout = 5 * time.Second
+	// execStartTimeout is how long after its creation a command may lack its environment.
+	execStartTimeout = time.Second
 )
 
 // killExec kills a command and its children, for which Docker has no call. It does so
 // from this host if the container's processes are visible here, else from inside the
 // container, which requires an image with a shell.
 func (r *Runtime) killExec(ctx context.Context, name, exec, mark string) error {
-	ctx, cancel := context.WithTimeout(ctx, killWithin)
+	ctx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
 	info, err := r.docker().ContainerInspect(ctx, name)
-	if absent(err) || err == nil && !info.State.Running {
-		return nil // the command has ended with its container
-	}
-	if err != nil {
+	if err != nil && !isNotFound(err) {
 		return err
 	}
-	if visible(info.State.Pid, info.ID) {
+	if isNotFound(err) || !info.State.Running {
+		return nil // the command has ended with its container
+	}
+	if isVisible(info.State.Pid, info.ID) {
 		if ended, err := r.killFromHost(ctx, exec, mark); ended || err != nil {
 			return err
 		}
@@ -46,9 +46,9 @@ func (r *Runtime) killExec(ctx context.Context, name, exec, mark string) error {
 	return r.killFromInside(ctx, name, mark)
 }
 
-// visible reports whether a process id of Docker's means the same process here: not if orch itself runs in a container,
-// or Docker on another host.
-func visible(pid int, container string) bool {
+// isVisible reports whether a process id of Docker's means the same process here: not if orch itself runs in a
+// container, or Docker on another host.
+func isVisible(pid int, container string) bool {
 	group, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	return strings.Contains(string(group), container)
 }
@@ -60,27 +60,27 @@ func (r *Runtime) signalExec(ctx context.Context, exec, mark string, signal task
 	if err != nil || !info.Running {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, killWithin)
+	ctx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
-	if info.Pid > 0 && visible(info.Pid, info.ContainerID) {
+	if info.Pid > 0 && isVisible(info.Pid, info.ContainerID) {
 		// An agent that isn't root may not signal the processes of other users.
 		if err := unix.Kill(-info.Pid, unix.Signal(signal)); !errors.Is(err, unix.EPERM) {
 			return err
 		}
 	}
-	return r.script(ctx, info.ContainerID, signalScript, mark, strconv.Itoa(int(signal)))
+	return r.runScript(ctx, info.ContainerID, signalScript, mark, strconv.Itoa(int(signal)))
 }
 
-// startedExec returns the state of a command once Docker knows its process, or as it is after killWithin. Docker
+// startedExec returns the state of a command once Docker knows its process, or as it is after killTimeout. Docker
 // attaches to a command before it starts it, so even its output may arrive before that.
 func (r *Runtime) startedExec(ctx context.Context, exec string) (container.ExecInspect, error) {
-	patient, cancel := context.WithTimeout(ctx, killWithin)
+	polling, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
 	for {
-		within, cancel := context.WithTimeout(ctx, killWithin)
+		within, cancel := context.WithTimeout(ctx, killTimeout)
 		info, err := r.docker().ContainerExecInspect(within, exec)
 		cancel()
-		if err != nil || info.Pid > 0 || !wake.Sleep(patient, startWithin/20) {
+		if err != nil || info.Pid > 0 || !wake.Sleep(polling, execPollInterval) {
 			return info, err
 		}
 	}
@@ -95,22 +95,23 @@ var signalScript string
 // Docker still reports the command as running but none of its processes is visible
 // here, as with runtimes that have a kernel for each container.
 func (r *Runtime) killFromHost(ctx context.Context, exec, mark string) (ended bool, err error) {
-	again := time.NewTicker(startWithin / 20)
+	again := time.NewTicker(execPollInterval)
 	defer again.Stop()
-	for patience := time.After(startWithin); ; {
+	timeout := time.After(execStartTimeout)
+	for {
 		if err := proctree.KillMarked(ctx, mark); err != nil {
 			return false, err
 		}
 		info, err := r.docker().ContainerExecInspect(ctx, exec)
-		if absent(err) || err == nil && !info.Running {
-			return true, nil
-		}
-		if err != nil {
+		if err != nil && !isNotFound(err) {
 			return false, err
+		}
+		if isNotFound(err) || !info.Running {
+			return true, nil
 		}
 		select {
 		case <-again.C: // its process may not have the command's environment yet
-		case <-patience:
+		case <-timeout:
 			return false, nil
 		case <-ctx.Done():
 			return false, ctx.Err()
@@ -124,15 +125,15 @@ func (r *Runtime) killFromHost(ctx context.Context, exec, mark string) (ended bo
 var killScript string
 
 func (r *Runtime) killFromInside(ctx context.Context, name, mark string) error {
-	if err := r.script(ctx, name, killScript, mark); err != nil {
+	if err := r.runScript(ctx, name, killScript, mark); err != nil {
 		return fmt.Errorf(
 			"cannot kill it from this host, and the image lacks sh, grep or kill to do it in the container: %w", err)
 	}
 	return nil
 }
 
-// script runs a shell script in a container.
-func (r *Runtime) script(ctx context.Context, name, script string, args ...string) error {
+// runScript runs a shell script in a container.
+func (r *Runtime) runScript(ctx context.Context, name, script string, args ...string) error {
 	var out task.Tail
 	c := &task.Command{Argv: append([]string{"sh", "-c", script}, args...), Stdout: &out, Stderr: &out}
 	_, code, err := r.exec(ctx, name, c, "")

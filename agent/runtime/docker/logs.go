@@ -21,7 +21,7 @@ import (
 func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit func(task.Line) error) error {
 	name := containerName(r.cfg.Cluster, id)
 	info, err := r.docker().ContainerInspect(ctx, name)
-	if absent(err) {
+	if isNotFound(err) {
 		return nil
 	}
 	if err != nil {
@@ -61,7 +61,8 @@ func (r *Runtime) Logs(ctx context.Context, id string, opt task.LogOptions, emit
 // the last ends with a newline.
 func readFrames(body io.Reader, maxLine int, emit func(task.Line) error) error {
 	var header [8]byte
-	open := map[byte]*task.Line{}
+	const stdout, stderr = 1, 2
+	unfinished := map[byte]*task.Line{} // by stream
 	in := bufio.NewReader(body)
 	for {
 		if _, err := io.ReadFull(in, header[:]); errors.Is(err, io.EOF) {
@@ -75,24 +76,25 @@ func readFrames(body io.Reader, maxLine int, emit func(task.Line) error) error {
 		}
 		at, text := cutTime(entry)
 		text, ended := bytes.CutSuffix(text, []byte("\n"))
-		line := open[header[0]]
+		stream := header[0]
+		line := unfinished[stream]
 		if line == nil {
 			line = &task.Line{Stream: "stdout", Time: at}
-			if header[0] == 2 {
+			if stream == stderr {
 				line.Stream = "stderr"
 			}
-			open[header[0]] = line
+			unfinished[stream] = line
 		}
 		line.Text = append(line.Text, text...)
-		if ended || maxLine > 0 && len(line.Text) >= maxLine {
-			delete(open, header[0])
+		if ended || isLineFull(line.Text, maxLine) {
+			delete(unfinished, stream)
 			if err := emit(*line); err != nil {
 				return err
 			}
 		}
 	}
-	for _, stream := range []byte{1, 2} {
-		if line := open[stream]; line != nil {
+	for _, stream := range []byte{stdout, stderr} {
+		if line := unfinished[stream]; line != nil {
 			if err := emit(*line); err != nil {
 				return err
 			}
@@ -103,15 +105,19 @@ func readFrames(body io.Reader, maxLine int, emit func(task.Line) error) error {
 
 // readRaw reads the log of a task with a terminal: one stream, no headers.
 func readRaw(body io.Reader, maxLine int, emit func(task.Line) error) error {
-	line, isContinued := task.Line{Stream: "stdout"}, false
-	for in := bufio.NewReader(body); ; {
+	line := task.Line{Stream: "stdout"}
+	isContinued := false // the next piece continues a line, so it doesn't start with a time
+	in := bufio.NewReader(body)
+	for {
 		piece, err := in.ReadSlice('\n')
-		isPartial, hasLine := err == bufio.ErrBufferFull, len(piece)+len(line.Text) > 0
+		isPartial := err == bufio.ErrBufferFull
+		hasLine := len(piece)+len(line.Text) > 0
 		if !isContinued {
 			line.Time, piece = cutTime(piece)
 		}
-		line.Text, isContinued = append(line.Text, piece...), isPartial
-		if hasLine && (!isPartial || maxLine > 0 && len(line.Text) >= maxLine) {
+		line.Text = append(line.Text, piece...)
+		isContinued = isPartial
+		if hasLine && (!isPartial || isLineFull(line.Text, maxLine)) {
 			line.Text = bytes.TrimRight(line.Text, "\r\n")
 			if err := emit(line); err != nil {
 				return err
@@ -129,6 +135,9 @@ func readRaw(body io.Reader, maxLine int, emit func(task.Line) error) error {
 		}
 	}
 }
+
+// isLineFull reports whether a line must be emitted before its end. A maxLine of 0 means no limit.
+func isLineFull(text []byte, maxLine int) bool { return maxLine > 0 && len(text) >= maxLine }
 
 // cutTime splits an entry into its time and text. The time is zero if the entry has none.
 func cutTime(entry []byte) (time.Time, []byte) {

@@ -19,8 +19,8 @@ import (
 	"orch/engine/api"
 )
 
-// ours returns the filter for objects of this cluster with the given labels.
-func (r *Runtime) ours(labels ...string) filters.Args {
+// clusterFilter returns the filter for objects of this cluster with the given labels.
+func (r *Runtime) clusterFilter(labels ...string) filters.Args {
 	f := filters.NewArgs(filters.Arg("label", labelCluster+"="+r.cfg.Cluster))
 	for _, l := range labels {
 		f.Add("label", l)
@@ -31,7 +31,7 @@ func (r *Runtime) ours(labels ...string) filters.Args {
 // uniqueName returns the name to use if another cluster on this host uses name.
 func (r *Runtime) uniqueName(name string) string {
 	id := taskfiles.FolderName(r.cfg.Cluster)
-	return name + "_" + id[len(id)-6:]
+	return name + "_" + id[len(id)-hashLength:]
 }
 
 // attached is a network of a task with its name in Docker.
@@ -98,16 +98,18 @@ func (r *Runtime) findOrCreateNetwork(ctx context.Context, stack string, n *api.
 		return "", err
 	}
 	defer unlock()
-	found, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: r.ours(labelNetwork)})
+	found, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: r.clusterFilter(labelNetwork)})
 	if err != nil {
 		return "", r.plain(err)
 	}
-	there := func(c network.IPAMConfig) bool { return c.Subnet == n.Subnet }
 	for _, old := range found {
-		switch same := old.Labels[labelNetwork] == stack+"/"+n.Spec.Name; {
-		case same && old.Internal == n.Spec.Internal && (n.Subnet == "" || slices.ContainsFunc(old.IPAM.Config, there)):
+		hasSameName := old.Labels[labelNetwork] == stack+"/"+n.Spec.Name
+		if hasSameName && hasSettings(old, n) {
 			name = old.Name
-		case same, r.isInTheWay(old, n):
+			continue
+		}
+		// Docker can't change the settings of a network, so one with other settings is replaced.
+		if hasSameName || r.isInTheWay(old, n) {
 			if err := r.removeOutdated(ctx, old); err != nil {
 				return "", err
 			}
@@ -119,10 +121,23 @@ func (r *Runtime) findOrCreateNetwork(ctx context.Context, stack string, n *api.
 	return r.createNetwork(ctx, stack, n)
 }
 
+// hasSettings reports whether a network in Docker has the settings that n requires.
+func hasSettings(existing network.Summary, n *api.TaskNetwork) bool {
+	if existing.Internal != n.Spec.Internal {
+		return false
+	}
+	if n.Subnet == "" {
+		return true // Docker chooses the subnet
+	}
+	return slices.ContainsFunc(existing.IPAM.Config, func(c network.IPAMConfig) bool { return c.Subnet == n.Subnet })
+}
+
 func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNetwork) (string, error) {
 	labels := map[string]string{}
 	maps.Copy(labels, n.Spec.Labels)
-	labels[labelCluster], labels[labelStack], labels[labelNetwork] = r.cfg.Cluster, stack, stack+"/"+n.Spec.Name
+	labels[labelCluster] = r.cfg.Cluster
+	labels[labelStack] = stack
+	labels[labelNetwork] = stack + "/" + n.Spec.Name
 	opts := network.CreateOptions{
 		Driver: "bridge", Internal: n.Spec.Internal, Labels: labels, Options: map[string]string{},
 	}
@@ -136,10 +151,12 @@ func (r *Runtime) createNetwork(ctx context.Context, stack string, n *api.TaskNe
 	name := "orch_" + stack + "_" + n.Spec.Name
 	_, err := r.docker().NetworkCreate(ctx, name, opts)
 	if cerrdefs.IsConflict(err) {
-		switch other, err := r.docker().NetworkInspect(ctx, name, network.InspectOptions{}); {
-		case err != nil && !absent(err):
-			return "", r.plain(err)
-		case other.Labels[labelCluster] == r.cfg.Cluster && other.Labels[labelNetwork] == labels[labelNetwork]:
+		// Either Docker has just completed a call that was canceled, or someone else's network has the name.
+		other, inspectErr := r.docker().NetworkInspect(ctx, name, network.InspectOptions{})
+		if inspectErr != nil && !isNotFound(inspectErr) {
+			return "", r.plain(inspectErr)
+		}
+		if other.Labels[labelCluster] == r.cfg.Cluster && other.Labels[labelNetwork] == labels[labelNetwork] {
 			return "", task.OfHost(errors.New("its creation for an earlier task was still in progress"))
 		}
 		name = r.uniqueName(name)
@@ -175,80 +192,4 @@ func (r *Runtime) forgetNetworks() {
 	r.mu.Lock()
 	clear(r.networks)
 	r.mu.Unlock()
-}
-
-// Prune removes the networks of all stacks that keep doesn't contain, and with volumes also their volumes with
-// on_remove = "delete". Those still in use are left for a later call.
-func (r *Runtime) Prune(ctx context.Context, keep map[string]bool, volumes bool) error {
-	networks, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: r.ours(labelNetwork)})
-	if err != nil {
-		return fmt.Errorf("cannot list networks: %w", r.plain(err))
-	}
-	var all []error
-	for _, n := range networks {
-		if keep[n.Labels[labelStack]] {
-			continue
-		}
-		if err := r.removeNetwork(ctx, n); err != nil {
-			all = append(all, fmt.Errorf("cannot remove network %q: %w", n.Name, r.plain(err)))
-		}
-	}
-	if volumes {
-		all = append(all, r.pruneVolumes(ctx, keep))
-	}
-	return errors.Join(all...)
-}
-
-// removeNetwork removes a network unless it is in use, also by a container that is
-// being created: Docker itself only considers started containers.
-func (r *Runtime) removeNetwork(ctx context.Context, n network.Summary) error {
-	key := n.Labels[labelNetwork]
-	unlock, err := r.busy.Lock(ctx, "network "+key)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	r.mu.Lock()
-	wanted := r.using[n.Labels[labelStack]] > 0
-	if !wanted {
-		delete(r.networks, key)
-	}
-	r.mu.Unlock()
-	if wanted {
-		return nil
-	}
-	unlockSubnets, err := r.busy.Lock(ctx, subnetsLock)
-	if err != nil {
-		return err
-	}
-	defer unlockSubnets()
-	if err := r.docker().NetworkRemove(ctx, n.ID); err != nil && !absent(err) && !inUse(err) {
-		return err
-	}
-	return nil
-}
-
-// use protects the networks of some stacks from Prune while a container is being created,
-// until done is called.
-func (r *Runtime) use(stacks []string) (done func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, stack := range stacks {
-		r.using[stack]++
-	}
-	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for _, stack := range stacks {
-			if r.using[stack]--; r.using[stack] == 0 {
-				delete(r.using, stack)
-			}
-		}
-	}
-}
-
-// inUse reports whether err is Docker's refusal to remove a network or volume that is in use.
-func inUse(err error) bool {
-	return cerrdefs.IsConflict(err) ||
-		cerrdefs.IsPermissionDenied(err) && strings.Contains(err.Error(), "active endpoints")
 }

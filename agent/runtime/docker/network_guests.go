@@ -15,7 +15,7 @@ import (
 // guests returns the running containers on networks of stacks that don't belong to
 // the cluster themselves. Docker can't remove a network while a container uses it.
 func (r *Runtime) guests(ctx context.Context) ([]*api.Guest, error) {
-	networks, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: r.ours(labelNetwork)})
+	networks, err := r.docker().NetworkList(ctx, network.ListOptions{Filters: r.clusterFilter(labelNetwork)})
 	if err != nil || len(networks) == 0 {
 		return nil, err
 	}

@@ -33,12 +33,12 @@ func (r *Runtime) isInTheWay(other network.Summary, n *api.TaskNetwork) bool {
 // task.HostFault: they are about to be removed.
 func (r *Runtime) removeOutdated(ctx context.Context, old network.Summary) error {
 	switch err := r.docker().NetworkRemove(ctx, old.ID); {
-	case err == nil, absent(err):
+	case err == nil, isNotFound(err):
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.networks, old.Labels[labelNetwork])
 		return nil
-	case !inUse(err):
+	case !isInUse(err):
 		return r.plain(err)
 	}
 	if guests := r.guestsOn(ctx, old.Name); guests != "" {

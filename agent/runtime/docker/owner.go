@@ -16,7 +16,9 @@ import (
 
 // setOwners gives the volumes that a created container mounts to the owners that they are declared with; volumes are
 // their names on this host. Docker itself gives a new volume the owner that the image has at that path, or root.
-func (r *Runtime) setOwners(ctx context.Context, t *task.Task, id string, volumes map[string]string, is traits) error {
+func (r *Runtime) setOwners(
+	ctx context.Context, t *task.Task, id string, volumes map[string]string, daemon traits,
+) error {
 	owners := map[string]string{}
 	for _, v := range t.Volumes {
 		owners[v.Name] = v.Owner
@@ -26,7 +28,7 @@ func (r *Runtime) setOwners(ctx context.Context, t *task.Task, id string, volume
 			continue
 		}
 		owner := owners[m.Source]
-		if owner == "" && t.IsLibraryData(m) && !is.podman { // with Podman, setOwner has no effect
+		if owner == "" && t.IsLibraryData(m) && !daemon.podman { // with Podman, setOwner has no effect
 			var err error
 			owner, err = r.ownerOfDatabase(ctx, id, m.Target, t.Spec.User)
 			if err != nil {
@@ -55,7 +57,7 @@ func (r *Runtime) ownerOfDatabase(ctx context.Context, id, path, user string) (s
 	if stat.Mode.Perm() != modeOfNewVolume {
 		return "", nil
 	}
-	folder, _, err := r.folder(ctx, id, path)
+	folder, _, err := r.folderEntry(ctx, id, path)
 	if err != nil {
 		return "", err
 	}
@@ -74,12 +76,16 @@ func (r *Runtime) setOwner(ctx context.Context, id, path, volume, owner string) 
 	if err != nil {
 		return err
 	}
-	folder, image, err := r.folder(ctx, id, path)
-	if err != nil || folder.Uid == uid && folder.Gid == gid {
+	folder, image, err := r.folderEntry(ctx, id, path)
+	if err != nil {
 		return err
 	}
+	if folder.Uid == uid && folder.Gid == gid {
+		return nil
+	}
 	const target = "orch-volume"
-	folder.Name, folder.Uid, folder.Gid, folder.Uname, folder.Gname = target, uid, gid, "", ""
+	folder.Name = target
+	setEntryOwner(folder, uid, gid)
 	unlock, err := r.busy.Lock(ctx, "owner "+volume)
 	if err != nil {
 		return err
@@ -89,6 +95,12 @@ func (r *Runtime) setOwner(ctx context.Context, id, path, volume, owner string) 
 		Type: mount.TypeVolume, Source: volume, Target: "/" + target, VolumeOptions: &mount.VolumeOptions{NoCopy: true},
 	}
 	return r.withMount(ctx, chownerName(volume), image, m, func(id string) error { return r.unpack(ctx, id, folder) })
+}
+
+// setEntryOwner sets the owner of an archive's entry. It removes the names, which tar would prefer to the ids.
+func setEntryOwner(h *tar.Header, uid, gid int) {
+	h.Uid, h.Gid = uid, gid
+	h.Uname, h.Gname = "", ""
 }
 
 // withMount calls use with the id of a temporary container that has one mount and is never started.
@@ -123,9 +135,9 @@ func (r *Runtime) unpack(ctx context.Context, id string, entries ...*tar.Header)
 	return r.docker().CopyToContainer(ctx, id, "/", &b, container.CopyToContainerOptions{})
 }
 
-// folder returns the archive entry of a folder of a container, and the container's image.
-func (r *Runtime) folder(ctx context.Context, id, path string) (*tar.Header, string, error) {
-	is, err := r.docker().ContainerInspect(ctx, id)
+// folderEntry returns the archive entry of a folder of a container, and the container's image.
+func (r *Runtime) folderEntry(ctx context.Context, id, path string) (*tar.Header, string, error) {
+	info, err := r.docker().ContainerInspect(ctx, id)
 	if err != nil {
 		return nil, "", err
 	}
@@ -135,7 +147,7 @@ func (r *Runtime) folder(ctx context.Context, id, path string) (*tar.Header, str
 	}
 	defer archive.Close() // the rest isn't read
 	header, err := tar.NewReader(archive).Next()
-	return header, is.Image, err
+	return header, info.Image, err
 }
 
 // chownerName names the container in which a volume gets its owner.
@@ -144,7 +156,7 @@ func chownerName(volume string) string { return "orch-owner-" + taskfiles.Folder
 // removeContainer deletes a container, if it exists.
 func (r *Runtime) removeContainer(ctx context.Context, name string) error {
 	err := r.docker().ContainerRemove(ctx, name, container.RemoveOptions{Force: true, RemoveVolumes: true})
-	if absent(err) {
+	if isNotFound(err) {
 		return nil
 	}
 	return err

@@ -19,7 +19,7 @@ func (r *Runtime) Find(container string, pid int) int {
 	if pid == 0 {
 		pid = r.cgroups.first(container)
 	}
-	if s, ok := proctree.Read(pid); !ok || s.Ended() || !visible(pid, container) {
+	if s, ok := proctree.Read(pid); !ok || s.Ended() || !isVisible(pid, container) {
 		return 0
 	}
 	return pid
@@ -44,7 +44,13 @@ func (c *cgroups) first(container string) (first int) {
 		if !strings.Contains(group, container) {
 			continue
 		}
-		if s, ok := proctree.Read(pid); ok && (first == 0 || s.Start < start || s.Start == start && pid < first) {
+		s, ok := proctree.Read(pid)
+		if !ok {
+			continue
+		}
+		// Start times are in clock ticks, so a parent and its child may have the same one.
+		isOlder := s.Start < start || (s.Start == start && pid < first)
+		if first == 0 || isOlder {
 			first, start = pid, s.Start
 		}
 	}
@@ -55,24 +61,17 @@ func (c *cgroups) first(container string) (first int) {
 // couldn't.
 const execTimeout = 10 * time.Second
 
-// executed returns the state of a container that was just started and observed as o, once it runs its program or has
-// ended. Docker reports a container as running from before runc executes the program, which fails if its interpreter is
-// missing or it is built for another architecture, until some time after its end.
-func (r *Runtime) executed(ctx context.Context, o task.Observed) task.Observed {
+// waitForProgram returns the state of a container that was just started and observed as o, once it runs its program or
+// has ended. Docker reports a container as running from before runc executes the program, which fails if its
+// interpreter is missing or it is built for another architecture, until some time after its end.
+func (r *Runtime) waitForProgram(ctx context.Context, o task.Observed) task.Observed {
 	if o.Phase != task.Running || !r.seesProcesses(ctx) {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, execTimeout)
 	defer cancel()
-	for pid := o.Processes.PID; ; {
-		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		if s, ok := proctree.Read(pid); !ok || s.Ended() || s.Exiting {
-			break
-		}
-		// runc calls the process "runc:[2:INIT]" (libcontainer/nsenter/nsexec.c).
-		if !strings.HasPrefix(string(name), "runc:[") || !wake.Sleep(ctx, time.Millisecond) {
-			return o
-		}
+	if !endsBeforeExec(ctx, o.Processes.PID) {
+		return o
 	}
 	ended, err := r.Wait(ctx, o.TaskID)
 	if err == nil {
@@ -84,9 +83,28 @@ func (r *Runtime) executed(ctx context.Context, o task.Observed) task.Observed {
 	return o
 }
 
+// endsBeforeExec waits while a container's first process is still runc. It reports whether the process was gone
+// before it was seen to run its program.
+func endsBeforeExec(ctx context.Context, pid int) bool {
+	for {
+		// The name is read first: a process that is gone has none, which would pass for the program's name.
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		if s, ok := proctree.Read(pid); !ok || s.Ended() || s.Exiting {
+			return true
+		}
+		// runc calls the process "runc:[2:INIT]" (libcontainer/nsenter/nsexec.c).
+		if !strings.HasPrefix(string(name), "runc:[") || !wake.Sleep(ctx, time.Millisecond) {
+			return false
+		}
+	}
+}
+
 // seesProcesses reports whether /proc has the processes of containers.
 func (r *Runtime) seesProcesses(ctx context.Context) bool {
-	is, err := r.traits(ctx, 2*traitsMaxAge)
-	_, others := proctree.Read(1) // hidepid hides those of other users
-	return err == nil && others && !r.hidden.Load() && r.isLocal() && !is.desktop && !is.elsewhere
+	daemon, err := r.recentTraits(ctx)
+	if err != nil {
+		return false
+	}
+	_, seesOtherUsers := proctree.Read(1) // the mount option hidepid hides their processes
+	return seesOtherUsers && !r.hidden.Load() && r.sharesHost(daemon)
 }

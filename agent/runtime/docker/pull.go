@@ -27,7 +27,8 @@ const (
 
 // pull pulls an image for a stack, and returns the login that it used.
 func (r *Runtime) pull(ctx context.Context, stack, ref string, progress func(string)) (login, error) {
-	for attempt, text := 1, "pulling "+ref; ; attempt++ {
+	text := "pulling " + ref
+	for attempt := 1; ; attempt++ {
 		login, err := r.pullOnce(ctx, stack, ref, func(amount string) { progress(text + amount) })
 		switch {
 		case !errors.Is(err, errStalled):
@@ -97,7 +98,8 @@ func readPull(body io.Reader, note func(pullMessage), progress func(amount strin
 		} else if err != nil {
 			return err
 		}
-		switch note(m); {
+		note(m)
+		switch {
 		case m.Error != "":
 			return errors.New(m.Error)
 		case m.Status == "Downloading" && m.ProgressDetail.Total > 0:

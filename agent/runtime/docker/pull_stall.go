@@ -15,6 +15,9 @@ import (
 // stallTimeout is how long a pull may wait for its registry without progress. Docker itself waits forever.
 const stallTimeout = 2 * time.Minute
 
+// checksPerTimeout is how often a pull is checked within its timeout.
+const checksPerTimeout = 20
+
 var errStalled = errors.New("the pull made no progress")
 
 // phase is what a layer of a pull waits for. The highest phase of its layers is the pull's.
@@ -71,7 +74,8 @@ func (s *pulls) watch(ctx context.Context, pull func(ctx context.Context, note f
 	s.mu.Unlock()
 	var checks sync.WaitGroup
 	checks.Go(func() {
-		for timeout := cmp.Or(s.timeout, stallTimeout); wake.Sleep(ctx, timeout/20); {
+		timeout := cmp.Or(s.timeout, stallTimeout)
+		for wake.Sleep(ctx, timeout/checksPerTimeout) {
 			s.check(p, timeout)
 		}
 	})
@@ -106,30 +110,49 @@ func (s *pulls) note(p *watchedPull, m pullMessage) {
 func (s *pulls) check(p *watchedPull, timeout time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, idle := phaseNone, time.Since(p.movedAt)
-	for _, m := range p.latest {
-		at = max(at, m.phase())
-	}
-	switch at {
+	idle := time.Since(p.movedAt)
+	current := p.phase()
+	switch current {
 	case phaseDownloaded, phaseExtracting:
-		timeout = dataTimeout
-	case phaseQueued: // it outwaits a stalled download that is ahead of it
-		idle = min(idle, time.Since(s.movedAt)-timeout/10)
+		timeout = dataTimeout // the pull waits for the disk, and not for its registry
+	case phaseQueued:
+		// The pull hasn't stalled while the downloads ahead of it advance. If one of those stalls, this pull waits for
+		// two more checks, so that the other one is canceled first.
+		idle = min(idle, time.Since(s.movedAt)-2*timeout/checksPerTimeout)
 	}
 	if idle < timeout {
 		return
 	}
-	if at == phaseDownloading {
-		s.movedAt = time.Now()
+	if current == phaseDownloading {
+		s.movedAt = time.Now() // canceling the download makes room for a queued one
 	}
 	cause := fmt.Errorf("%w for %s", errStalled, timeout)
 	p.cancel(cause)
-	// Pulls share the download of a common layer, and Docker only drops it once all of them have left.
-	for other := range s.running {
-		for id, m := range p.latest {
-			if at != phaseNone && m.phase() == at && other.latest[id].phase() >= phaseQueued {
-				other.cancel(cause)
-			}
+	if current == phaseNone {
+		return // no layer has stalled
+	}
+	for layer, m := range p.latest {
+		if m.phase() == current {
+			s.cancelPullsOf(layer, cause)
 		}
 	}
+}
+
+// cancelPullsOf cancels all pulls that wait for a layer. They share its download, and Docker only drops that once all
+// of them have left. The caller holds s.mu.
+func (s *pulls) cancelPullsOf(layer string, cause error) {
+	for p := range s.running {
+		if p.latest[layer].phase() >= phaseQueued {
+			p.cancel(cause)
+		}
+	}
+}
+
+// phase returns the highest phase of the pull's layers.
+func (p *watchedPull) phase() phase {
+	highest := phaseNone
+	for _, m := range p.latest {
+		highest = max(highest, m.phase())
+	}
+	return highest
 }

@@ -21,7 +21,11 @@ const resolvConf = "/etc/resolv.conf"
 // then the server asks Docker's resolver in turn.
 func (r *Runtime) withResolver(t *task.Task) *task.Task {
 	i := slices.IndexFunc(t.Networks, func(n *api.TaskNetwork) bool { return n.Address != "" })
-	if r.cfg.Plane == nil || i < 0 || i > 0 && len(t.Spec.DockerAliases) == 0 {
+	if r.cfg.Plane == nil || i < 0 {
+		return t
+	}
+	isFirstNetworkDockers := i > 0 // orch has assigned no address on it
+	if isFirstNetworkDockers && len(t.Spec.DockerAliases) == 0 {
 		return t
 	}
 	gateway := api.Gateway(t.Networks[i].Subnet)

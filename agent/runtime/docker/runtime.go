@@ -2,19 +2,13 @@ package docker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
-
-	cerrdefs "github.com/containerd/errdefs"
-	"github.com/docker/docker/client"
 
 	"orch/agent/image"
 	"orch/agent/image/clean"
@@ -60,8 +54,9 @@ type Runtime struct {
 	loader *image.Loader
 	files  *taskfiles.Dir
 	log    *slog.Logger
-	// busy is by "image NAME", "network STACK/NAME", "volume STACK/NAME", "writer NAME", "task ID", "traits"
-	// and subnetsLock.
+	// busy has a lock for each object that is being changed. The keys are "task ID", "image NAME",
+	// "network STACK/NAME", "volume STACK/NAME", "writer VOLUME", "files VOLUME", "owner VOLUME", "traits" and
+	// subnetsLock.
 	busy  locks.Set
 	pulls pulls
 
@@ -129,98 +124,31 @@ func (r *Runtime) Prepare(ctx context.Context, t *task.Task, progress func(strin
 	if progress == nil {
 		progress = func(string) {}
 	}
-	var named *task.Task
-	err := r.plain(r.negotiate(ctx))
-	if err == nil {
-		named, err = r.withImageName(ctx, t)
-	}
-	if err == nil {
-		err = r.provideImage(ctx, t, progress)
-	}
-	if err == nil {
-		_, err = r.ensureNetworks(ctx, t)
-	}
-	if err == nil {
-		_, err = r.ensureVolumes(ctx, named)
-	}
-	if err == nil {
-		full, _ := withHosts(r.withResolver(named))
-		_, err = r.writeFiles(full)
-	}
-	if err != nil {
+	if err := r.prepare(ctx, t, progress); err != nil {
 		return fmt.Errorf("cannot prepare task %q: %w", t.ID, r.orShutdown(ctx, err))
 	}
 	return nil
 }
 
-// orShutdown returns err, or that the daemon is unavailable if it is shutting down: it then accepts no connections, but
-// still answers on open ones, with errors of all kinds that aren't the task's fault.
-func (r *Runtime) orShutdown(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil {
+func (r *Runtime) prepare(ctx context.Context, t *task.Task, progress func(string)) error {
+	if err := r.negotiate(ctx); err != nil {
+		return r.plain(err)
+	}
+	named, err := r.withImageName(ctx, t)
+	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	conn, dialError := r.docker().Dialer()(ctx)
-	if errors.Is(dialError, syscall.ECONNREFUSED) || errors.Is(dialError, syscall.ENOENT) {
-		//lint:ignore ST1005 Docker is a name
-		return fmt.Errorf("Docker does not answer at %s: it isn't running", r.docker().DaemonHost())
+	// The image comes before the volumes, which are filled through a container of it.
+	if err := r.provideImage(ctx, t, progress); err != nil {
+		return err
 	}
-	if dialError == nil {
-		conn.Close()
+	if _, err := r.ensureNetworks(ctx, t); err != nil {
+		return err
 	}
+	if _, err := r.ensureVolumes(ctx, named); err != nil {
+		return err
+	}
+	withAllFiles, _ := withHosts(r.withResolver(named))
+	_, err = r.writeFiles(withAllFiles)
 	return err
 }
-
-// contextEnds has the texts for calls that end with their context, which Go's client describes by their URL.
-var contextEnds = map[error]string{
-	context.DeadlineExceeded: "timed out waiting for Docker",
-	context.Canceled:         "the call to Docker was canceled",
-}
-
-// plain rewords an error of Docker's client for operators.
-func (r *Runtime) plain(err error) error {
-	if err == nil {
-		return nil
-	}
-	for end, text := range contextEnds {
-		if call, ok := errors.AsType[*url.Error](err); ok && errors.Is(call, end) {
-			return reworded{strings.Replace(err.Error(), call.Error(), text, 1), err}
-		} else if errors.Is(err, end) {
-			return err
-		}
-	}
-	if silence, ok := errors.AsType[silenceError](err); ok {
-		return silence
-	}
-	if client.IsErrConnectionFailed(err) {
-		cause := err // the innermost error is the reason: "permission denied", "connection refused"
-		for next := cause; next != nil; next = errors.Unwrap(next) {
-			cause = next
-		}
-		if sys, ok := errors.AsType[syscall.Errno](err); ok {
-			cause = sys
-		} else if strings.HasPrefix(cause.Error(), "Cannot connect to the Docker daemon") {
-			cause = errors.New("it isn't running") // the client's text repeats the address
-		}
-		//lint:ignore ST1005 Docker is a name
-		return fmt.Errorf("Docker does not answer at %s: %w", r.docker().DaemonHost(), cause)
-	}
-	const prefix = "Error response from daemon: "
-	if text := err.Error(); strings.HasPrefix(text, prefix) {
-		return reworded{strings.TrimPrefix(text, prefix), err}
-	}
-	return err
-}
-
-// reworded is an error with another text.
-type reworded struct {
-	text  string
-	cause error
-}
-
-func (e reworded) Error() string { return e.text }
-func (e reworded) Unwrap() error { return e.cause }
-
-// absent reports whether err means that a container, image, network or volume doesn't exist.
-func absent(err error) bool { return cerrdefs.IsNotFound(err) }

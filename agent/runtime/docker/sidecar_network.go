@@ -19,21 +19,27 @@ import (
 // keeps it, from the task's own image, with a program that only waits. Any other would take the network along when it
 // ends.
 
-// share lets a container use the network of the task's holder, to which the host name, ports and settings of the
+// joinHolder lets a container use the network of the task's holder, to which the host name, ports and settings of the
 // network belong.
-func (r *Runtime) share(q *request, t *task.Task) {
+func (r *Runtime) joinHolder(q *request, t *task.Task) {
 	if t.Network == "" {
 		return
 	}
-	q.net, q.more, q.host.DNS, q.host.DNSSearch = nil, nil, nil, nil
-	q.config.Hostname, q.config.ExposedPorts, q.host.PortBindings, q.host.ExtraHosts = "", nil, nil, nil
+	q.net = nil
+	q.more = nil
+	q.config.Hostname = ""
+	q.config.ExposedPorts = nil
+	q.host.DNS = nil
+	q.host.DNSSearch = nil
+	q.host.PortBindings = nil
+	q.host.ExtraHosts = nil
 	q.host.NetworkMode = container.NetworkMode("container:" + containerName(r.cfg.Cluster, t.Network))
 	q.host.Sysctls = maps.Clone(q.host.Sysctls)
 	maps.DeleteFunc(q.host.Sysctls, func(name, _ string) bool { return strings.HasPrefix(name, "net.") })
 }
 
-// giveHolder copies its program into a holder's created container.
-func (r *Runtime) giveHolder(ctx context.Context, t *task.Task, id string) error {
+// installHoldProgram copies its program into a holder's created container.
+func (r *Runtime) installHoldProgram(ctx context.Context, t *task.Task, id string) error {
 	if len(t.Spec.Entrypoint) != 1 || t.Spec.Entrypoint[0] != task.HoldPath {
 		return nil
 	}
@@ -87,16 +93,40 @@ func holdProgram(architecture string) ([]byte, error) {
 	if !known {
 		return nil, fmt.Errorf("sidecars work with images for amd64 and arm64, not for %q", architecture)
 	}
-	const address, headers = 0x10000, 64 + 56
-	size := uint64(headers + len(hold.code))
+	const (
+		address           = 0x10000 // where the file is loaded
+		alignment         = 0x10000 // the largest page size of arm64
+		fileHeaderSize    = 64
+		programHeaderSize = 56
+		headersSize       = fileHeaderSize + programHeaderSize
+	)
+	size := uint64(headersSize + len(hold.code))
 	var b bytes.Buffer
+	// The names of the fields are those of elf(5).
 	for _, field := range []any{
-		[]byte("\x7fELF\x02\x01\x01\x00"), make([]byte, 8), // 64 bits, little endian
-		uint16(2), hold.machine, uint32(1), // an executable
-		uint64(address + headers), uint64(64), uint64(0), // where it starts, program headers, no sections
-		uint32(0), uint16(64), uint16(56), uint16(1), uint16(0), uint16(0), uint16(0),
-		// All of the file is loaded, to be read and executed.
-		uint32(1), uint32(5), uint64(0), uint64(address), uint64(address), size, size, uint64(0x10000),
+		[]byte("\x7fELF\x02\x01\x01\x00"), make([]byte, 8), // e_ident: 64 bits, little endian
+		uint16(2),                     // e_type: an executable
+		hold.machine,                  // e_machine
+		uint32(1),                     // e_version
+		uint64(address + headersSize), // e_entry: the code follows the headers
+		uint64(fileHeaderSize),        // e_phoff
+		uint64(0),                     // e_shoff: there are no sections
+		uint32(0),                     // e_flags
+		uint16(fileHeaderSize),        // e_ehsize
+		uint16(programHeaderSize),     // e_phentsize
+		uint16(1),                     // e_phnum
+		[3]uint16{},                   // e_shentsize, e_shnum and e_shstrndx
+
+		// The only program header loads the whole file.
+		uint32(1),         // p_type: PT_LOAD
+		uint32(5),         // p_flags: readable and executable
+		uint64(0),         // p_offset
+		uint64(address),   // p_vaddr
+		uint64(address),   // p_paddr
+		size,              // p_filesz
+		size,              // p_memsz
+		uint64(alignment), // p_align
+
 		hold.code,
 	} {
 		if err := binary.Write(&b, binary.LittleEndian, field); err != nil {

@@ -23,19 +23,19 @@ func (r *Runtime) storedImage(ctx context.Context, t *task.Task) (*api.ImageRef,
 		}
 		return nil, nil
 	}
-	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
+	daemon, err := r.recentTraits(ctx)
 	if err != nil {
 		return nil, task.OfHost(r.plain(err))
 	}
 	var others []string
 	for _, built := range t.Spec.Images {
-		if built.Platform == is.platform {
+		if built.Platform == daemon.platform {
 			return &api.ImageRef{Stack: t.Stack, Id: built.Id}, nil
 		}
 		others = append(others, built.Platform)
 	}
 	return nil, task.OfHost(fmt.Errorf("image %q was built for %s, and this node runs %s",
-		t.Spec.Image, strings.Join(others, " and "), is.platform))
+		t.Spec.Image, strings.Join(others, " and "), daemon.platform))
 }
 
 // withImageName returns t, or a copy of it whose Spec.Image is the name that its image has in Docker.
@@ -57,17 +57,28 @@ func (r *Runtime) provideImage(ctx context.Context, t *task.Task, progress func(
 		return err
 	}
 	if ref == nil {
-		// This comes first, as ensureImage may tag what it finds. A team must not pull or tag one of orch's names.
-		if err := r.checkImage(ctx, t); err != nil && !absent(err) || isRestricted(t) && isBuiltName(t.Spec.Image) {
-			return err
-		}
-		return r.withRoom(ctx, func() error { return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress) })
+		return r.provideRegistryImage(ctx, t, progress)
 	}
-	defer r.loader.Watch(ref.Id, t.Spec.Image, progress)()
+	stopWatching := r.loader.Watch(ref.Id, t.Spec.Image, progress)
+	defer stopWatching()
 	if err := r.LoadImage(ctx, ref); err != nil {
 		return fmt.Errorf("cannot load image %q: %w", t.Spec.Image, err)
 	}
 	return nil
+}
+
+// provideRegistryImage is provideImage for an image that the cluster doesn't store.
+func (r *Runtime) provideRegistryImage(ctx context.Context, t *task.Task, progress func(string)) error {
+	// The check comes first, because ensureImage may tag the image that it finds.
+	err := r.checkImage(ctx, t)
+	if err != nil && !isNotFound(err) {
+		return err
+	}
+	// An operator who is limited to stacks must not pull or tag one of orch's names, even if the task may run it.
+	if isRestricted(t) && isBuiltName(t.Spec.Image) {
+		return err
+	}
+	return r.withRoom(ctx, func() error { return r.ensureImage(ctx, t.Stack, t.Spec.Image, t.Spec.Pull, progress) })
 }
 
 // restoreImage provides the image of a prepared task again if it has been removed since.
@@ -99,12 +110,12 @@ func (r *Runtime) loadImage(ctx context.Context, ref *api.ImageRef) error {
 	if r.cfg.Engines == nil {
 		return task.OfHost(errors.New("this node knows no engine"))
 	}
-	is, err := r.traits(ctx, 2*traitsMaxAge)
+	daemon, err := r.recentTraits(ctx)
 	if err != nil {
 		return task.OfHost(r.plain(err))
 	}
 	r.cfg.Ledger.Fetching()
-	if err := r.loader.Load(ctx, ref, is.platform); err != nil {
+	if err := r.loader.Load(ctx, ref, daemon.platform); err != nil {
 		return err
 	}
 	r.cfg.Ledger.Loaded(ref.Id)
@@ -117,7 +128,7 @@ func (r *Runtime) loadImage(ctx context.Context, ref *api.ImageRef) error {
 // HasImage reports whether Docker has the stored image with an id. It always asks, as anyone may prune images.
 func (r *Runtime) HasImage(ctx context.Context, id string) (bool, error) {
 	info, err := r.docker().ImageInspect(ctx, image.Tag(id))
-	if absent(err) {
+	if isNotFound(err) {
 		return false, nil
 	}
 	if err != nil {

@@ -28,7 +28,7 @@ type imageStore struct {
 // With the containerd store, only stored images count. It keeps the layers of other images compressed, under other
 // digests, so an image that relied on them would run, but `docker save` couldn't supply it to an engine.
 func (s *imageStore) CountLayers(ctx context.Context, diffIDs []string) (int, error) {
-	is, err := s.r.traits(ctx, 2*traitsMaxAge)
+	daemon, err := s.r.recentTraits(ctx)
 	if err != nil {
 		return 0, s.r.plain(err)
 	}
@@ -41,7 +41,7 @@ func (s *imageStore) CountLayers(ctx context.Context, diffIDs []string) (int, er
 	s.mu.Unlock()
 	longest, current := 0, map[string][]string{}
 	for _, listed := range all {
-		if is.containerd && !isStored(listed.RepoTags) {
+		if daemon.containerd && !isStored(listed.RepoTags) {
 			continue
 		}
 		layers, found := known[listed.ID]
@@ -77,7 +77,7 @@ func (s *imageStore) Load(ctx context.Context, tag string, archive io.Reader) er
 	defer response.Body.Close()
 	if err = readLoad(response.Body); err != nil && ctx.Err() == nil {
 		// The containerd store keeps an image that it couldn't unpack.
-		if _, left := s.r.docker().ImageRemove(ctx, tag, image.RemoveOptions{}); left != nil && !absent(left) {
+		if _, left := s.r.docker().ImageRemove(ctx, tag, image.RemoveOptions{}); left != nil && !isNotFound(left) {
 			s.r.log.Warn("cannot remove an image that failed to load", "image", tag, "error", s.r.plain(left))
 		}
 	}

@@ -27,30 +27,32 @@ func (r *Runtime) Volumes(ctx context.Context) ([]task.Volume, error) {
 	}
 	var all []task.Volume
 	for _, v := range found.Volumes {
-		is := r.identify(v)
-		is.Folder, is.Opaque = r.locate(v)
-		all = append(all, is)
+		identity := r.identify(v)
+		identity.Folder, identity.Opaque = r.locate(v)
+		all = append(all, identity)
 	}
 	return all, nil
 }
 
-// managedName matches the results of api.VolumeName.
+// managedName matches the results of api.VolumeName. Its groups are the generation, the stack and the volume.
 var managedName = regexp.MustCompile(`^orch(?:-([1-9][0-9]{0,17}))?_([a-z0-9][a-z0-9-]*)_(.+)$`)
 
-// identify returns whose a volume is.
+// identify returns which managed volume, if any, a volume of Docker is.
 func (r *Runtime) identify(v *volume.Volume) task.Volume {
-	is := task.Volume{Place: v.Name, OptionsHash: api.OptionsHash(v.Driver, v.Options)}
+	identity := task.Volume{Place: v.Name, OptionsHash: api.OptionsHash(v.Driver, v.Options)}
 	switch v.Labels[labelCluster] {
 	case r.cfg.Cluster:
-		is.ID, is.OnRemove = v.Labels[labelVolume], v.Labels[labelOnRemove]
-		is.Generation, _ = strconv.ParseUint(v.Labels[labelGeneration], 10, 64) // generation 0 has no label
-	case "":
+		identity.ID = v.Labels[labelVolume]
+		identity.OnRemove = v.Labels[labelOnRemove]
+		identity.Generation, _ = strconv.ParseUint(v.Labels[labelGeneration], 10, 64) // generation 0 has no label
+	case "": // no cluster has created it, but someone may have given it the name of a managed volume
 		if m := managedName.FindStringSubmatch(v.Name); m != nil {
-			is.ID, is.Unowned = api.VolumeID(m[2], m[3]), true
-			is.Generation, _ = strconv.ParseUint(m[1], 10, 64)
+			identity.ID = api.VolumeID(m[2], m[3])
+			identity.Unowned = true
+			identity.Generation, _ = strconv.ParseUint(m[1], 10, 64)
 		}
 	}
-	return is
+	return identity
 }
 
 // locate returns the folder of this host that has a volume's files, if that is known, and why orch can't copy them.
@@ -79,12 +81,15 @@ func (r *Runtime) isLocal() bool { return strings.HasPrefix(r.docker().DaemonHos
 
 // SharesFiles reports whether the daemon sees the files of this host as orch does.
 func (r *Runtime) SharesFiles(ctx context.Context) (bool, error) {
-	is, err := r.traits(ctx, 2*traitsMaxAge) // Facts keeps them fresh
-	return err == nil && r.isLocal() && !is.desktop && !is.elsewhere, r.plain(err)
+	daemon, err := r.recentTraits(ctx)
+	if err != nil {
+		return false, r.plain(err)
+	}
+	return r.sharesHost(daemon), nil
 }
 
-// mostVolumes is how many names of volumes a node reports at most: the engines keep them.
-const mostVolumes = 1000
+// maxReportedVolumes is how many names of volumes a node reports at most: the engines keep them.
+const maxReportedVolumes = 1000
 
 // namedVolumes returns the sorted names of the volumes that somebody, or orch, has named. It reports false if the
 // daemon can't list them, or if there are too many.
@@ -98,7 +103,7 @@ func (r *Runtime) namedVolumes(ctx context.Context) (names []string, all bool) {
 			names = append(names, v.Name)
 		}
 	}
-	if len(names) > mostVolumes {
+	if len(names) > maxReportedVolumes {
 		return nil, false
 	}
 	slices.Sort(names)
@@ -111,7 +116,7 @@ var anonymous = regexp.MustCompile("^[0-9a-f]{64}$")
 // RemoveVolume deletes a volume that Volumes returned, and the containers of ended tasks that still have it. It fails
 // if any other container has it.
 func (r *Runtime) RemoveVolume(ctx context.Context, v task.Volume) error {
-	ended := r.ours(labelTask)
+	ended := r.clusterFilter(labelTask)
 	ended.Add("volume", v.Place)
 	ended.Add("status", container.StateExited)
 	ended.Add("status", container.StateCreated)
@@ -122,7 +127,7 @@ func (r *Runtime) RemoveVolume(ctx context.Context, v task.Volume) error {
 	if err == nil {
 		err = r.removeVolume(ctx, v.Place)
 	}
-	if err != nil && !absent(err) {
+	if err != nil && !isNotFound(err) {
 		return fmt.Errorf("cannot remove volume %s: %w", v.Place, r.plain(err))
 	}
 	return nil
@@ -142,7 +147,7 @@ func (r *Runtime) removeVolume(ctx context.Context, name string) error {
 // pruneVolumes removes the volumes with on_remove = "delete" of all stacks that keep doesn't contain, unless a
 // container has them.
 func (r *Runtime) pruneVolumes(ctx context.Context, keep map[string]bool) error {
-	found, err := r.docker().VolumeList(ctx, volume.ListOptions{Filters: r.ours(labelOnRemove + "=delete")})
+	found, err := r.docker().VolumeList(ctx, volume.ListOptions{Filters: r.clusterFilter(labelOnRemove + "=delete")})
 	if err != nil {
 		return fmt.Errorf("cannot list volumes: %w", r.plain(err))
 	}
@@ -151,7 +156,7 @@ func (r *Runtime) pruneVolumes(ctx context.Context, keep map[string]bool) error 
 		if keep[v.Labels[labelStack]] {
 			continue
 		}
-		if err := r.removeVolume(ctx, v.Name); err != nil && !absent(err) && !inUse(err) {
+		if err := r.removeVolume(ctx, v.Name); err != nil && !isNotFound(err) && !isInUse(err) {
 			all = append(all, fmt.Errorf("cannot remove volume %q: %w", v.Name, r.plain(err)))
 		}
 	}

@@ -23,8 +23,9 @@ func (r *Runtime) ensureVolumes(ctx context.Context, t *task.Task) (map[string]s
 		claim := t.Claims[v.Name]
 		switch {
 		case claim.Incoming:
+			continue // an operation, such as a move, is about to fill it
 		case v.External:
-			if err := r.examineExternal(ctx, t, v); err != nil {
+			if err := r.checkExternal(ctx, t, v); err != nil {
 				return nil, fmt.Errorf("cannot use external volume %q: %w", v.Name, r.plain(err))
 			}
 			names[v.Name] = v.Name
@@ -65,31 +66,40 @@ func (r *Runtime) ensureVolume(
 	}
 	defer unlock()
 	if claim.Former != "" {
-		if _, err = r.docker().VolumeInspect(ctx, claim.Former); absent(err) {
+		if _, err = r.docker().VolumeInspect(ctx, claim.Former); isNotFound(err) {
 			err = volumeorders.Gone(id)
 		}
 		return claim.Former, err
 	}
 	name := api.VolumeName(id, generation)
 	if claim.Adopted {
-		if is, err := r.docker().VolumeInspect(ctx, name); err == nil && r.identify(&is).Unowned {
+		if existing, err := r.docker().VolumeInspect(ctx, name); err == nil && r.identify(&existing).Unowned {
 			return name, nil
-		} else if err != nil && !absent(err) {
+		} else if err != nil && !isNotFound(err) {
 			return "", err
 		}
 	}
-	found, err := r.docker().VolumeList(ctx, volume.ListOptions{Filters: r.ours(labelVolume + "=" + id)})
+	found, err := r.docker().VolumeList(ctx, volume.ListOptions{Filters: r.clusterFilter(labelVolume + "=" + id)})
 	if err != nil {
 		return "", err
 	}
-	for _, is := range found.Volumes {
-		if r.identify(is).Generation == generation {
-			return is.Name, nil
+	for _, existing := range found.Volumes {
+		if r.identify(existing).Generation == generation {
+			return existing.Name, nil
 		}
 	}
-	if claim.Exists {
+	if claim.Exists { // a new, empty volume would hide that the data is lost
 		return "", volumeorders.Gone(id)
 	}
+	return r.createManagedVolume(ctx, id, generation, v)
+}
+
+// createManagedVolume creates a generation of a managed volume, and returns its name in Docker. The caller holds the
+// volume's lock.
+func (r *Runtime) createManagedVolume(
+	ctx context.Context, id string, generation uint64, v *api.VolumeSpec,
+) (string, error) {
+	name := api.VolumeName(id, generation)
 	stack, _, _ := strings.Cut(id, "/")
 	opts := volume.CreateOptions{
 		Name: name, Driver: v.Driver, DriverOpts: v.Options,
@@ -103,18 +113,23 @@ func (r *Runtime) ensureVolume(
 	if len(v.Files) > 0 {
 		opts.Labels[labelFiles] = "true"
 	}
-	for _, opts.Name = range []string{name, r.uniqueName(name)} {
-		is, err := r.docker().VolumeInspect(ctx, opts.Name)
-		if absent(err) { // if it has appeared since, Docker returns that one
-			is, err = r.createVolume(ctx, opts)
+	// Another cluster on this host may have a volume with the usual name.
+	for _, candidate := range []string{name, r.uniqueName(name)} {
+		opts.Name = candidate
+		existing, err := r.docker().VolumeInspect(ctx, opts.Name)
+		if isNotFound(err) { // if it has appeared since, Docker returns that one
+			existing, err = r.createVolume(ctx, opts)
 		}
-		switch found := r.identify(&is); {
-		case err != nil:
+		if err != nil {
 			return "", err
-		case found.Unowned && opts.Name == name:
+		}
+		found := r.identify(&existing)
+		// Someone has created it outside of orch. Only an operator can tell whether its data is meant for this task.
+		if found.Unowned && candidate == name {
 			return "", volumeorders.Unowned(id, name)
-		case found.ID == id && found.Generation == generation && !found.Unowned:
-			return is.Name, nil
+		}
+		if found.ID == id && found.Generation == generation && !found.Unowned {
+			return existing.Name, nil
 		}
 	}
 	return "", fmt.Errorf("other volumes have the names %s and %s", name, opts.Name)

@@ -75,20 +75,26 @@ func (r *Runtime) fillVolume(ctx context.Context, t *task.Task, v *api.VolumeSpe
 			return err
 		}
 	}
-	if _, err := r.docker().VolumeInspect(ctx, markerName(name)); absent(err) {
+	if _, err := r.docker().VolumeInspect(ctx, markerName(name)); isNotFound(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	is, err := r.docker().VolumeInspect(ctx, name)
-	if err == nil && is.Labels[labelFiles] != "" && len(v.Files) > 0 {
-		if err = r.copyFiles(ctx, t, v, &is); err == nil && !t.Writes(v.Name) {
-			err = r.recordDigest(ctx, t, name)
-		}
-	}
+	existing, err := r.docker().VolumeInspect(ctx, name)
 	if err != nil {
 		return err
 	}
+	if existing.Labels[labelFiles] != "" && len(v.Files) > 0 {
+		if err := r.copyFiles(ctx, t, v, &existing); err != nil {
+			return err
+		}
+		if !t.Writes(v.Name) {
+			if err := r.recordDigest(ctx, t, name); err != nil {
+				return err
+			}
+		}
+	}
+	// The marker is removed last, so that the volume is filled again after an interruption.
 	return r.docker().VolumeRemove(ctx, markerName(name), false)
 }
 
@@ -107,7 +113,7 @@ func (r *Runtime) recordDigest(ctx context.Context, t *task.Task, name string) e
 // markIfUnwritten marks a volume as unfilled if it has just what a reader has filled it with. It only looks once.
 func (r *Runtime) markIfUnwritten(ctx context.Context, t *task.Task, name string) error {
 	record, err := r.docker().VolumeInspect(ctx, digestName(name))
-	if absent(err) {
+	if isNotFound(err) {
 		return nil
 	} else if err != nil {
 		return err
@@ -132,18 +138,29 @@ func (r *Runtime) digestFiles(ctx context.Context, t *task.Task, name string) (s
 			return err
 		}
 		defer archive.Close()
-		for files := tar.NewReader(archive); err == nil; {
-			var h *tar.Header
-			if h, err = files.Next(); errors.Is(err, io.EOF) {
-				return nil
-			} else if err == nil && (h.Size > 0 || h.Linkname != "") {
-				fmt.Fprintf(sum, "%q %q %o %d %d\n", h.Name, h.Linkname, h.Mode, h.Uid, h.ModTime.Unix())
-				_, err = io.Copy(sum, files)
-			}
-		}
-		return err
+		return hashArchive(sum, tar.NewReader(archive))
 	})
 	return fmt.Sprintf("%x", sum.Sum(nil)), err
+}
+
+// hashArchive writes an archive's links and nonempty files to sum.
+func hashArchive(sum io.Writer, files *tar.Reader) error {
+	for {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if h.Size <= 0 && h.Linkname == "" {
+			continue
+		}
+		fmt.Fprintf(sum, "%q %q %o %d %d\n", h.Name, h.Linkname, h.Mode, h.Uid, h.ModTime.Unix())
+		if _, err := io.Copy(sum, files); err != nil {
+			return err
+		}
+	}
 }
 
 // filesTarget is the folder at which withVolume mounts a volume.
@@ -174,10 +191,17 @@ func (r *Runtime) copyFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec
 		}
 		return r.docker().CopyToContainer(ctx, id, "/", archive, container.CopyToContainerOptions{})
 	})
-	if folder, _ := r.locate(to); err == nil && folder != "" {
-		if err = taskfiles.Sync(folder); errors.Is(err, fs.ErrPermission) { // only root can
-			return nil
-		}
+	if err != nil {
+		return err
+	}
+	// The files must be on the disk before the marker is removed, or a power failure could leave them incomplete.
+	folder, _ := r.locate(to)
+	if folder == "" {
+		return nil
+	}
+	err = taskfiles.Sync(folder)
+	if errors.Is(err, fs.ErrPermission) { // only root can open Docker's volumes
+		return nil
 	}
 	return err
 }
@@ -187,16 +211,17 @@ func (r *Runtime) copyFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec
 // would get any new volume.
 func (r *Runtime) ownerOfFiles(ctx context.Context, t *task.Task, v *api.VolumeSpec, id string) (int, int, error) {
 	uid, gid, err := r.resolveUser(ctx, id, cmp.Or(v.Owner, r.user(t)))
-	if err != nil || uid != 0 || v.Owner != "" || t.Spec.User != "" {
+	isDeclared := v.Owner != "" || t.Spec.User != ""
+	if err != nil || uid != 0 || isDeclared {
 		return uid, gid, err
 	}
 	for _, m := range t.Spec.Mounts {
 		if m.Type != api.MountVolume || m.Source != v.Name {
 			continue
 		}
-		if folder, _, err := r.folder(ctx, id, m.Target); err == nil {
+		if folder, _, err := r.folderEntry(ctx, id, m.Target); err == nil {
 			return folder.Uid, folder.Gid, nil
-		} else if !absent(err) {
+		} else if !isNotFound(err) {
 			return 0, 0, err
 		}
 	}

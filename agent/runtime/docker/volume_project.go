@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/agent/runtime/projectfolder"
 	"orch/agent/runtime/taskfiles"
 	"orch/agent/task"
@@ -23,11 +21,11 @@ var errNeedsRoot = errors.New("orch can't open Docker's volumes on its node, whi
 
 // projectFolder returns the volume with a name in Docker as the folder of a Compose project. root may be nil.
 func (r *Runtime) projectFolder(volume string, root *os.Root) projectfolder.Folder {
-	folder := projectfolder.Folder{Root: root, StateDir: filepath.Join(r.cfg.DataDir, "project-folders", volume)}
-	if record, isKnown := r.readRecord(volume); isKnown { // 0.2.0 had one kind of record for images and projects
-		folder.LegacyBase = record.Base
+	return projectfolder.Folder{
+		Root:       root,
+		StateDir:   filepath.Join(r.cfg.DataDir, "project-folders", volume),
+		LegacyBase: r.legacyBase(volume),
 	}
-	return folder
 }
 
 // deliverProject is SyncFiles for a mount whose volume follows a project. volume is its name in Docker.
@@ -41,11 +39,7 @@ func (r *Runtime) deliverProject(
 	if root != nil {
 		defer root.Close()
 	}
-	declared := t.ProjectVolume(m)
-	if m.Files != "" && !declared.DeliversEdits { // a leader of 0.2.0 doesn't say so
-		declared = proto.CloneOf(declared)
-		declared.DeliversEdits = true
-	}
+	declared := withLegacyDelivery(t.ProjectVolume(m), m)
 	request := projectfolder.Request{Volume: declared, IsRunning: isRunning, MountPoints: mountPointsIn(t, m)}
 	held, err := r.projectFolder(volume, root).Deliver(request, time.Now())
 	if root == nil && len(held) > 0 {

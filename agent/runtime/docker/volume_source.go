@@ -68,11 +68,11 @@ func describeStale(names []string) *api.StaleFiles {
 
 // openVolume opens the folder of a Docker volume. It returns nil if the agent can't, as when it doesn't run as root.
 func (r *Runtime) openVolume(ctx context.Context, name string) (*os.Root, error) {
-	is, err := r.docker().VolumeInspect(ctx, name)
+	existing, err := r.docker().VolumeInspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	folder, _ := r.locate(&is)
+	folder, _ := r.locate(&existing)
 	root, _ := os.OpenRoot(folder)
 	return root, nil
 }
@@ -99,6 +99,14 @@ func (r *Runtime) readRecord(volume string) (record sourceRecord, isKnown bool) 
 	record.Base = volumefiles.Files{}
 	isKnown = gob.NewDecoder(bytes.NewReader(saved)).Decode(&record) == nil
 	return record, isKnown
+}
+
+func (r *Runtime) writeRecord(volume string, record sourceRecord) error {
+	var b bytes.Buffer
+	encodeErr := gob.NewEncoder(&b).Encode(record)
+	mkdirErr := os.MkdirAll(r.recordPath(""), 0o700)
+	writeErr := atomicfile.WriteFile(r.recordPath(volume), b.Bytes(), 0o600)
+	return errors.Join(encodeErr, mkdirErr, writeErr)
 }
 
 // compareWithImage is SyncFiles for a mount whose volume the image may have filled. name is the volume's in Docker.
@@ -137,13 +145,12 @@ func (r *Runtime) compareWithImage(
 	}
 	record.Image = image.content
 	if names := volumefiles.Compare(root, record.Base, source); len(names) > 0 {
+		// The volume lacks changes of this image, so it is compared again next time.
 		record.Image = 0
 		volumefiles.Yield(root, record.Base, source, names) // nobody would replace a database with the image's
 		stale = append(stale, describeStale(names))
 	}
-	var b bytes.Buffer
-	return stale, errors.Join(gob.NewEncoder(&b).Encode(record), os.MkdirAll(r.recordPath(""), 0o700),
-		atomicfile.WriteFile(r.recordPath(name), b.Bytes(), 0o600))
+	return stale, r.writeRecord(name, record)
 }
 
 // assumeBase returns the files of an image that a volume without a record counts as having got. Docker is about to

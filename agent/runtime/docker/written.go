@@ -22,24 +22,52 @@ var errWritten = errors.New("a task has written there")
 // IsUnwritten reports whether a task's folder has only files that it was given. It stops reading at the first other.
 func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, error) {
 	c, err := r.docker().ContainerInspect(ctx, containerName(r.cfg.Cluster, q.Task))
-	var image volumefiles.Files
-	if err == nil && len(q.FileVersions) == 0 {
-		image, err = r.imageFiles(ctx, c.Image, q.Path)
-	}
 	if err != nil {
 		return false, r.plain(err)
 	}
 	if len(q.FileVersions) > 0 && mayWriteAtExit(c.Config, q.Path) {
 		return false, nil
 	}
-	var record sourceRecord // an earlier image may have filled the volume
-	var delivered volumefiles.Files
+	given, err := r.givenDigests(ctx, c, q)
+	if err != nil {
+		return false, r.plain(err)
+	}
+	err = r.eachFile(ctx, c.ID, q.Path, func(name string, digest func() string) error {
+		if isOnInnerMount(c.Mounts, q.Path, name) {
+			return nil
+		}
+		// A file with an unknown name, which may be a large database, isn't read.
+		if given[name] == nil || !slices.Contains(given[name], digest()) {
+			return errWritten
+		}
+		return nil
+	})
+	if errors.Is(err, errWritten) {
+		return false, nil
+	}
+	return err == nil, r.plain(err)
+}
+
+// givenDigests returns the digests of all the versions of files that Docker or orch may have put into the folder of a
+// query, by name. The container's image only counts if the query lists no files.
+func (r *Runtime) givenDigests(
+	ctx context.Context, c container.InspectResponse, q *api.WrittenQuery,
+) (map[string][]string, error) {
+	var sources []volumefiles.Files
+	if len(q.FileVersions) == 0 {
+		image, err := r.imageFiles(ctx, c.Image, q.Path)
+		if err != nil {
+			return nil, err
+		}
+		sources = append(sources, image)
+	}
 	if i := slices.IndexFunc(c.Mounts, func(m container.MountPoint) bool { return m.Destination == q.Path }); i >= 0 {
-		record, _ = r.readRecord(c.Mounts[i].Name)
-		delivered = r.projectFolder(c.Mounts[i].Name, nil).Delivered()
+		volume := c.Mounts[i].Name
+		record, _ := r.readRecord(volume) // an earlier image may have filled the volume
+		sources = append(sources, record.Base, r.projectFolder(volume, nil).Delivered())
 	}
 	given := map[string][]string{}
-	for _, files := range []volumefiles.Files{image, record.Base, delivered} {
+	for _, files := range sources {
 		for name, f := range files {
 			given[name] = append(given[name], f.Digest)
 		}
@@ -47,19 +75,14 @@ func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, e
 	for _, f := range q.FileVersions {
 		given[f.Path] = append(given[f.Path], f.Digest)
 	}
-	err = r.eachFile(ctx, c.ID, q.Path, func(name string, digest func() string) error {
-		isInner := func(m container.MountPoint) bool {
-			return len(m.Destination) > len(q.Path) && strings.HasPrefix(path.Join(q.Path, name)+"/", m.Destination+"/")
-		}
-		if slices.ContainsFunc(c.Mounts, isInner) || given[name] != nil && slices.Contains(given[name], digest()) {
-			return nil
-		}
-		return errWritten
+	return given, nil
+}
+
+// isOnInnerMount reports whether a file below a folder belongs to another mount inside that folder.
+func isOnInnerMount(mounts []container.MountPoint, folder, name string) bool {
+	return slices.ContainsFunc(mounts, func(m container.MountPoint) bool {
+		return len(m.Destination) > len(folder) && strings.HasPrefix(path.Join(folder, name)+"/", m.Destination+"/")
 	})
-	if errors.Is(err, errWritten) {
-		return false, nil
-	}
-	return err == nil, r.plain(err)
 }
 
 // mayWriteAtExit reports whether a folder is where a container's program would save its data: at a VOLUME or its
@@ -79,7 +102,8 @@ func (r *Runtime) imageFiles(ctx context.Context, image, folder string) (volumef
 		return nil, err
 	}
 	defer unlock()
-	all, anonymous := volumefiles.Files{}, mount.Mount{Type: mount.TypeVolume, Target: folder}
+	all := volumefiles.Files{}
+	anonymous := mount.Mount{Type: mount.TypeVolume, Target: folder} // Docker fills it from the image
 	return all, r.withMount(ctx, name, image, anonymous, func(id string) error {
 		return r.eachFile(ctx, id, folder, func(name string, digest func() string) error {
 			all[name] = volumefiles.File{Digest: digest()}
@@ -98,20 +122,28 @@ func (r *Runtime) eachFile(
 	}
 	defer archive.Close()
 	digests := map[string]string{} // for hard links
-	for files := tar.NewReader(archive); err == nil; {
-		var h *tar.Header
-		if h, err = files.Next(); errors.Is(err, io.EOF) {
+	files := tar.NewReader(archive)
+	for {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil || h.Typeflag != tar.TypeReg && h.Linkname == "" {
+		}
+		if err != nil {
+			return err
+		}
+		if h.Typeflag != tar.TypeReg && h.Linkname == "" {
 			continue
 		}
-		err = visit(path.Clean(h.Name), func() string {
+		digest := func() string {
 			if h.Typeflag == tar.TypeLink {
 				return digests[h.Linkname]
 			}
+			// A symbolic link only has a target, and a file only has content.
 			digests[h.Name] = volumefiles.Digest(io.MultiReader(strings.NewReader(h.Linkname), files))
 			return digests[h.Name]
-		})
+		}
+		if err := visit(path.Clean(h.Name), digest); err != nil {
+			return err
+		}
 	}
-	return err
 }
