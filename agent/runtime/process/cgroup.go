@@ -25,16 +25,16 @@ type limits struct {
 	Pids   int64
 }
 
-// any reports whether there is any limit.
-func (l limits) any() bool { return l.CPU > 0 || l.Memory > 0 || l.Pids > 0 }
+// hasAny reports whether there is any limit.
+func (l limits) hasAny() bool { return l.CPU > 0 || l.Memory > 0 || l.Pids > 0 }
 
 const (
 	cgroupRoot = "/sys/fs/cgroup"
 	cpuPeriod  = 100_000 // microseconds
 )
 
-// unified reports whether this host has cgroups version 2 (see cgroups(7)).
-func unified() bool {
+// isUnified reports whether this host has cgroups version 2 (see cgroups(7)).
+func isUnified() bool {
 	var st unix.Statfs_t
 	return unix.Statfs(cgroupRoot, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC
 }
@@ -47,7 +47,7 @@ func (l limits) dir(controller string) string {
 // dirs returns the folders of the cgroup: one with version 2, one for each controller
 // with version 1.
 func (l limits) dirs() []string {
-	if unified() {
+	if isUnified() {
 		return []string{l.dir("")}
 	}
 	var all []string
@@ -62,38 +62,51 @@ func (l limits) dirs() []string {
 // create creates the cgroup and reports whether it did. It only fails if there are
 // limits: without them, the cgroup only helps to find processes.
 func (l limits) create() (made bool, err error) {
-	dirs := l.dirs()
-	if len(dirs) == 0 {
-		err = errors.New("this host has no cgroups")
-	}
-	for _, dir := range dirs {
-		for range 5 { // the removal of another task may delete the parent in between
-			if err = os.MkdirAll(dir, 0o755); !errors.Is(err, os.ErrNotExist) {
-				break
-			}
-		}
-		if err != nil {
-			break
-		}
-	}
+	err = l.createDirs()
 	if err == nil {
 		err = l.set()
 	}
-	if err != nil {
-		l.remove()
-		if l.any() {
-			return false, fmt.Errorf("limits of cpu, memory or pids need cgroups, "+
-				"which can't be used here (run as root): %w", err)
-		}
-		return false, nil
+	if err == nil {
+		return true, nil
 	}
-	return true, nil
+	l.remove()
+	if l.hasAny() {
+		return false, fmt.Errorf("limits of cpu, memory or pids need cgroups, "+
+			"which can't be used here (run as root): %w", err)
+	}
+	return false, nil
+}
+
+func (l limits) createDirs() error {
+	dirs := l.dirs()
+	if len(dirs) == 0 {
+		return errors.New("this host has no cgroups")
+	}
+	for _, dir := range dirs {
+		if err := createCgroupDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createCgroupDir creates a folder with its parent. It retries, because the removal of another task may delete the
+// empty parent in between.
+func createCgroupDir(dir string) (err error) {
+	const attempts = 5
+	for range attempts {
+		err = os.MkdirAll(dir, 0o755)
+		if !errors.Is(err, os.ErrNotExist) {
+			break
+		}
+	}
+	return err
 }
 
 // set writes the limits to the cgroup's files.
 func (l limits) set() error {
-	if unified() {
-		if l.any() {
+	if isUnified() {
+		if l.hasAny() {
 			parents := []string{cgroupRoot, filepath.Dir(l.dir(""))}
 			if l.Scope != "" {
 				parents = parents[1:] // systemd has enabled the controllers above the scope
@@ -149,22 +162,25 @@ func (l limits) procsBut(but int) []int {
 		return nil
 	}
 	file := "tasks"
-	if unified() {
+	if isUnified() {
 		file = "cgroup.procs"
 	}
 	var all []int
 	text, _ := os.ReadFile(filepath.Join(dirs[0], file))
 	for _, f := range strings.Fields(string(text)) {
 		pid, _ := strconv.Atoi(f)
-		if s, ok := proctree.Read(pid); ok && !s.Ended() && pid != but && leads(pid) {
+		if pid == but {
+			continue
+		}
+		if s, ok := proctree.Read(pid); ok && !s.Ended() && isMainThread(pid) {
 			all = append(all, pid)
 		}
 	}
 	return all
 }
 
-// leads reports whether a thread is the first one of its process.
-func leads(tid int) bool {
+// isMainThread reports whether a thread is the first one of its process.
+func isMainThread(tid int) bool {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", tid))
 	if err != nil {
 		return false
@@ -178,7 +194,7 @@ func leads(tid int) bool {
 // oomKills returns how many processes were killed because of the memory limit.
 func (l limits) oomKills() int {
 	file := filepath.Join(l.dir("memory"), "memory.oom_control")
-	if unified() {
+	if isUnified() {
 		file = filepath.Join(l.dir(""), "memory.events")
 	}
 	text, _ := os.ReadFile(file)
@@ -197,12 +213,12 @@ func (l limits) remove() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	dirs := l.dirs()
-	if !unified() {
-		dirs = append(dirs, l.legacyFreezerDir())
+	if !isUnified() {
+		dirs = append(dirs, l.v1FreezerDir())
 	}
 	for _, dir := range dirs {
-		_ = until(ctx, func() bool { return !errors.Is(unix.Rmdir(dir), unix.EBUSY) })
-		if l.Scope == "" || dir == l.legacyFreezerDir() {
+		_ = pollUntil(ctx, func() bool { return !errors.Is(unix.Rmdir(dir), unix.EBUSY) })
+		if l.Scope == "" || dir == l.v1FreezerDir() { // otherwise the parent is a scope, which systemd removes
 			_ = unix.Rmdir(filepath.Dir(dir))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // If a thread of this program joins a task's cgroup to start a process there, this
 // program must not count as one of the task's processes, as those get killed.
 func TestAThreadInTheCgroupIsNoneOfItsProcesses(t *testing.T) {
-	if unified() {
+	if isUnified() {
 		return // with cgroups of version 2, no thread joins
 	}
 	testneed.Root(t)

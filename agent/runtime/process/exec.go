@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -29,13 +28,11 @@ func (r *Runtime) Exec(ctx context.Context, id string, c *task.Command) (int, er
 	if len(c.Argv) == 0 {
 		return -1, errors.New("no command")
 	}
-	fail := func(err error) (int, error) {
-		return -1, fmt.Errorf("cannot run %q in task %q: %w", c.Argv[0], id, err)
-	}
+	fail := func(err error) (int, error) { return -1, execError(id, c, err) }
 	var l launch
 	var st state
 	dir := r.dir(id)
-	if load(dir, launchFile, &l) != nil || load(dir, stateFile, &st) != nil || !st.Child.alive() {
+	if load(dir, launchFile, &l) != nil || load(dir, stateFile, &st) != nil || !st.Child.isAlive() {
 		return fail(errors.New("it is not running"))
 	}
 	if err := l.addSecrets(); err != nil {
@@ -53,78 +50,130 @@ func (r *Runtime) Exec(ctx context.Context, id string, c *task.Command) (int, er
 		unlock()
 		return fail(err)
 	}
-	var cmd *exec.Cmd
-	code, mark := -1, proctree.NewMark()
-	argv, unprivileged := c.Argv, l.Isolation != nil && os.Geteuid() != 0
-	if unprivileged {
-		argv = throughNsenter(&l, st.Child, argv)
+	e := &execution{taskID: id, command: c, streams: s, mark: proctree.NewMark()}
+	code, err := e.start(&l, st.Child)
+	unlock()
+	if err != nil {
+		s.abandon()
+		return code, execError(id, c, err)
 	}
-	place := func() error {
-		if !l.hasNamespace() || unprivileged {
-			return nil
-		}
-		if l.Isolation != nil {
-			if err := enterOf(st.Child, "net"); err != nil {
-				return err
-			}
-		}
-		return enterOf(st.Child, "mnt")
+	return e.wait(ctx)
+}
+
+func execError(taskID string, c *task.Command, err error) error {
+	return fmt.Errorf("cannot run %q in task %q: %w", c.Argv[0], taskID, err)
+}
+
+// execution is one run of a command in a task.
+type execution struct {
+	taskID  string
+	command *task.Command
+	streams *streams
+	mark    string    // identifies its processes; see proctree.NewMark
+	cmd     *exec.Cmd // set by start
+}
+
+// start starts the command beside a task's main process. If it fails, it also returns the exit code to report.
+func (e *execution) start(l *launch, main process) (code int, err error) {
+	argv := e.command.Argv
+	if l.needsUserNamespace() {
+		argv = throughNsenter(l, main, argv)
 	}
-	err = inTask(&l, len(l.Cgroup.procs()) > 0, place, func(attr *syscall.SysProcAttr) error {
-		path, err := l.find(argv[0])
+	code = -1
+	hasCgroup := len(l.Cgroup.procs()) > 0
+	join := func() error { return l.joinNamespaces(main) }
+	err = inTask(l, hasCgroup, join, func(attr *syscall.SysProcAttr) error {
+		path, err := l.find(argv[0]) // only this thread sees the task's mounts
 		if err != nil {
 			code = task.NotFound
 			return err
 		}
-		if c.Terminal != nil {
-			attr.Setpgid, attr.Setsid, attr.Setctty = false, true, true // a session has a process group of its own
+		if e.command.Terminal != nil {
+			attr.Setsid = true
+			attr.Setctty = true
+			attr.Setpgid = false // a session has a process group of its own
 		}
-		cmd = exec.Command(path, argv[1:]...)
-		cmd.Args[0] = argv[0]
-		cmd.Dir, cmd.Env, cmd.SysProcAttr = l.Dir, append(l.Env, mark), attr
-		cmd.Stdout, cmd.Stderr = s.out, s.err
-		if s.in != nil {
-			cmd.Stdin = s.in
+		e.cmd = exec.Command(path, argv[1:]...)
+		e.cmd.Args[0] = argv[0]
+		e.cmd.Dir = l.Dir
+		e.cmd.Env = append(l.Env, e.mark)
+		e.cmd.SysProcAttr = attr
+		e.cmd.Stdout = e.streams.out
+		e.cmd.Stderr = e.streams.err
+		if e.streams.in != nil {
+			e.cmd.Stdin = e.streams.in
 		}
-		return cmd.Start()
+		return e.cmd.Start()
 	})
-	unlock()
-	if err != nil {
-		s.abandon()
-		_, err = fail(err)
-		return code, err
+	return code, err
+}
+
+// joinNamespaces moves the calling thread into the namespaces of a task's main process.
+func (l *launch) joinNamespaces(main process) error {
+	if !l.hasNamespace() {
+		return nil
 	}
-	resetOOMScore(cmd.Process.Pid)
-	s.copy(c, func(sig task.Signal) { _ = unix.Kill(-cmd.Process.Pid, unix.Signal(sig)) }) // fails once it has ended
+	if l.needsUserNamespace() {
+		return nil // nsenter does it
+	}
+	if l.Isolation != nil {
+		if err := joinNamespace(main, "net"); err != nil {
+			return err
+		}
+	}
+	return joinNamespace(main, "mnt")
+}
+
+// wait copies the command's streams until it ends, or kills it when ctx ends. It returns the results of Exec.
+func (e *execution) wait(ctx context.Context) (int, error) {
+	pid := e.cmd.Process.Pid
+	resetOOMScore(pid)
+	signalGroup := func(sig task.Signal) { _ = unix.Kill(-pid, unix.Signal(sig)) } // fails once it has ended
+	e.streams.copy(e.command, signalGroup)
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	go func() { ended <- e.cmd.Wait() }()
+	var waitErr error
 	select {
-	case err = <-ended:
-		s.end(ctx)
+	case waitErr = <-ended:
+		e.streams.end(ctx)
 	case <-ctx.Done():
-		defer s.end(ctx) // once it is killed
+		defer e.streams.end(ctx) // after it has been killed below
 	}
 	if ctx.Err() != nil {
-		if err := proctree.KillMarked(context.WithoutCancel(ctx), mark); err != nil {
-			return fail(fmt.Errorf("it cannot be killed: %w", err))
+		if err := proctree.KillMarked(context.WithoutCancel(ctx), e.mark); err != nil {
+			return -1, execError(e.taskID, e.command, fmt.Errorf("it cannot be killed: %w", err))
 		}
 		return -1, ctx.Err()
 	}
-	var exit *exec.ExitError
-	switch {
-	case c.Whole && s.outputs[0].failure != nil: // which is why it has got a SIGPIPE
-		return fail(s.outputs[0].failure)
-	case c.Whole && err == nil && s.outputs[0].lingers:
-		return fail(fmt.Errorf("%w: a background process may still write to it", task.ErrCutShort))
-	case errors.As(err, &exit):
-		if exit.ExitCode() < 0 {
-			return 128 + int(exit.Sys().(syscall.WaitStatus).Signal()), nil
-		}
-		return exit.ExitCode(), nil
-	case err != nil:
-		return fail(err)
+	code, err := e.result(waitErr)
+	if err != nil {
+		return -1, execError(e.taskID, e.command, err)
 	}
-	return 0, nil
+	return code, nil
+}
+
+// signalExitBase is added to the number of the signal that has killed a process to get its exit code, as in a shell.
+const signalExitBase = 128
+
+// result returns the exit code of a command that has ended by itself.
+func (e *execution) result(waitErr error) (int, error) {
+	if e.command.Whole {
+		stdout := e.streams.outputs[0]
+		if stdout.failure != nil { // this says more than the SIGPIPE that it has caused
+			return -1, stdout.failure
+		}
+		if waitErr == nil && stdout.lingers {
+			return -1, fmt.Errorf("%w: a background process may still write to it", task.ErrCutShort)
+		}
+	}
+	exit, isExit := errors.AsType[*exec.ExitError](waitErr)
+	if !isExit {
+		return 0, waitErr
+	}
+	if exit.ExitCode() < 0 {
+		return signalExitBase + int(exit.Sys().(syscall.WaitStatus).Signal()), nil
+	}
+	return exit.ExitCode(), nil
 }
 
 // change applies a command's own user, folder and variables. l must not be saved after that.

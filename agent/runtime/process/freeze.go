@@ -32,10 +32,10 @@ func (r *Runtime) freezerOf(l *launch, st state, method string) freezer {
 	switch {
 	case method != byCgroup:
 		return &signalFreezer{procs: func() []int { return r.procs(l, st) }}
-	case unified():
+	case isUnified():
 		return unifiedFreezer(l.Cgroup.dir(""))
 	}
-	return &legacyFreezer{dir: l.Cgroup.legacyFreezerDir(), procs: l.Cgroup.procs, moved: map[int]bool{}}
+	return &v1Freezer{dir: l.Cgroup.v1FreezerDir(), procs: l.Cgroup.procs, moved: map[int]bool{}}
 }
 
 // Freeze freezes a task with its cgroup or, if it has none that can, with SIGSTOP. Its shim keeps running.
@@ -71,15 +71,15 @@ func (r *Runtime) freeze(ctx context.Context, id string) error {
 		return err
 	}
 	f := r.freezerOf(&l, st, method)
-	late := until(ctx, func() (done bool) {
+	ctxErr := pollUntil(ctx, func() (done bool) {
 		done, err = f.step()
 		return done || err != nil
 	})
-	if err != nil && !st.Child.alive() { // its shim has removed the cgroup
+	if err != nil && !st.Child.isAlive() { // its shim has removed the cgroup
 		_, _ = r.Thaw(ctx, id)
 		return task.ErrEnded
 	}
-	return errors.Join(late, err)
+	return errors.Join(ctxErr, err)
 }
 
 // Thaw lets a frozen task continue.
@@ -102,14 +102,14 @@ func (r *Runtime) Thaw(_ context.Context, id string) (wasFrozen bool, err error)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return false, fmt.Errorf("cannot thaw task %q: %w", id, err)
 	}
-	return wasFrozen && st.Child.alive(), nil
+	return wasFrozen && st.Child.isAlive(), nil
 }
 
 // lockThawed waits until the task in a folder isn't frozen, and keeps it so until unlock is called. A command that
 // started meanwhile would escape the signals. In a frozen cgroup, it would block a thread of the agent in vfork(2), and
 // the next garbage collection would wait for that.
 func lockThawed(ctx context.Context, dir string) (unlock func(), err error) {
-	late := until(ctx, func() bool {
+	ctxErr := pollUntil(ctx, func() bool {
 		if unlock, err = lockFolder(ctx, dir, unix.LOCK_SH); err != nil {
 			return true
 		}
@@ -119,7 +119,7 @@ func lockThawed(ctx context.Context, dir string) (unlock func(), err error) {
 		unlock()
 		return false
 	})
-	return unlock, errors.Join(late, err)
+	return unlock, errors.Join(ctxErr, err)
 }
 
 // lockFolder locks a task's folder against other processes, too.
@@ -128,13 +128,13 @@ func lockFolder(ctx context.Context, dir string, how int) (unlock func(), err er
 	if err != nil {
 		return nil, err
 	}
-	late := until(ctx, func() bool {
+	ctxErr := pollUntil(ctx, func() bool {
 		err = unix.Flock(int(f.Fd()), how|unix.LOCK_NB)
 		return err != unix.EWOULDBLOCK && err != unix.EINTR
 	})
 	if err != nil {
 		f.Close()
-		return nil, errors.Join(late, err)
+		return nil, errors.Join(ctxErr, err)
 	}
 	return func() {
 		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a child that is being started may still have the file

@@ -18,19 +18,19 @@ import (
 // freezerController is the hierarchy of the freezer with cgroups version 1.
 const freezerController = "freezer"
 
-// legacyFreezerDir returns the folder of the cgroup in that hierarchy, which has no scopes of systemd.
-func (l limits) legacyFreezerDir() string { return limits{Name: l.Name}.dir(freezerController) }
+// v1FreezerDir returns the folder of the cgroup in that hierarchy, which has no scopes of systemd.
+func (l limits) v1FreezerDir() string { return limits{Name: l.Name}.dir(freezerController) }
 
 // prepareFreezer reports whether the cgroup exists and can be frozen.
 func (l limits) prepareFreezer() bool {
 	if len(l.procs()) == 0 {
 		return false
 	}
-	if unified() {
+	if isUnified() {
 		return unix.Access(filepath.Join(l.dir(""), "cgroup.freeze"), unix.W_OK) == nil // since Linux 5.2
 	}
 	_, err := os.Stat(filepath.Join(cgroupRoot, freezerController, "cgroup.procs"))
-	return err == nil && os.MkdirAll(l.legacyFreezerDir(), 0o755) == nil
+	return err == nil && os.MkdirAll(l.v1FreezerDir(), 0o755) == nil
 }
 
 // unifiedFreezer is the folder of a cgroup of version 2. See "cgroup.freeze" in the kernel's cgroup-v2.rst.
@@ -44,23 +44,23 @@ func (f unifiedFreezer) step() (bool, error) {
 }
 
 func (f unifiedFreezer) thaw() (bool, error) {
-	was, _ := hasLine(string(f), "cgroup.events", "frozen 1")
-	return was, put(string(f), "cgroup.freeze", "0")
+	wasFrozen, _ := hasLine(string(f), "cgroup.events", "frozen 1")
+	return wasFrozen, put(string(f), "cgroup.freeze", "0")
 }
 
-// legacyFreezer uses a cgroup of version 1. The task's processes are only moved there to be frozen: systemd doesn't
+// v1Freezer uses a cgroup of version 1. The task's processes are only moved there to be frozen: systemd doesn't
 // delegate this hierarchy, and no thread of the agent may join it. See the kernel's freezer-subsystem.rst.
-type legacyFreezer struct {
+type v1Freezer struct {
 	dir   string
 	procs func() []int
 	moved map[int]bool
 }
 
-func (f *legacyFreezer) step() (bool, error) {
+func (f *v1Freezer) step() (bool, error) {
 	if err := put(f.dir, "freezer.state", "FROZEN"); err != nil {
 		return false, err
 	}
-	// Once all that was moved is frozen, nothing forks, so a list without news is complete.
+	// Frozen processes can't fork. So the task is frozen if all that were moved are, and a later list has no others.
 	done, err := hasLine(f.dir, "freezer.state", "FROZEN")
 	if err != nil {
 		return false, err
@@ -69,7 +69,8 @@ func (f *legacyFreezer) step() (bool, error) {
 		if f.moved[pid] {
 			continue
 		}
-		f.moved[pid], done = true, false
+		f.moved[pid] = true
+		done = false
 		if err := put(f.dir, "cgroup.procs", strconv.Itoa(pid)); ignoreGone(err) != nil {
 			return false, err
 		}
@@ -77,9 +78,9 @@ func (f *legacyFreezer) step() (bool, error) {
 	return done, nil
 }
 
-func (f *legacyFreezer) thaw() (bool, error) {
-	was, _ := hasLine(f.dir, "freezer.state", "FROZEN")
-	return was, put(f.dir, "freezer.state", "THAWED")
+func (f *v1Freezer) thaw() (bool, error) {
+	wasFrozen, _ := hasLine(f.dir, "freezer.state", "FROZEN")
+	return wasFrozen, put(f.dir, "freezer.state", "THAWED")
 }
 
 func hasLine(dir, file, line string) (bool, error) {
@@ -112,8 +113,10 @@ func (f *signalFreezer) step() (bool, error) {
 			return false, fmt.Errorf("cannot stop its process %d: %w", pid, err)
 		}
 	}
-	// The parent of a vfork can't stop before its child has executed a program.
-	if f.steps++; f.steps%vforkSteps == 0 {
+	// The parent of a vfork can't stop before its child has executed a program. So from time to time, the stopped
+	// children of running parents are allowed to continue.
+	f.steps++
+	if f.steps%vforkSteps == 0 {
 		for _, pid := range all {
 			if s, ok := proctree.Read(pid); ok && slices.Contains(running, s.Parent) && !slices.Contains(running, pid) {
 				_ = unix.Kill(pid, unix.SIGCONT)
@@ -123,16 +126,16 @@ func (f *signalFreezer) step() (bool, error) {
 	return false, nil
 }
 
-func (f *signalFreezer) thaw() (was bool, failed error) {
+func (f *signalFreezer) thaw() (wasFrozen bool, failed error) {
 	all := parentsFirst(f.procs())
-	was = !slices.ContainsFunc(all, func(pid int) bool { return !proctree.IsStopped(pid) })
+	wasFrozen = !slices.ContainsFunc(all, func(pid int) bool { return !proctree.IsStopped(pid) })
 	for _, pid := range slices.Backward(all) {
-		// What may not get this signal hasn't got the other one.
+		// A process that the agent may not signal hasn't received SIGSTOP either.
 		if err := ignoreGone(unix.Kill(pid, unix.SIGCONT)); err != nil && !errors.Is(err, unix.EPERM) {
 			failed = err
 		}
 	}
-	return was, failed
+	return wasFrozen, failed
 }
 
 // parentsFirst returns processes by their age. A parent that stops before its children and continues after them never

@@ -35,7 +35,7 @@ func startTree(t *testing.T, cmd *exec.Cmd) func() []int {
 func freezeAndThaw(t *testing.T, f freezer, whileFrozen func()) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	require.NoError(t, until(ctx, func() bool {
+	require.NoError(t, pollUntil(ctx, func() bool {
 		done, err := f.step()
 		require.NoError(t, err)
 		return done
@@ -70,7 +70,9 @@ func TestSignalsStopTheParentOfAVfork(t *testing.T) {
 	cmd := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
 	cmd.Env = []string{variable + "=1"}
 	procs := startTree(t, cmd)
-	require.NoError(t, until(t.Context(), func() bool { return len(procs()) == 2 && proctree.IsStopped(procs()[0]) }))
+	require.NoError(t, pollUntil(t.Context(), func() bool {
+		return len(procs()) == 2 && proctree.IsStopped(procs()[0])
+	}))
 	freezeAndThaw(t, &signalFreezer{procs: procs}, func() { require.True(t, proctree.IsStopped(cmd.Process.Pid)) })
 }
 
@@ -88,13 +90,13 @@ func vforkAndStop() {
 // The conformance suite only uses this freezer on a host that has nothing but version 2.
 func TestUnifiedFreezer(t *testing.T) {
 	root := cgroupRoot
-	if !unified() {
+	if !isUnified() {
 		root += "/unified"
 	}
 	dir, err := os.MkdirTemp(root, "orch-test-")
 	testneed.Machine(t, fmt.Sprint("the right to create a cgroup of version 2: ", err), err == nil)
 	t.Cleanup(func() {
-		require.NoError(t, until(context.Background(), func() bool { return unix.Rmdir(dir) != unix.EBUSY }))
+		require.NoError(t, pollUntil(context.Background(), func() bool { return unix.Rmdir(dir) != unix.EBUSY }))
 	})
 	procs := startTree(t, forkingShell())()
 	require.NoError(t, put(dir, "cgroup.procs", strconv.Itoa(procs[len(procs)-1])))
@@ -104,5 +106,5 @@ func TestUnifiedFreezer(t *testing.T) {
 		return strings.Split(string(text), "\n")
 	}
 	freezeAndThaw(t, unifiedFreezer(dir), func() { require.Contains(t, events(), "frozen 1") })
-	require.NoError(t, until(t.Context(), func() bool { return events()[1] == "frozen 0" }))
+	require.NoError(t, pollUntil(t.Context(), func() bool { return events()[1] == "frozen 0" }))
 }

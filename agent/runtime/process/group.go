@@ -16,11 +16,14 @@ func (l *launch) stopGroup(ctx context.Context, command int) {
 	ctx, cancel := context.WithTimeout(ctx, l.Grace)
 	defer cancel()
 	isStopping := func(pid int, s proctree.Stat) bool {
+		if pid == command {
+			return true
+		}
 		// Shells make their background jobs ignore these two signals, so those would always use up the grace period.
 		isBackground := (sig == unix.SIGINT || sig == unix.SIGQUIT) && s.Ignored&(1<<(sig-1)) != 0
-		return pid == command || s.Group == command && !isBackground
+		return s.Group == command && !isBackground
 	}
-	_ = until(ctx, func() bool {
+	_ = pollUntil(ctx, func() bool {
 		pid := proctree.Find(isStopping)
 		return pid == 0 || processOf(pid).await(ctx) != nil
 	})

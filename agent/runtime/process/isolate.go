@@ -61,7 +61,7 @@ func (i *isolation) enter(m *mounter) error {
 		return fmt.Errorf("cannot make the host's files read-only, which needs Linux 5.12: %w", err)
 	}
 	for _, folder := range folders {
-		if err := m.mirror(folder, isClaim); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := m.mirror(folder, isSocketOrLock); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("cannot hide the sockets in %q: %w", folder, err)
 		}
 	}
@@ -120,10 +120,13 @@ func socketFolders() (all []string, err error) {
 	return slices.Compact(all), nil
 }
 
-// isClaim reports whether an entry is a socket, or a file with which a server keeps a second one from starting.
-func isClaim(e os.DirEntry) bool {
-	kind := filepath.Ext(e.Name())
-	return e.Type()&fs.ModeSocket != 0 || e.Type().IsRegular() && (kind == ".lock" || kind == ".pid")
+// isSocketOrLock reports whether an entry is a socket, or a file with which a server keeps a second one from starting.
+func isSocketOrLock(e os.DirEntry) bool {
+	if e.Type()&fs.ModeSocket != 0 {
+		return true
+	}
+	extension := filepath.Ext(e.Name())
+	return e.Type().IsRegular() && (extension == ".lock" || extension == ".pid")
 }
 
 // isolateArg is the second argument of a shim that isolates itself and then becomes the task's command. Without root,
@@ -137,7 +140,8 @@ func spawnUnprivileged(dir string, files []uintptr, attr *syscall.SysProcAttr) (
 		return 0, err
 	}
 	defer failure.Close()
-	attr.Cloneflags, attr.AmbientCaps = unix.CLONE_NEWUSER, []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN}
+	attr.Cloneflags = unix.CLONE_NEWUSER
+	attr.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN}
 	attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
 	attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}
 	pid, err = syscall.ForkExec(child.Executable(), []string{os.Args[0], string(child.Shim), isolateArg, dir},
@@ -162,26 +166,31 @@ func isolateMain(dir string) {
 	const reportFD = 3
 	runtime.LockOSThread()
 	syscall.CloseOnExec(reportFD)
-	err := func() error {
-		var l launch
-		if err := errors.Join(load(dir, launchFile, &l), l.addSecrets()); err != nil {
-			return err
-		}
-		if err := enter(&l, filepath.Join(dir, "mnt")); err != nil {
-			return errNoIsolation(err)
-		}
-		path, err := l.find(l.Argv[0])
-		if err != nil {
-			return err
-		}
-		err = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
-		if err := errors.Join(err, unix.Chdir(l.Dir)); err != nil {
-			return err
-		}
-		return fmt.Errorf("cannot run %q: %w", path, syscall.Exec(path, l.Argv, l.Env))
-	}()
+	err := execIsolated(dir)
 	fmt.Fprint(os.NewFile(reportFD, "report"), err)
 	os.Exit(1)
+}
+
+// execIsolated isolates this process, and replaces it with the task's command. It only returns if that fails.
+func execIsolated(dir string) error {
+	var l launch
+	if err := errors.Join(load(dir, launchFile, &l), l.addSecrets()); err != nil {
+		return err
+	}
+	if err := enter(&l, filepath.Join(dir, "mnt")); err != nil {
+		return errNoIsolation(err)
+	}
+	path, err := l.find(l.Argv[0])
+	if err != nil {
+		return err
+	}
+	// The capabilities were only needed to isolate the process, and the command must not inherit them.
+	err = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)
+	if err := errors.Join(err, unix.Chdir(l.Dir)); err != nil {
+		return err
+	}
+	err = syscall.Exec(path, l.Argv, l.Env)
+	return fmt.Errorf("cannot run %q: %w", path, err)
 }
 
 // throughNsenter returns the command line that runs argv in an isolated task without root. A program with several

@@ -37,6 +37,9 @@ func (l *launch) hasNamespace() bool {
 	return len(l.Mounts) > 0 || l.Passage != nil || l.Isolation != nil
 }
 
+// needsUserNamespace reports whether the task is to be isolated by an agent that isn't root.
+func (l *launch) needsUserNamespace() bool { return l.Isolation != nil && os.Geteuid() != 0 }
+
 // addSecrets adds the variables and arguments that contain secrets to l. l must not be saved after that.
 func (l *launch) addSecrets() error {
 	env, err := readSecrets(l.SecretEnv, "environment")
@@ -44,7 +47,8 @@ func (l *launch) addSecrets() error {
 		return err
 	}
 	argv, err := readSecrets(l.SecretArgv, "command")
-	l.Env, l.Argv = append(l.Env, env...), append(l.Argv, argv...)
+	l.Env = append(l.Env, env...)
+	l.Argv = append(l.Argv, argv...)
 	return err
 }
 

@@ -32,9 +32,13 @@ func copyLog(to *logfile.Writer, stream string, in io.Reader) {
 				mark = " F "
 			}
 			out = time.Now().UTC().AppendFormat(out, time.RFC3339Nano)
-			out = append(append(append(append(out, ' '), stream...), mark...), piece...)
+			out = append(out, ' ')
+			out = append(out, stream...)
+			out = append(out, mark...)
+			out = append(out, piece...)
 			out = append(out, '\n')
 		}
+		// Lines that have arrived together are written together, which saves system calls.
 		if len(out) > 0 && (r.Buffered() == 0 || len(out) > maxPiece) {
 			_, _ = to.Write(out)
 			out = out[:0]

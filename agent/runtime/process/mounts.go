@@ -77,23 +77,7 @@ func (e *mounter) mount(b bind) error {
 		return err
 	}
 	if b.Source == "" {
-		opts := fmt.Sprintf("mode=%o", cmp.Or(b.Mode, 0o1777))
-		if b.UID != 0 || b.GID != 0 {
-			opts += fmt.Sprintf(",uid=%d,gid=%d", b.UID, b.GID)
-		}
-		if b.Size > 0 {
-			opts += fmt.Sprintf(",size=%d", b.Size)
-		}
-		flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
-		for _, name := range b.Flags {
-			if strings.Contains(name, "=") {
-				opts += "," + name
-			}
-			flags = flags&^tmpfsFlags[name].clear | tmpfsFlags[name].set
-		}
-		if b.ReadOnly {
-			flags |= unix.MS_RDONLY
-		}
+		flags, opts := b.tmpfsOptions()
 		e.own = append(e.own, b.Target)
 		return unix.Mount("tmpfs", b.Target, "tmpfs", flags, opts)
 	}
@@ -104,6 +88,30 @@ func (e *mounter) mount(b bind) error {
 		return unix.Mount("", b.Target, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, "")
 	}
 	return nil
+}
+
+// tmpfsOptions returns the arguments of mount(2) for a tmpfs.
+func (b bind) tmpfsOptions() (flags uintptr, opts string) {
+	const defaultMode = 0o1777 // like /tmp
+	opts = fmt.Sprintf("mode=%o", cmp.Or(b.Mode, defaultMode))
+	if b.UID != 0 || b.GID != 0 {
+		opts += fmt.Sprintf(",uid=%d,gid=%d", b.UID, b.GID)
+	}
+	if b.Size > 0 {
+		opts += fmt.Sprintf(",size=%d", b.Size)
+	}
+	flags = unix.MS_NOSUID | unix.MS_NODEV
+	for _, name := range b.Flags {
+		if strings.Contains(name, "=") {
+			opts += "," + name
+		}
+		flags &^= tmpfsFlags[name].clear
+		flags |= tmpfsFlags[name].set
+	}
+	if b.ReadOnly {
+		flags |= unix.MS_RDONLY
+	}
+	return flags, opts
 }
 
 // ensureTarget creates target, a folder or a file, if it doesn't exist, in this namespace
@@ -127,8 +135,7 @@ func (e *mounter) ensureTarget(target string, dir bool) error {
 	if err != nil {
 		return err
 	}
-	ours := func(o string) bool { return real == o || strings.HasPrefix(real, o+"/") && !e.bound(real) }
-	if !slices.ContainsFunc(e.own, ours) {
+	if !e.isPrivate(real) { // creating the target there would leave it on the host
 		if err := e.mirror(real, nil); err != nil {
 			return fmt.Errorf("cannot replace %q in the task's namespace: %w", real, err)
 		}
@@ -146,9 +153,22 @@ func (e *mounter) ensureTarget(target string, dir bool) error {
 	return f.Close()
 }
 
-// bound reports whether path is not on one of the namespace's own tmpfs, but an entry
+// isPrivate reports whether a folder only exists in this namespace.
+func (e *mounter) isPrivate(dir string) bool {
+	for _, tmpfs := range e.own {
+		if dir == tmpfs {
+			return true
+		}
+		if strings.HasPrefix(dir, tmpfs+"/") && !e.isFromHost(dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// isFromHost reports whether path is not on one of the namespace's own tmpfs, but an entry
 // of the host that mirror has mounted there.
-func (e *mounter) bound(path string) bool {
+func (e *mounter) isFromHost(path string) bool {
 	var at, here unix.Stat_t
 	if unix.Stat(path, &at) != nil {
 		return false
@@ -178,7 +198,8 @@ func (e *mounter) mirror(dir string, hide func(os.DirEntry) bool) error {
 	}
 	for _, entry := range entries {
 		err := show(filepath.Join(dir, entry.Name()), filepath.Join(e.staging, entry.Name()), entry)
-		if err != nil && !errors.Is(err, os.ErrNotExist) && hide == nil { // else it is only hidden, too
+		// If the purpose is to hide entries, one that can't be shown is simply hidden as well.
+		if err != nil && !errors.Is(err, os.ErrNotExist) && hide == nil {
 			return err
 		}
 	}
@@ -186,6 +207,7 @@ func (e *mounter) mirror(dir string, hide func(os.DirEntry) bool) error {
 	if dir != "/" {
 		return unix.Mount(e.staging, dir, "", unix.MS_MOVE, "")
 	}
+	// A mount on top of the root folder wouldn't change the root of this thread.
 	if err := unix.Chdir(e.staging); err != nil {
 		return err
 	}
@@ -222,9 +244,9 @@ func show(from, to string, entry os.DirEntry) error {
 	return unix.Mount(from, to, "", unix.MS_BIND|unix.MS_REC, "")
 }
 
-// enterOf moves the calling thread, which must be locked and never unlocked, into the
+// joinNamespace moves the calling thread, which must be locked and never unlocked, into the
 // namespace of p that has a name in /proc.
-func enterOf(p process, name string) error {
+func joinNamespace(p process, name string) error {
 	ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/%s", p.PID, name))
 	if err != nil {
 		return err

@@ -24,7 +24,8 @@ func (l *launch) findPassage(root string, folders []string) *passage {
 	}
 	path := "/"
 	for name := range strings.SplitSeq(root, "/") {
-		if path = filepath.Join(path, name); !l.maySearch(path) {
+		path = filepath.Join(path, name)
+		if !l.maySearch(path) {
 			return &passage{Closed: path, Folders: folders}
 		}
 	}
@@ -59,7 +60,8 @@ func (p *passage) open() error {
 	if err := unix.Mount("tmpfs", p.Closed, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("cannot replace %q in the task's namespace: %w", p.Closed, err)
 	}
-	defer unix.Umask(unix.Umask(0o022)) // the thread has its own, since it has unshared CLONE_FS
+	oldUmask := unix.Umask(0o022) // this only affects the thread, since it has unshared CLONE_FS
+	defer unix.Umask(oldUmask)
 	for i, folder := range p.Folders {
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			return err

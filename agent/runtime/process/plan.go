@@ -2,10 +2,8 @@ package process
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -60,26 +58,9 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	if err := check(s); err != nil {
 		return nil, err
 	}
-	l := &launch{
-		TaskID: t.ID, Version: t.Version, Argv: append(append([]string{}, s.Entrypoint...), s.Command...),
-		Dir: s.Workdir, Grace: 10 * time.Second, StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
-		Cgroup: limits{Name: taskfiles.FolderName(r.cfg.Cluster + " " + t.ID)},
-	}
-	if t.Console {
-		l.Argv, l.Stdin = waitForever, true
-	}
-	if res := s.Resources; res != nil {
-		l.Cgroup.CPU, l.Cgroup.Memory, l.Cgroup.Pids = res.CpusLimitMilli, res.MemoryLimit, res.Pids
-	}
-	if s.StopGrace != nil {
-		l.Grace = s.StopGrace.AsDuration()
-	}
-	if s.StopSignal != "" {
-		sig, err := parseSignal(s.StopSignal)
-		if err != nil {
-			return nil, err
-		}
-		l.StopSignal = int(sig)
+	l, err := r.newLaunch(t)
+	if err != nil {
+		return nil, err
 	}
 	home, err := l.setUser(s.User)
 	if err != nil {
@@ -119,12 +100,47 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 		l.Isolation = newIsolation(t, own, files)
 	}
 	for k, v := range s.Env {
-		if env[k] = v; slices.Contains(t.SecretEnv, k) {
-			delete(env, k) // it is in l.SecretEnv
+		if slices.Contains(t.SecretEnv, k) {
+			delete(env, k) // it is in l.SecretEnv, and replaces a default such as HOME
+		} else {
+			env[k] = v
 		}
 	}
 	for k, v := range env {
 		l.Env = append(l.Env, k+"="+v)
+	}
+	return l, nil
+}
+
+// defaultGrace is how long a task may take to stop, unless its spec says otherwise. It is the same as Docker's.
+const defaultGrace = 10 * time.Second
+
+// newLaunch returns the settings that follow from a task alone, without a look at this host.
+func (r *Runtime) newLaunch(t *task.Task) (*launch, error) {
+	s := t.Spec
+	l := &launch{
+		TaskID: t.ID, Version: t.Version, Argv: slices.Concat(s.Entrypoint, s.Command),
+		Dir: s.Workdir, Grace: defaultGrace, StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
+		Cgroup: limits{Name: taskfiles.FolderName(r.cfg.Cluster + " " + t.ID)},
+	}
+	if t.Console {
+		l.Argv = waitForever
+		l.Stdin = true
+	}
+	if res := s.Resources; res != nil {
+		l.Cgroup.CPU = res.CpusLimitMilli
+		l.Cgroup.Memory = res.MemoryLimit
+		l.Cgroup.Pids = res.Pids
+	}
+	if s.StopGrace != nil {
+		l.Grace = s.StopGrace.AsDuration()
+	}
+	if s.StopSignal != "" {
+		sig, err := parseSignal(s.StopSignal)
+		if err != nil {
+			return nil, err
+		}
+		l.StopSignal = int(sig)
 	}
 	return l, nil
 }
@@ -137,7 +153,8 @@ const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 func (r *Runtime) mark(id string) string { return r.cfg.Cluster + " " + id }
 
 func parseSignal(text string) (unix.Signal, error) {
-	if n, err := strconv.Atoi(text); err == nil && n > 0 && n < 65 {
+	const maxSignal = 64 // SIGRTMAX
+	if n, err := strconv.Atoi(text); err == nil && n > 0 && n <= maxSignal {
 		return unix.Signal(n), nil
 	}
 	name := strings.ToUpper(text)
@@ -173,9 +190,12 @@ func (l *launch) setUser(name string) (home string, err error) {
 				l.Groups = append(l.Groups, uint32(n))
 			}
 		}
-	} else if l.UID, err = strconv.Atoi(u); err != nil {
-		return "", fmt.Errorf("this host has no user %q", u)
 	} else {
+		// As in Docker, a number needs no account, and its group is root's.
+		l.UID, err = strconv.Atoi(u)
+		if err != nil {
+			return "", fmt.Errorf("this host has no user %q", u)
+		}
 		l.GID = 0
 	}
 	if g != "" {
@@ -198,130 +218,4 @@ func (l *launch) chown(path string) error {
 		return nil
 	}
 	return os.Chown(path, l.UID, l.GID)
-}
-
-// mount adds the task's mounts to l, and the paths of its volumes to env.
-func (r *Runtime) mount(t *task.Task, l *launch, env map[string]string) error {
-	volumes := map[string]*api.VolumeSpec{}
-	for _, v := range t.Volumes {
-		volumes[v.Name] = v
-	}
-	for _, m := range t.Spec.Mounts {
-		b := bind{Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly, Size: m.Size}
-		variable := "ORCH_MOUNT_" + api.EnvName(cmp.Or(m.Alias, m.Source))
-		switch m.Type {
-		case api.MountVolume:
-			v := volumes[m.Source]
-			if v == nil {
-				return fmt.Errorf("mount at %q names volume %q, which the task doesn't have", m.Target, m.Source)
-			}
-			if v.External || v.Driver != "" && v.Driver != "local" || len(v.Options) > 0 {
-				return fmt.Errorf("volume %q: external volumes, drivers and options need runtime docker", v.Name)
-			}
-			path, err := r.ensureVolume(t, v, l)
-			if err != nil {
-				return err
-			}
-			b.Source = path
-			env[variable] = path
-		case api.MountTmpfs:
-			b.Source, b.Mode, b.UID, b.GID, b.Flags = "", m.Mode, m.Uid, m.Gid, m.Flags
-		case api.MountBind: // Source is the path on the host
-			if _, err := os.Stat(m.Source); m.Create && os.IsNotExist(err) && os.Geteuid() == 0 {
-				if err := os.MkdirAll(m.Source, 0o755); err != nil {
-					return fmt.Errorf("cannot create the folder to mount at %q: %w", m.Target, err)
-				}
-			}
-		}
-		if os.Geteuid() == 0 {
-			l.Mounts = append(l.Mounts, b)
-			continue
-		}
-		if m.Type != api.MountVolume {
-			return fmt.Errorf("cannot mount %q: mounts need root for processes", m.Target)
-		}
-		if !mentions(t.Spec, variable) && !(task.IsScratch(t.ID) && mentions(t.Spec, task.DataVariable)) {
-			return fmt.Errorf("cannot mount %q: mounts need root for processes; "+
-				"without it the command must find the folder by $%s", m.Target, variable)
-		}
-	}
-	return nil
-}
-
-// mentions reports whether a task's command or environment refers to a variable.
-// Without root, tasks must find their volumes and files that way, as those can't be at
-// their declared paths.
-func mentions(s *api.TaskSpec, variable string) bool {
-	in := func(text string) bool { return strings.Contains(text, variable) }
-	return slices.ContainsFunc(s.Entrypoint, in) || slices.ContainsFunc(s.Command, in) ||
-		slices.ContainsFunc(slices.Collect(maps.Values(s.Env)), in)
-}
-
-// writeFiles writes the task's files and returns their paths. As l is written to a disk, what contains secrets goes to
-// further files: variables to l.SecretEnv, and l.Argv to l.SecretArgv.
-func (r *Runtime) writeFiles(t *task.Task, l *launch) ([]string, error) {
-	files, targets := slices.Clip(t.Files), []*string(nil)
-	add := func(name string, list []string, path *string) {
-		text, _ := json.Marshal(list) // strings can always be encoded
-		files, targets = append(files, &api.TaskFile{Name: name, Content: text, Secret: true}), append(targets, path)
-	}
-	if len(t.SecretEnv) > 0 {
-		var env []string
-		for _, k := range t.SecretEnv {
-			env = append(env, k+"="+t.Spec.Env[k])
-		}
-		add("environment", env, &l.SecretEnv)
-	}
-	if len(t.Secrets) > 0 {
-		add("command", l.Argv, &l.SecretArgv)
-		l.Argv = nil
-	}
-	paths, err := r.files.Write(t.ID, l.UID, l.GID, files)
-	if err != nil {
-		return nil, err
-	}
-	for i, path := range targets {
-		*path = paths[len(t.Files)+i]
-	}
-	return paths, nil
-}
-
-// placeFiles adds the task's files, which are at paths, to l and env.
-func placeFiles(t *task.Task, l *launch, env map[string]string, paths []string) error {
-	mounts := taskfiles.Mounts(t.Files, paths)
-	for _, m := range mounts {
-		f, target := m.File, m.Target
-		kind, name := "CONFIG", f.Name
-		if f.Secret {
-			kind = "SECRET"
-		} else if f.Folder != "" { // its variable has the name of the config
-			name = strings.TrimSuffix(name, strings.TrimPrefix(f.Path, f.Folder))
-		}
-		env["ORCH_"+kind+"_"+api.EnvName(name)] = m.Source
-		if os.Geteuid() == 0 {
-			l.Mounts = append(l.Mounts, bind{Source: m.Source, Target: target, ReadOnly: !f.Writable})
-			continue
-		}
-		if target == taskfiles.DefaultPath(f) || mentions(t.Spec, "ORCH_"+kind+"_"+api.EnvName(name)) {
-			continue // the task doesn't need it at target, as the variable has its path
-		}
-		if !strings.HasPrefix(target, l.Dir+"/") {
-			return fmt.Errorf("cannot put %q at %q: that needs root for processes; "+
-				"without it use a path under the working folder, or $ORCH_%s_%s",
-				name, target, kind, api.EnvName(name))
-		}
-		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-			return err
-		}
-		if at, err := os.Readlink(target); err != nil || at != m.Source {
-			if err := os.Symlink(m.Source, target); err != nil {
-				return err
-			}
-		}
-		l.Links = append(l.Links, target)
-	}
-	if os.Geteuid() != 0 {
-		return nil
-	}
-	return taskfiles.AddMountPoints(mounts, t.Spec.Mounts)
 }

@@ -24,8 +24,8 @@ func processOf(pid int) process {
 	return process{pid, s.Start}
 }
 
-// alive reports whether the process exists and is not a zombie.
-func (p process) alive() bool {
+// isAlive reports whether the process exists and is not a zombie.
+func (p process) isAlive() bool {
 	if p.PID == 0 {
 		return false
 	}
@@ -41,7 +41,7 @@ func (p process) signal(sig unix.Signal) error {
 		return ignoreGone(err)
 	}
 	defer unix.Close(fd)
-	if !p.alive() {
+	if !p.isAlive() {
 		return nil
 	}
 	return ignoreGone(unix.PidfdSendSignal(fd, sig, nil, 0))
@@ -58,19 +58,22 @@ func ignoreGone(err error) error {
 // blocks no thread.
 func (p process) await(ctx context.Context) error {
 	fd, err := unix.PidfdOpen(p.PID, unix.PIDFD_NONBLOCK)
-	if err != nil || !p.alive() {
-		if err == nil {
-			unix.Close(fd)
-		}
+	if err != nil {
+		return ctx.Err()
+	}
+	if !p.isAlive() { // this is checked after the descriptor was opened, which may belong to a later process
+		unix.Close(fd)
 		return ctx.Err()
 	}
 	f := os.NewFile(uintptr(fd), "pidfd")
 	defer f.Close()
 	raw, err := f.SyscallConn()
 	if err != nil || f.SetReadDeadline(time.Time{}) != nil {
-		return until(ctx, func() bool { return !p.alive() })
+		return pollUntil(ctx, func() bool { return !p.isAlive() })
 	}
-	defer context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })()
+	// A deadline in the past interrupts the read.
+	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
+	defer stop()
 	err = raw.Read(func(fd uintptr) bool {
 		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 		return n > 0
@@ -81,9 +84,9 @@ func (p process) await(ctx context.Context) error {
 	return err
 }
 
-// until calls done until it returns true, with pauses that grow from 1 to 50 ms, or
+// pollUntil calls done until it returns true, with pauses that grow from 1 to 50 ms, or
 // returns the error of ctx.
-func until(ctx context.Context, done func() bool) error {
+func pollUntil(ctx context.Context, done func() bool) error {
 	for pause := time.Millisecond; !done(); pause = min(2*pause, 50*time.Millisecond) {
 		if !wake.Sleep(ctx, pause) {
 			return ctx.Err()

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -98,21 +97,25 @@ func (r *Runtime) prepare(t *task.Task) error {
 	if load(dir, launchFile, &launch{}) == nil {
 		return nil
 	}
-	err := check(t.Spec)
-	if err == nil {
-		err = os.MkdirAll(filepath.Join(dir, "mnt"), 0o711)
-	}
-	var l *launch
-	if err == nil {
-		l, err = r.plan(t, dir)
-	}
-	if err == nil {
-		err = save(dir, launchFile, l)
-	}
-	if err != nil {
+	if err := r.createTaskFolder(t, dir); err != nil {
 		return fmt.Errorf("cannot prepare task %q: %w", t.ID, err)
 	}
 	return nil
+}
+
+// createTaskFolder creates all that a shim needs. The launch file comes last, as it marks the task as prepared.
+func (r *Runtime) createTaskFolder(t *task.Task, dir string) error {
+	if err := check(t.Spec); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(dir, "mnt"), 0o711); err != nil {
+		return err
+	}
+	l, err := r.plan(t, dir)
+	if err != nil {
+		return err
+	}
+	return save(dir, launchFile, l)
 }
 
 // Start starts the task's shim and returns once the command is running.
@@ -133,7 +136,7 @@ func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error
 		err = launchShim(ctx, dir)
 	}
 	if errors.Is(err, errSupervised) {
-		err = until(ctx, func() bool { return r.observe(t.ID).Phase != task.Created })
+		err = pollUntil(ctx, func() bool { return r.observe(t.ID).Phase != task.Created })
 	}
 	if o := r.observe(t.ID); err != nil && o.Phase != task.Running {
 		return o, fmt.Errorf("cannot start task %q: %w", t.ID, err)
@@ -141,65 +144,8 @@ func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error
 	return r.observe(t.ID), nil
 }
 
-// Inspect returns the state of a task.
-func (r *Runtime) Inspect(_ context.Context, id string) (task.Observed, error) {
-	return r.observe(id), nil
-}
-
-func (r *Runtime) observe(id string) task.Observed {
-	dir := r.dir(id)
-	var l launch
-	if load(dir, launchFile, &l) != nil {
-		return task.Observed{TaskID: id, Phase: task.Absent}
-	}
-	o := task.Observed{TaskID: id, Version: l.Version, Phase: task.Created}
-	var st state
-	if load(dir, stateFile, &st) != nil {
-		return o
-	}
-	o.StartedAt, o.RuntimeID = st.StartedAt, strconv.Itoa(st.Child.PID)
-	alive := st.Child.PID != 0 && (st.Child.alive() || st.Shim.alive())
-	var e ending
-	switch ended := load(dir, exitFile, &e) == nil; {
-	case ended:
-		o.Phase, o.ExitCode, o.Error, o.EndedAt = task.Exited, e.Code, e.Error, e.At
-	case alive:
-		o.Phase, o.Address = task.Running, "127.0.0.1"
-		o.Processes = task.Processes{PID: st.Child.PID, Cgroup: l.Cgroup.Name, Reaper: st.Shim.PID}
-	case st.Child.PID != 0:
-		e = ending{Code: -1, Error: "its supervisor was killed, so its exit code is unknown", At: time.Now()}
-		if err := save(dir, exitFile, e); err != nil {
-			r.cfg.Logger.Warn("cannot record the end of a task", "task", id, "error", err)
-		}
-		o.Phase, o.ExitCode, o.Error, o.EndedAt = task.Exited, e.Code, e.Error, e.At
-	default:
-		o.RuntimeID = ""
-	}
-	return o
-}
-
-// Wait blocks no thread.
-func (r *Runtime) Wait(ctx context.Context, id string) (task.Observed, error) {
-	for {
-		o := r.observe(id)
-		if o.Phase != task.Running {
-			return o, nil
-		}
-		var st state
-		err := load(r.dir(id), stateFile, &st)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		for _, p := range []process{st.Shim, st.Child} { // the shim goes last, unless it was killed
-			if err == nil {
-				err = p.await(ctx)
-			}
-		}
-		if err != nil {
-			return task.Observed{}, err
-		}
-	}
-}
+// shimExitTimeout is how long a shim may take after the grace period to kill its task and record the result.
+const shimExitTimeout = 5 * time.Second
 
 // Stop makes the shim stop the task. If the shim was killed or hangs, Stop kills the
 // task's processes itself.
@@ -219,14 +165,14 @@ func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
 	if _, err := r.Thaw(ctx, t.ID); err != nil {
 		return fail(err)
 	}
-	patient, cancel := context.WithTimeout(ctx, l.Grace+5*time.Second)
+	stopping, cancel := context.WithTimeout(ctx, l.Grace+shimExitTimeout)
 	defer cancel()
-	if st.Shim.alive() {
+	if st.Shim.isAlive() {
 		if err := st.Shim.signal(unix.SIGTERM); err != nil {
 			return fail(err)
 		}
-		_ = st.Shim.await(patient)
-	} else if st.Child.alive() {
+		_ = st.Shim.await(stopping)
+	} else if st.Child.isAlive() {
 		l.stopGroup(ctx, st.Child.PID)
 	}
 	if ctx.Err() != nil {
@@ -269,11 +215,11 @@ func (r *Runtime) clear(ctx context.Context, l *launch, st state) error {
 // procs returns the live processes of a task and of the commands in it, without its shim.
 func (r *Runtime) procs(l *launch, st state) []int {
 	all := append(l.Cgroup.procs(), proctree.Marked("ORCH_TASK="+r.mark(l.TaskID))...)
-	if st.Child.alive() {
+	if st.Child.isAlive() {
 		all = append(all, st.Child.PID)
 	}
 	roots := slices.Clone(all)
-	if st.Shim.alive() { // it adopts orphans
+	if st.Shim.isAlive() { // it adopts orphans
 		roots = append(roots, st.Shim.PID)
 	}
 	all = append(all, proctree.Descendants(roots...)...)
@@ -304,25 +250,6 @@ func (r *Runtime) Remove(ctx context.Context, id string) error {
 		return fmt.Errorf("cannot remove task %q: %w", id, err)
 	}
 	return nil
-}
-
-// List returns the state of all tasks that have a folder.
-func (r *Runtime) List(context.Context) ([]task.Observed, error) {
-	entries, err := os.ReadDir(filepath.Join(r.cfg.Dir, "tasks"))
-	if err != nil {
-		return nil, fmt.Errorf("cannot list tasks: %w", err)
-	}
-	var all []task.Observed
-	for _, e := range entries {
-		var l launch
-		if load(filepath.Join(r.cfg.Dir, "tasks", e.Name()), launchFile, &l) != nil {
-			continue
-		}
-		if o := r.observe(l.TaskID); o.Phase != task.Absent {
-			all = append(all, o)
-		}
-	}
-	return all, nil
 }
 
 // Logs reads the task's log files.

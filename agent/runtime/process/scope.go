@@ -43,10 +43,11 @@ func enterScope(l *launch) (cgroup string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if cgroup = findCgroup(string(own), name); cgroup == "" {
+	cgroup = findCgroup(string(own), name)
+	if cgroup == "" {
 		return "", fmt.Errorf("systemd did not move the task's supervisor into unit %s", name)
 	}
-	if !unified() {
+	if !isUnified() {
 		return cgroup, nil
 	}
 	// A cgroup that passes controllers on to its children must have no processes itself.
@@ -75,7 +76,7 @@ func startScope(ctx context.Context, name string, l *launch) error {
 		property("CollectMode", "inactive-or-failed"),
 		// At shutdown the agent stops first, so it doesn't report the task as failed. The task then has its grace.
 		systemd.PropBefore("orch.service"),
-		property("TimeoutStopUSec", uint64((l.Grace + 5*time.Second).Microseconds())),
+		property("TimeoutStopUSec", uint64((l.Grace + shimExitTimeout).Microseconds())),
 	}, done)
 	if err != nil {
 		return err

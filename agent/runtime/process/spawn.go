@@ -25,35 +25,40 @@ func inTask(l *launch, cgroup bool, place func() error, fn func(*syscall.SysProc
 			done <- inTask(l, cgroup, place, fn)
 			return
 		}
-		done <- func() error {
-			attr := &syscall.SysProcAttr{Setpgid: true}
-			if l.SwitchUser {
-				attr.Credential = &syscall.Credential{Uid: uint32(l.UID), Gid: uint32(l.GID), Groups: l.Groups}
-			}
-			if cgroup && unified() {
-				dir, err := os.Open(l.Cgroup.dirs()[0])
-				if err != nil {
-					return err
-				}
-				defer dir.Close()
-				attr.UseCgroupFD, attr.CgroupFD = true, int(dir.Fd())
-			} else if cgroup {
-				if err := l.Cgroup.join(); err != nil {
-					return err
-				}
-			}
-			if err := place(); err != nil {
-				return err
-			}
-			return fn(attr)
-		}()
+		done <- runOnThread(l, cgroup, place, fn)
 	}()
 	return <-done
 }
 
+// runOnThread is the part of inTask that runs on the locked thread.
+func runOnThread(l *launch, hasCgroup bool, place func() error, fn func(*syscall.SysProcAttr) error) error {
+	attr := &syscall.SysProcAttr{Setpgid: true}
+	if l.SwitchUser {
+		attr.Credential = &syscall.Credential{Uid: uint32(l.UID), Gid: uint32(l.GID), Groups: l.Groups}
+	}
+	if hasCgroup && isUnified() {
+		// With version 2, a single thread can't join the cgroup, so the kernel creates the new process in it.
+		dir, err := os.Open(l.Cgroup.dirs()[0])
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		attr.UseCgroupFD = true
+		attr.CgroupFD = int(dir.Fd())
+	} else if hasCgroup {
+		if err := l.Cgroup.join(); err != nil {
+			return err
+		}
+	}
+	if err := place(); err != nil {
+		return err
+	}
+	return fn(attr)
+}
+
 // spawn starts the task's command with the given standard streams.
 func spawn(l *launch, cgroup bool, staging string, files []uintptr) (pid int, err error) {
-	unprivileged := l.Isolation != nil && os.Geteuid() != 0
+	unprivileged := l.needsUserNamespace() // then the new process creates the namespaces itself
 	place := func() error {
 		if !l.hasNamespace() || unprivileged {
 			return nil
@@ -91,7 +96,7 @@ func (l *launch) find(name string) (string, error) {
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(l.Dir, path)
 		}
-		if err := executable(path); err != nil {
+		if err := checkExecutable(path); err != nil {
 			return "", fmt.Errorf("cannot run %q: %w", name, err)
 		}
 		return path, nil
@@ -103,15 +108,15 @@ func (l *launch) find(name string) (string, error) {
 		}
 	}
 	for _, dir := range filepath.SplitList(search) {
-		if path := filepath.Join(dir, name); executable(path) == nil {
+		if path := filepath.Join(dir, name); checkExecutable(path) == nil {
 			return path, nil
 		}
 	}
 	return "", fmt.Errorf("cannot run %q: no such program on this host's PATH (%s)", name, search)
 }
 
-// executable returns why path can't be executed, or nil.
-func executable(path string) error {
+// checkExecutable returns why path can't be executed, or nil.
+func checkExecutable(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return errors.Unwrap(err)

@@ -15,9 +15,9 @@ import (
 	"orch/agent/task"
 )
 
-// lingering is how long the output of a command that has ended may pause: one of its background processes may keep it
-// open.
-const lingering = time.Second
+// lingerTimeout is how long the output of a command that has ended may pause: one of its background processes may keep
+// it open.
+const lingerTimeout = time.Second
 
 // streams connects the standard streams of a command, which are files, with those of a task.Command.
 type streams struct {
@@ -35,44 +35,63 @@ type streams struct {
 // openStreams opens a terminal, which belongs to the user uid, or pipes.
 func openStreams(c *task.Command, uid int) (s *streams, err error) {
 	s = &streams{terminal: c.Terminal != nil, stopped: make(chan struct{})}
-	defer func() {
-		if err != nil {
-			s.abandon()
-		}
-	}()
 	if s.terminal {
-		main, side, err := pty.Open()
-		if err != nil {
-			return s, err
-		}
-		s.in, s.out, s.err, s.input, s.outputs = side, side, side, main, []*output{{f: main}}
-		if err := setSize(main, *c.Terminal); err != nil {
-			return s, err
-		}
-		if os.Geteuid() != 0 {
-			return s, nil
-		}
-		return s, side.Chown(uid, -1)
+		err = s.openTerminal(*c.Terminal, uid)
+	} else {
+		err = s.openPipes(c)
 	}
-	if c.Stdin != nil {
-		if s.in, s.input, err = os.Pipe(); err != nil {
-			return s, err
-		}
-	}
-	pipe := func() (*os.File, error) {
-		r, w, err := os.Pipe()
-		if err == nil {
-			s.outputs = append(s.outputs, &output{f: r})
-		}
-		return w, err
-	}
-	if s.out, err = pipe(); err != nil {
-		return s, err
-	}
-	if s.err = s.out; c.Stderr != c.Stdout {
-		s.err, err = pipe()
+	if err != nil {
+		s.abandon()
 	}
 	return s, err
+}
+
+func (s *streams) openTerminal(size task.Size, uid int) error {
+	agentEnd, commandEnd, err := pty.Open()
+	if err != nil {
+		return err
+	}
+	s.in = commandEnd
+	s.out = commandEnd
+	s.err = commandEnd
+	s.input = agentEnd
+	s.outputs = []*output{{f: agentEnd}}
+	if err := setSize(agentEnd, size); err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 {
+		return nil // the command runs as the agent's user, who owns the terminal
+	}
+	return commandEnd.Chown(uid, -1)
+}
+
+func (s *streams) openPipes(c *task.Command) (err error) {
+	if c.Stdin != nil {
+		s.in, s.input, err = os.Pipe()
+		if err != nil {
+			return err
+		}
+	}
+	s.out, err = s.addOutput()
+	if err != nil {
+		return err
+	}
+	if c.Stderr == c.Stdout { // one pipe keeps the order of the output, and avoids concurrent writes
+		s.err = s.out
+		return nil
+	}
+	s.err, err = s.addOutput()
+	return err
+}
+
+// addOutput opens a pipe for an output, and returns the command's end.
+func (s *streams) addOutput() (*os.File, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	s.outputs = append(s.outputs, &output{f: r})
+	return w, nil
 }
 
 // setSize changes the size of a terminal, which may be closed meanwhile.
@@ -91,7 +110,7 @@ func setSize(terminal *os.File, size task.Size) error {
 
 // abandon closes all files if the command did not start.
 func (s *streams) abandon() {
-	s.closeChilds()
+	s.closeCommandEnds()
 	if s.input != nil {
 		s.input.Close()
 	}
@@ -100,8 +119,8 @@ func (s *streams) abandon() {
 	}
 }
 
-// closeChilds closes the command's ends, which it has inherited.
-func (s *streams) closeChilds() {
+// closeCommandEnds closes the command's ends, which it has inherited.
+func (s *streams) closeCommandEnds() {
 	for _, f := range []*os.File{s.in, s.out, s.err} {
 		if f != nil {
 			f.Close() // some are the same
@@ -111,7 +130,7 @@ func (s *streams) closeChilds() {
 
 // copy starts to copy between the command and c, and passes signals to kill.
 func (s *streams) copy(c *task.Command, kill func(task.Signal)) {
-	s.closeChilds()
+	s.closeCommandEnds()
 	for i, o := range s.outputs {
 		to := c.Stdout
 		if i > 0 {
@@ -129,7 +148,8 @@ func (s *streams) copy(c *task.Command, kill func(task.Signal)) {
 		s.others.Go(func() {
 			_, _ = io.Copy(s.input, c.Stdin) // fails if the command doesn't read all of it
 			if s.terminal {
-				_, _ = s.input.Write([]byte{4}) // end of input, as typed on a terminal
+				const ctrlD = 4 // ends the input; closing the terminal would end the output, too
+				_, _ = s.input.Write([]byte{ctrlD})
 			} else {
 				s.input.Close()
 			}
@@ -154,7 +174,7 @@ func (s *streams) copy(c *task.Command, kill func(task.Signal)) {
 // end returns once all output of the command, which has ended, is copied, or ctx has ended. It is called once.
 func (s *streams) end(ctx context.Context) {
 	for _, o := range s.outputs {
-		o.end(lingering)
+		o.end(lingerTimeout)
 	}
 	stop := context.AfterFunc(ctx, func() {
 		for _, o := range s.outputs {
@@ -190,7 +210,7 @@ func (o *output) end(pause time.Duration) {
 // Read implements io.Reader.
 func (o *output) Read(p []byte) (int, error) {
 	if o.ended.Load() {
-		_ = o.f.SetReadDeadline(time.Now().Add(lingering))
+		_ = o.f.SetReadDeadline(time.Now().Add(lingerTimeout))
 	}
 	n, err := o.f.Read(p)
 	o.lingers = errors.Is(err, os.ErrDeadlineExceeded)

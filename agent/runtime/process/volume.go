@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,23 +90,20 @@ func (r *Runtime) createVolume(path, onRemove string) error {
 // ensureVolume returns the folder of a task's volume, after creating it if it's missing and the task's claim allows
 // that. It belongs to the declared owner, or else to the user of the first task that mounts it.
 func (r *Runtime) ensureVolume(t *task.Task, v *api.VolumeSpec, l *launch) (string, error) {
-	path, claim := r.volumeFolder(t.VolumeID(v.Name), t.Generation(v.Name)), t.Claims[v.Name]
-	if claim.Incoming || claim.Folder != "" {
-		return cmp.Or(claim.Folder, path), nil
+	path := r.volumeFolder(t.VolumeID(v.Name), t.Generation(v.Name))
+	claim := t.Claims[v.Name]
+	if claim.Folder != "" { // a scratch task has a folder of its own
+		return claim.Folder, nil
+	}
+	if claim.Incoming { // an operation, such as a move, is about to fill it
+		return path, nil
 	}
 	_, err := os.Stat(path)
-	switch {
-	case !errors.Is(err, fs.ErrNotExist):
-	case claim.Exists:
-		return "", volumeorders.Gone(t.VolumeID(v.Name))
-	case len(v.Files) > 0:
-		if err = r.createFilled(path, v, l); err == nil {
-			err = r.createVolume(path, v.OnRemove)
+	if errors.Is(err, fs.ErrNotExist) {
+		if claim.Exists { // a new, empty volume would hide that the data is lost
+			return "", volumeorders.Gone(t.VolumeID(v.Name))
 		}
-	default:
-		if err = r.createVolume(path, v.OnRemove); err == nil && v.Owner == "" {
-			err = l.chown(path)
-		}
+		err = r.createForTask(path, v, l)
 	}
 	if err == nil {
 		err = setOwner(path, v.Owner)
@@ -116,6 +112,23 @@ func (r *Runtime) ensureVolume(t *task.Task, v *api.VolumeSpec, l *launch) (stri
 		return "", fmt.Errorf("cannot create volume %q: %w", v.Name, err)
 	}
 	return path, nil
+}
+
+// createForTask creates the folder of a task's volume, with the files that it starts with.
+func (r *Runtime) createForTask(path string, v *api.VolumeSpec, l *launch) error {
+	if len(v.Files) > 0 {
+		if err := r.createFilled(path, v, l); err != nil {
+			return err
+		}
+		return r.createVolume(path, v.OnRemove) // the folder exists, so this only records on_remove
+	}
+	if err := r.createVolume(path, v.OnRemove); err != nil {
+		return err
+	}
+	if v.Owner != "" {
+		return nil // ensureVolume sets a declared owner
+	}
+	return l.chown(path)
 }
 
 // createFilled creates the folder of a volume that starts with files. It only gets its name once they are complete.
@@ -167,9 +180,12 @@ func setOwner(path, owner string) error {
 	if err != nil {
 		return err
 	}
-	var now unix.Stat_t
-	if err := unix.Stat(path, &now); err != nil || int(now.Uid) == uid && int(now.Gid) == gid {
+	var current unix.Stat_t
+	if err := unix.Stat(path, &current); err != nil {
 		return err
+	}
+	if int(current.Uid) == uid && int(current.Gid) == gid {
+		return nil
 	}
 	if err := os.Chown(path, uid, gid); err != nil {
 		return fmt.Errorf("only root can give it to %s: %w", owner, err)
@@ -227,7 +243,8 @@ func (r *Runtime) removeVolume(v task.Volume) error {
 	if err := os.Remove(deleteMark(v.Place)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if os.Remove(filepath.Dir(v.Place)) == nil && v.Generation > 0 { // with their last volume
+	// The folders of the stack and of the generation go with their last volume: Remove fails unless they are empty.
+	if os.Remove(filepath.Dir(v.Place)) == nil && v.Generation > 0 {
 		_ = os.Remove(r.volumeFolder("", v.Generation))
 	}
 	return nil
