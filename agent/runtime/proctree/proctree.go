@@ -40,9 +40,23 @@ func IsStopped(pid int) bool {
 	threads, _ := os.ReadDir(dir)
 	return !slices.ContainsFunc(threads, func(thread os.DirEntry) bool {
 		s, ok := readStat(dir + thread.Name())
-		return ok && !s.Ended() && s.State != 'T' && s.State != 't'
+		isStopped := s.State == 'T' || s.State == 't' // by a signal, or by a debugger
+		return ok && !s.Ended() && !isStopped
 	})
 }
+
+// These are the positions of the fields that follow the name in /proc/PID/stat. Their numbers in proc(5) are 3 higher.
+const (
+	fieldState   = 0
+	fieldParent  = 1
+	fieldGroup   = 2
+	fieldFlags   = 6
+	fieldStart   = 19
+	fieldIgnored = 30
+)
+
+// flagExiting is PF_EXITING in the kernel's include/linux/sched.h.
+const flagExiting = 0x4
 
 func readStat(dir string) (s Stat, ok bool) {
 	text, err := os.ReadFile(dir + "/stat")
@@ -51,16 +65,16 @@ func readStat(dir string) (s Stat, ok bool) {
 	}
 	// The name in parentheses may contain any character, so find the last ")".
 	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	if len(fields) < 31 {
+	if len(fields) <= fieldIgnored {
 		return s, false
 	}
-	s.State = fields[0][0]
-	s.Parent, _ = strconv.Atoi(fields[1])
-	s.Group, _ = strconv.Atoi(fields[2])
-	s.Ignored, _ = strconv.ParseUint(fields[30], 10, 64)
-	flags, _ := strconv.ParseUint(fields[6], 10, 64)
-	s.Exiting = flags&0x4 != 0
-	s.Start, err = strconv.ParseUint(fields[19], 10, 64)
+	s.State = fields[fieldState][0]
+	s.Parent, _ = strconv.Atoi(fields[fieldParent])
+	s.Group, _ = strconv.Atoi(fields[fieldGroup])
+	s.Ignored, _ = strconv.ParseUint(fields[fieldIgnored], 10, 64)
+	flags, _ := strconv.ParseUint(fields[fieldFlags], 10, 64)
+	s.Exiting = flags&flagExiting != 0
+	s.Start, err = strconv.ParseUint(fields[fieldStart], 10, 64)
 	return s, err == nil
 }
 
@@ -160,9 +174,9 @@ func Kill(ctx context.Context, list func() []int) error {
 	}
 }
 
-// killWithin is the timeout of KillMarked: SIGKILL takes effect at once unless a
+// killTimeout is the timeout of KillMarked: SIGKILL takes effect at once unless a
 // process is stuck in the kernel.
-const killWithin = 5 * time.Second
+const killTimeout = 5 * time.Second
 
 // NewMark returns a unique entry for a command's environment, by which KillMarked
 // finds the command and its children.
@@ -171,7 +185,7 @@ func NewMark() string { return "ORCH_EXEC=" + rand.Text() }
 // KillMarked kills the processes with mark in their environment and their
 // descendants, which may have changed their environment.
 func KillMarked(ctx context.Context, mark string) error {
-	ctx, cancel := context.WithTimeout(ctx, killWithin)
+	ctx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()
 	return Kill(ctx, func() []int {
 		found := Marked(mark)

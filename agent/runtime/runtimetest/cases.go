@@ -188,7 +188,10 @@ func adopts(s *suite) {
 	s.check(err)
 	found := false
 	for _, o := range list {
-		found = found || o.TaskID == t.ID && o.Phase == task.Running && o.RuntimeID == a.RuntimeID && o.Version == "v1"
+		isSameTask := o.TaskID == t.ID && o.RuntimeID == a.RuntimeID && o.Version == "v1"
+		if isSameTask && o.Phase == task.Running {
+			found = true
+		}
 	}
 	if !found {
 		s.Fatalf("not in %+v", list)
@@ -209,7 +212,8 @@ func execs(s *suite) {
 	s.start(t)
 	code, out, err := s.exec(s.Context(), t.ID, "env=COLOUR", "err=x", "exit=5")
 	// The order is only defined within each stream.
-	if code != 5 || out != "red\nx\n" && out != "x\nred\n" || err != nil {
+	hasBothLines := out == "red\nx\n" || out == "x\nred\n"
+	if code != 5 || !hasBothLines || err != nil {
 		s.Errorf("exec: %d, %q, %v", code, out, err)
 	}
 	_, out, err = s.exec(s.Context(), t.ID, "count=10000")

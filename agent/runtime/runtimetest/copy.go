@@ -63,7 +63,9 @@ func (s *suite) siteArchive(text string) []byte {
 func copies(s *suite) {
 	t, user := s.task("wait"), os.Geteuid()
 	if s.f.Image != "" {
-		t.Spec.User, t.Spec.Workdir, user = "1234:1235", "/work", 1234
+		user = 1234
+		t.Spec.User = "1234:1235"
+		t.Spec.Workdir = "/work"
 	}
 	s.start(t)
 	s.ready(t.ID, "ready")

@@ -55,7 +55,8 @@ func volumeWithFiles(s *suite) {
 
 	moved := task.Volume{ID: "suite/moved", OnRemove: api.OnRemoveDelete}
 	s.check(s.keeper().CreateVolume(s.Context(), moved))
-	if _, out = s.run(with("moved", "first", "cat=/suite-data/link")); !strings.Contains(out, "no such file") {
+	_, out = s.run(with("moved", "first", "cat=/suite-data/link"))
+	if !strings.Contains(out, "no such file") {
 		s.Errorf("a volume that existed got the files: %s", out)
 	}
 }

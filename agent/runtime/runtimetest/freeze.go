@@ -82,7 +82,8 @@ func (k tickers) wantRunning(files ...string) {
 func (k tickers) wantFrozen(files ...string) {
 	k.Helper()
 	before := k.sizes(files...)
-	if k.await(50, "clock"); !slices.Equal(k.sizes(files...), before) {
+	k.await(50, "clock")
+	if !slices.Equal(k.sizes(files...), before) {
 		k.Errorf("%q grew from %d to %d while frozen", files, before, k.sizes(files...))
 	}
 }
@@ -186,7 +187,8 @@ func (s *suite) startAgent(records, id string, maxPause time.Duration) (a agent)
 		_ = p.Wait()
 	})
 	lines := bufio.NewScanner(out)
-	if lines.Scan(); lines.Text() != "frozen" {
+	lines.Scan()
+	if lines.Text() != "frozen" {
 		s.Fatalf("the agent printed %q", lines.Text())
 	}
 	a.pid = p.Cmd.Process.Pid

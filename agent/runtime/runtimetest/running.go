@@ -37,7 +37,9 @@ func reloadsOfUser(s *suite) {
 		}
 	}
 	t := s.task("hup", "cat=/own", "cat=/public", "stat=/own")
-	t.Spec.User, t.Spec.Workdir, t.Files = "1234:1235", "/", files("the first")
+	t.Spec.User = "1234:1235"
+	t.Spec.Workdir = "/"
+	t.Files = files("the first")
 	s.start(t)
 	s.ready(t.ID, "ready")
 	s.rt = s.f.New(s.T)

@@ -103,7 +103,8 @@ func incomingVolume(s *suite) {
 	t.Claims["moved"] = task.Claim{Exists: true}
 	_, err := s.rt.Start(s.Context(), t)
 	s.check(err)
-	if s.wait(t.ID); want != "" {
+	s.wait(t.ID)
+	if want != "" {
 		s.want("output", s.output(t.ID, -1), want)
 	}
 }

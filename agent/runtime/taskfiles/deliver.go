@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path"
-	"slices"
 	"syscall"
 
 	"orch/engine/api"
@@ -16,43 +15,71 @@ const TemporaryName = ".orch-new"
 // Deliver gives a path of a volume what files has there, or removes it; files is from VolumeFiles. A task that reads it
 // meanwhile sees the old or the new content. A file keeps its owner, and a new one gets the owner of its folder.
 func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
-	find := func(name string) int {
-		return slices.IndexFunc(files, func(f *api.TaskFile) bool { return f.Path == name })
+	wanted := findFile(files, name)
+	existing, err := root.Lstat(name)
+	exists := err == nil
+	if wanted == nil && !exists {
+		return nil
 	}
-	i, dir := find(name), path.Dir(name)
-	like, err := root.Lstat(name)
-	if i < 0 && err != nil {
-		return nil // it is gone already
-	} else if i < 0 || files[i].IsFolder && err == nil {
-		err := root.Remove(name)
-		isWanted := func() bool { return find(dir) >= 0 && files[find(dir)].IsFolder }
-		for !isWanted() && root.Remove(dir) == nil { // unless tasks have files there
-			dir = path.Dir(dir)
-		}
-		return err
+	if wanted == nil {
+		return removeWithParents(root, files, name)
 	}
+	if wanted.IsFolder && exists { // a file gives way to a folder, which is created by a later call
+		return removeWithParents(root, files, name)
+	}
+	dir := path.Dir(name)
 	if _, err := root.Lstat(dir); err != nil && dir != "." {
 		if err := Deliver(root, files, dir); err != nil {
 			return err
 		}
 	}
-	if like == nil {
-		if like, err = root.Stat(dir); err != nil {
+	ownedLike := existing
+	if !exists {
+		ownedLike, err = root.Stat(dir)
+		if err != nil {
 			return err
 		}
 	}
-	f := files[i]
-	fresh := path.Join(dir, TemporaryName)
-	owner := like.Sys().(*syscall.Stat_t)
-	_ = root.Remove(fresh) // left by an agent that was killed
-	if err = writeOwned(root, fresh, f, int(owner.Uid), int(owner.Gid)); err == nil && !f.IsLink {
-		err = flush(root.OpenFile(fresh, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+	owner := ownedLike.Sys().(*syscall.Stat_t)
+	return replaceAtomically(root, wanted, int(owner.Uid), int(owner.Gid))
+}
+
+// findFile returns the file with a path, or nil.
+func findFile(files []*api.TaskFile, name string) *api.TaskFile {
+	for _, f := range files {
+		if f.Path == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// removeWithParents removes a path, and the empty folders above it that aren't among files.
+func removeWithParents(root *os.Root, files []*api.TaskFile, name string) error {
+	err := root.Remove(name)
+	for dir := path.Dir(name); !findFile(files, dir).GetIsFolder(); dir = path.Dir(dir) {
+		if root.Remove(dir) != nil {
+			break // tasks may have files there
+		}
+	}
+	return err
+}
+
+// replaceAtomically writes a file under TemporaryName, and renames it once it is on the disk.
+func replaceAtomically(root *os.Root, f *api.TaskFile, uid, gid int) error {
+	dir := path.Dir(f.Path)
+	temporary := path.Join(dir, TemporaryName)
+	_ = root.Remove(temporary) // an agent that was killed may have left it
+	err := writeOwned(root, temporary, f, uid, gid)
+	if err == nil && !f.IsLink {
+		err = flush(root.OpenFile(temporary, os.O_RDONLY|syscall.O_NONBLOCK, 0))
 	}
 	if err != nil {
-		_ = root.Remove(fresh)
+		_ = root.Remove(temporary)
 		return err
 	}
-	return errors.Join(root.Rename(fresh, name), flush(root.OpenFile(dir, syscall.O_DIRECTORY, 0)))
+	renameErr := root.Rename(temporary, f.Path)
+	return errors.Join(renameErr, flush(root.OpenFile(dir, syscall.O_DIRECTORY, 0)))
 }
 
 // flush writes a file that has just been opened to the disk, and closes it.

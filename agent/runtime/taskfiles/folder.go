@@ -156,8 +156,11 @@ func writeOwned(root *os.Root, name string, f *api.TaskFile, uid, gid int) error
 // Sync writes the files in a small folder to the disk.
 func Sync(dir string) error {
 	return filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() && !e.Type().IsRegular() {
+		if err != nil {
 			return err
+		}
+		if !e.IsDir() && !e.Type().IsRegular() {
+			return nil // opening a link would follow it
 		}
 		return flush(os.Open(name))
 	})

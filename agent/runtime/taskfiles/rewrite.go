@@ -48,10 +48,12 @@ func Overwrite(path string, f *api.TaskFile) error {
 	if err != nil || !info.Mode().IsRegular() {
 		return errors.Join(err, errors.New("it is not a regular file"))
 	}
-	was, err := io.ReadAll(io.LimitReader(old, int64(len(f.Content))+1))
-	if err != nil || bytes.Equal(was, f.Content) {
+	current, err := io.ReadAll(io.LimitReader(old, int64(len(f.Content))+1)) // one more byte reveals a longer file
+	if err != nil || bytes.Equal(current, f.Content) {
 		return err
 	}
+	// Without root, a read-only file can't be opened for writing. It is opened again through its descriptor, because
+	// its path may lead elsewhere by now.
 	if err := old.Chmod(info.Mode() | 0o200); err != nil {
 		return err
 	}

@@ -81,7 +81,9 @@ func Compare(root *os.Root, base, source Files) (stale []string) {
 // Yield updates base for those of the stale files that a task has changed too, so that Compare returns them only once.
 func Yield(root *os.Root, base, source Files, stale []string) {
 	for _, name := range stale {
-		if was, has := base[name].Digest, digestAt(root, name); was != "" && has != was && has != unknown {
+		original := base[name].Digest
+		current := digestAt(root, name)
+		if original != "" && current != original && current != unknown {
 			base[name] = source[name]
 		}
 	}
