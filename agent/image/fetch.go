@@ -42,13 +42,15 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 	hash := sha256.New()
 	t := &transfer{diffID: diffID, size: size, to: io.MultiWriter(hash, w)}
 	var failed engines.Failures // since the last progress or pause
-	for since := time.Now(); t.offset < size; {
-		if len(failed) >= len(f.order) {
+	lastProgress := time.Now()
+	for t.offset < size {
+		if len(failed) >= len(f.order) { // every engine has had its turn
 			failure := fmt.Errorf("no engine can provide layer %s: %w", imagearchive.ShortID(diffID), failed)
-			if err := f.await(ctx, f.image, since, failure); err != nil {
+			if err := f.await(ctx, f.image, lastProgress, failure); err != nil {
 				return err
 			}
-			failed, f.order = nil, f.cfg.Engines.Shuffled()
+			failed = nil
+			f.order = f.cfg.Engines.Shuffled()
 			continue
 		}
 		engine, before := f.order[0], t.offset
@@ -59,10 +61,11 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case t.offset == size:
-			continue // the hash decides
+			continue // an error after the last byte doesn't matter if the hash is right
 		case t.offset > before:
 			f.cfg.Logger.Warn("the transfer of a layer broke off", "layer", diffID, "engine", engine, "error", err)
-			failed, since = nil, time.Now()
+			failed = nil
+			lastProgress = time.Now()
 		}
 		failed = append(failed, engines.Failure{Address: engine, Err: err})
 		f.rotate()
@@ -74,6 +77,7 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 	return nil
 }
 
+// rotate moves the current engine to the end of the order.
 func (f *fetcher) rotate() {
 	if len(f.order) > 0 {
 		f.order = slices.Concat(f.order[1:], f.order[:1])
@@ -123,10 +127,12 @@ func (f *fetcher) write(t *transfer, frame []byte) error {
 	if n != want || n == 0 {
 		return fmt.Errorf("damaged chunk: it has %d bytes instead of %d", n, want)
 	}
-	if _, t.writeErr = t.to.Write(data); t.writeErr != nil {
+	_, t.writeErr = t.to.Write(data)
+	if t.writeErr != nil {
 		return t.writeErr
 	}
-	t.offset, f.done = t.offset+n, f.done+n
+	t.offset += n
+	f.done += n
 	f.watchers.report(f.image, bytesize.Progress(f.done, f.total))
 	return nil
 }

@@ -57,7 +57,8 @@ type Loader struct {
 
 // NewLoader returns a Loader.
 func NewLoader(cfg Config) *Loader {
-	cfg.Stall, cfg.Patience = cmp.Or(cfg.Stall, 30*time.Second), cmp.Or(cfg.Patience, 2*time.Minute)
+	cfg.Stall = cmp.Or(cfg.Stall, 30*time.Second)
+	cfg.Patience = cmp.Or(cfg.Patience, 2*time.Minute)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	return &Loader{cfg: cfg, slots: make(chan struct{}, maxLoads)}
 }
@@ -89,6 +90,7 @@ func (l *Loader) Load(ctx context.Context, ref *api.ImageRef, platform string) e
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	// The layers are counted again, because other loads may have added some while this one waited.
 	if c.Skip, err = l.cfg.Docker.CountLayers(ctx, c.DiffIDs); err != nil {
 		return task.OfHost(err)
 	}
@@ -149,14 +151,16 @@ func (l *Loader) await(ctx context.Context, id string, since time.Time, failure 
 // load streams archives into Docker until it has the image, or another attempt wouldn't help.
 func (l *Loader) load(ctx context.Context, c imagearchive.Contents) error {
 	f := &fetcher{Loader: l, image: c.ID, order: l.cfg.Engines.Shuffled()}
-	for mismatches := 0; ; {
+	mismatches := 0
+	for {
 		fetchErr, loadErr := f.stream(ctx, c)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(fetchErr, errMismatch):
 			// Docker has the wrong bytes already, so the archive starts over, at the next engine.
-			if mismatches++; mismatches >= len(f.order) {
+			mismatches++
+			if mismatches >= len(f.order) {
 				return task.OfHost(fetchErr)
 			}
 			l.cfg.Logger.Warn("loading an image again from another engine", "image", c.ID, "error", fetchErr)
@@ -165,6 +169,7 @@ func (l *Loader) load(ctx context.Context, c imagearchive.Contents) error {
 		case loadErr == nil || c.Skip == 0 || task.HostFault(loadErr):
 			return loadErr
 		default:
+			// Docker has rejected an archive without the lowest layers, perhaps because it has lost them since.
 			l.cfg.Logger.Info("loading an image again with all of its layers", "image", c.ID, "error", loadErr)
 			c.Skip = 0
 		}

@@ -16,17 +16,18 @@ type watcher struct {
 // Watch passes the progress of every load of an image to progress until stop is called, as a text for people that
 // calls the image name. progress must not block.
 func (l *Loader) Watch(id, name string, progress func(string)) (stop func()) {
-	all, one := &l.watchers, &watcher{id, name, progress}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.all == nil {
-		all.all = map[*watcher]bool{}
+	w := &l.watchers
+	added := &watcher{id, name, progress}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.all == nil {
+		w.all = map[*watcher]bool{}
 	}
-	all.all[one] = true
+	w.all[added] = true
 	return func() {
-		all.mu.Lock()
-		defer all.mu.Unlock()
-		delete(all.all, one)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.all, added)
 	}
 }
 

@@ -102,8 +102,10 @@ func (c *Cleaner) Answer(ctx context.Context, q *api.NodeImagesQuery) ([]*api.No
 	}
 	var list []*api.NodeImage
 	for _, one := range all {
-		listed := &api.NodeImage{Key: one.Key, Size: one.image.Size, UsedAt: timestamppb.New(one.UsedAt)}
-		if listed.Kept = one.kept; !one.kept && slices.Contains(q.GetRemove(), one.Key) {
+		listed := &api.NodeImage{
+			Key: one.Key, Size: one.image.Size, UsedAt: timestamppb.New(one.UsedAt), Kept: one.kept,
+		}
+		if !one.kept && slices.Contains(q.GetRemove(), one.Key) {
 			switch err := c.remove(ctx, one); {
 			case err == nil:
 				listed.Removed = true
@@ -137,6 +139,7 @@ func (c *Cleaner) survey(ctx context.Context) (all []candidate, neighbor string,
 	for _, e := range gone {
 		c.Ledger.forget(e)
 	}
+	// The leader is only queried if there is an image that nothing on this node keeps.
 	if slices.ContainsFunc(all, func(one candidate) bool { return !one.kept }) {
 		kept, err := c.Kept(ctx)
 		if err != nil {

@@ -26,8 +26,26 @@ type Entry struct {
 	uses int // how often tasks have asked for it since the agent started
 }
 
+// isStored reports whether the image was loaded from the engines. Otherwise it was pulled from a registry.
+func (e Entry) isStored() bool { return e.ID == "" }
+
+// isSame reports whether two entries are for the same image.
 func (e Entry) isSame(other Entry) bool {
-	return e.ID == other.ID && (e.ID != "" || e.Key == other.Key)
+	if e.isStored() {
+		return other.isStored() && e.Key == other.Key
+	}
+	return e.ID == other.ID
+}
+
+// ownsName reports whether orch has created a reference to the image.
+func (e Entry) ownsName(name string) bool { return slices.Contains(e.Names, name) }
+
+// isFor reports whether an image in Docker is the entry's.
+func (e Entry) isFor(image Image) bool {
+	if image.ID == e.ID {
+		return true
+	}
+	return e.isStored() && slices.ContainsFunc(image.Names, e.ownsName)
 }
 
 // Image is an image in Docker.
@@ -62,29 +80,48 @@ type candidate struct {
 // the stacks' current and previous releases use.
 func match(entries []Entry, images []Image, needed map[string]bool) (found []candidate, gone []Entry) {
 	for _, e := range entries {
-		isOwn := func(name string) bool { return slices.Contains(e.Names, name) }
-		i := slices.IndexFunc(images, func(image Image) bool {
-			return image.ID == e.ID || e.ID == "" && slices.ContainsFunc(image.Names, isOwn)
-		})
+		i := slices.IndexFunc(images, e.isFor)
 		if i < 0 {
 			gone = append(gone, e)
 			continue
 		}
-		// Removing a stored image's tag leaves all other tags alone. Removing a digest may take those of the same
-		// repository with it, so a pulled image that someone else has named is not touched at all.
-		kept := images[i].HasContainer || slices.ContainsFunc(images[i].Names, func(name string) bool {
-			return needed[name] || e.ID != "" && !isOwn(name)
-		})
-		found = append(found, candidate{e, images[i], kept})
+		found = append(found, candidate{Entry: e, image: images[i], kept: mustKeep(e, images[i], needed)})
 	}
 	return found, gone
 }
 
+// mustKeep reports whether the image of an entry must not be removed.
+func mustKeep(e Entry, image Image, needed map[string]bool) bool {
+	if image.HasContainer {
+		return true
+	}
+	for _, name := range image.Names {
+		if needed[name] {
+			return true
+		}
+		// Removing a stored image's tag leaves all other tags alone. Removing a digest may take those of the same
+		// repository with it, so a pulled image that someone else has named is not touched at all.
+		if !e.isStored() && !e.ownsName(name) {
+			return true
+		}
+	}
+	return false
+}
+
 // ownNames returns the references to remove, tags first: Docker removes the digests along with the last tag.
 func (c candidate) ownNames() []string {
-	names := slices.DeleteFunc(slices.Clone(c.image.Names), func(n string) bool { return !slices.Contains(c.Names, n) })
-	slices.SortStableFunc(names, func(a, b string) int { return strings.Count(a, "@") - strings.Count(b, "@") })
-	return names
+	var tags, digests []string
+	for _, name := range c.image.Names {
+		if !c.ownsName(name) {
+			continue
+		}
+		if strings.Contains(name, "@") {
+			digests = append(digests, name)
+		} else {
+			tags = append(tags, name)
+		}
+	}
+	return append(tags, digests...)
 }
 
 // next returns the index of the image to remove next, or -1. diskUse is the fraction of the disk that is in use. As

@@ -83,9 +83,10 @@ func (l *Ledger) add(e Entry, isNew bool) {
 		old := &l.entries[i]
 		if old.isSame(e) {
 			old.Names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(old.Names, e.Names))))
-			old.UsedAt, old.uses, l.dirty = time.Now(), old.uses+1, true
-		} else if slices.ContainsFunc(old.Names, hasMoved) {
-			old.Names, l.dirty = slices.DeleteFunc(slices.Clone(old.Names), hasMoved), true
+			l.markUsed(old)
+		} else if slices.ContainsFunc(old.Names, hasMoved) { // a pull has moved a tag to a newer image
+			old.Names = slices.DeleteFunc(slices.Clone(old.Names), hasMoved)
+			l.dirty = true
 		}
 	}
 	l.write()
@@ -102,9 +103,16 @@ func (l *Ledger) Use(ref string) {
 	defer l.mu.Unlock()
 	for i := range l.entries {
 		if e := &l.entries[i]; slices.Contains(e.Names, name) {
-			e.UsedAt, e.uses, l.dirty = time.Now(), e.uses+1, true
+			l.markUsed(e)
 		}
 	}
+}
+
+// markUsed records a use of an entry, which makes a pending removal give up; l.mu is held.
+func (l *Ledger) markUsed(e *Entry) {
+	e.UsedAt = time.Now()
+	e.uses++
+	l.dirty = true
 }
 
 func (l *Ledger) list() []Entry {
@@ -126,7 +134,8 @@ func (e Entry) isUnchanged(other Entry) bool { return e.isSame(other) && e.uses 
 func (l *Ledger) forget(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.entries, l.dirty = slices.DeleteFunc(l.entries, e.isUnchanged), true
+	l.entries = slices.DeleteFunc(l.entries, e.isUnchanged)
+	l.dirty = true
 }
 
 // renew records that an image is still needed.
@@ -134,7 +143,8 @@ func (l *Ledger) renew(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i := slices.IndexFunc(l.entries, e.isSame); i >= 0 {
-		l.entries[i].UsedAt, l.dirty = time.Now(), true
+		l.entries[i].UsedAt = time.Now()
+		l.dirty = true
 	}
 }
 
@@ -152,7 +162,9 @@ func (l *Ledger) write() {
 	if err == nil {
 		err = atomicfile.WriteFile(l.file, content, 0o600)
 	}
-	if l.dirty = err != nil; err != nil {
+	if err != nil {
 		l.log.Warn("cannot record which images orch has put on this node", "error", err)
+		return // the next save tries again
 	}
+	l.dirty = false
 }

@@ -12,7 +12,8 @@ import (
 // and each attempt downloads it again. MakeRoom reports whether any image was removed since the attempt began, even by
 // another caller.
 func (c *Cleaner) MakeRoom(ctx context.Context, began time.Time) (hasRemoved bool, err error) {
-	err = c.pass(ctx, func(context.Context) (float64, error) { return 1, nil })
+	alwaysFull := func(context.Context) (float64, error) { return 1, nil }
+	err = c.pass(ctx, alwaysFull)
 	at := c.removedAt.Load()
 	return at != nil && !at.Before(began), err
 }

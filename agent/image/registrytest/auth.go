@@ -63,14 +63,15 @@ func (r *Registry) authorize(w http.ResponseWriter, req *http.Request, repositor
 // are an error; a scope that is not granted is only left out.
 func issueToken(w http.ResponseWriter, req *http.Request) {
 	user, password, hasLogin := req.BasicAuth()
-	field, isValid := "token", user == User && password == Password
+	isValid := user == User && password == Password
+	field := "token"
 	if req.Method == http.MethodPost { // OAuth 2
-		field, hasLogin = "access_token", true
-		isValid = req.FormValue("grant_type") == "refresh_token" && req.FormValue("refresh_token") == IdentityToken ||
-			req.FormValue("grant_type") == "password" &&
-				req.FormValue("username") == User && req.FormValue("password") == Password
+		field = "access_token"
+		hasLogin = true
+		isValid = hasValidGrant(req)
 	}
-	if req.FormValue("service") != service || hasLogin && !isValid {
+	hasWrongLogin := hasLogin && !isValid
+	if req.FormValue("service") != service || hasWrongLogin {
 		fail(w, http.StatusUnauthorized, "UNAUTHORIZED", "incorrect username or password")
 		return
 	}
@@ -82,4 +83,15 @@ func issueToken(w http.ResponseWriter, req *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	json.NewEncoder(w).Encode(object{field: strings.Join(granted, "+"), "expires_in": 300})
+}
+
+// hasValidGrant reports whether an OAuth 2 request has the right credentials.
+func hasValidGrant(req *http.Request) bool {
+	switch req.FormValue("grant_type") {
+	case "refresh_token":
+		return req.FormValue("refresh_token") == IdentityToken
+	case "password":
+		return req.FormValue("username") == User && req.FormValue("password") == Password
+	}
+	return false
 }

@@ -68,7 +68,8 @@ func Start(cfg Config) *Registry {
 	r := &Registry{auth: cfg.Auth, content: map[string]content{}}
 	r.server = httptest.NewUnstartedServer(http.HandlerFunc(r.serve))
 	r.server.Config.ErrorLog = log.New(io.Discard, "", 0) // clients try TLS first
-	if r.server.TLS = cfg.TLS; cfg.TLS != nil {
+	r.server.TLS = cfg.TLS
+	if cfg.TLS != nil {
 		r.server.StartTLS()
 	} else {
 		r.server.Start()
@@ -117,22 +118,30 @@ func (r *Registry) serve(w http.ResponseWriter, req *http.Request) {
 	case req.URL.Path == tokenPath:
 		issueToken(w, req)
 	case !r.authorize(w, req, repository):
+		return // authorize has responded
 	case path == "":
 		io.WriteString(w, "{}")
 	case isManifest:
 		r.serveManifest(w, req, path, mode)
 	default:
-		if blob, ok := r.find(path); mode == StallOnce && req.Method == http.MethodGet && blob.Size > 1<<20 {
-			r.SetMode(Up)
-			blob.data = blob.data[:blob.Size/2]
-			blob.write(w)
-			<-req.Context().Done()
-		} else if ok {
-			blob.write(w)
-		} else {
-			fail(w, http.StatusNotFound, "BLOB_UNKNOWN", "blob unknown to registry")
-		}
+		r.serveBlob(w, req, path, mode)
 	}
+}
+
+func (r *Registry) serveBlob(w http.ResponseWriter, req *http.Request, path string, mode Mode) {
+	blob, found := r.find(path)
+	if !found {
+		fail(w, http.StatusNotFound, "BLOB_UNKNOWN", "blob unknown to registry")
+		return
+	}
+	if mode == StallOnce && req.Method == http.MethodGet && blob.Size > 1<<20 {
+		r.SetMode(Up)
+		blob.data = blob.data[:blob.Size/2]
+		blob.write(w)
+		<-req.Context().Done()
+		return
+	}
+	blob.write(w)
 }
 
 func (r *Registry) serveManifest(w http.ResponseWriter, req *http.Request, path string, mode Mode) {
