@@ -110,7 +110,8 @@ func (a *Archive) find(k Key) *Log {
 // add records a log whose file exists; a.mu is held.
 func (a *Archive) add(l *Log) {
 	l.added = time.Now()
-	a.logs, a.used = append(a.logs, l), a.used+l.size
+	a.logs = append(a.logs, l)
+	a.used += l.size
 	a.byTask[l.main()] = append(a.byTask[l.main()], l)
 }
 

@@ -25,7 +25,8 @@ import (
 // "NANOSECONDS STREAM TEXT". So zstdcat prints it.
 const (
 	skippable  = 0x184D2A50
-	headerSize = 1024
+	headerSize = 1024      // of the whole skippable frame
+	prefixSize = 8         // of its magic number and its length
 	window     = 128 << 10 // of the compression, which determines the memory of a reader
 	maxLine    = 1 << 20   // bytes; longer lines are split
 )
@@ -50,14 +51,18 @@ type Log struct {
 var errDamaged = errors.New("the archived log is damaged")
 
 // onDisk returns the space that a file takes.
-func onDisk(size int64) uint64 { return uint64(size+4095) &^ 4095 }
+func onDisk(size int64) uint64 {
+	const blockSize = 4096
+	return uint64(size+blockSize-1) / blockSize * blockSize
+}
 
 func writeHeader(f *os.File, l *Log) error {
 	text, _ := json.Marshal(l) // strings and numbers can't fail
-	if len(text) > headerSize-8 {
+	if len(text) > headerSize-prefixSize {
 		return errors.New("the task's id is too long")
 	}
-	b := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, skippable), headerSize-8)
+	b := binary.LittleEndian.AppendUint32(nil, skippable)
+	b = binary.LittleEndian.AppendUint32(b, headerSize-prefixSize)
 	_, err := f.WriteAt(append(b, text...), 0)
 	return err
 }
@@ -72,11 +77,12 @@ func readHeader(path string) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, b := &Log{size: onDisk(info.Size())}, make([]byte, headerSize)
+	l := &Log{size: onDisk(info.Size())}
+	b := make([]byte, headerSize)
 	if _, err := f.ReadAt(b, 0); err != nil && err != io.EOF {
 		return nil, err
 	}
-	if json.Unmarshal(bytes.TrimRight(b[8:], "\x00"), l) != nil {
+	if json.Unmarshal(bytes.TrimRight(b[prefixSize:], "\x00"), l) != nil {
 		return nil, errDamaged
 	}
 	return l, nil
@@ -98,8 +104,7 @@ func writeLines(ctx context.Context, to io.Writer, l *Log, read func(emit func(t
 		l.From, l.To = min(l.From, at), max(l.To, at)
 		for text := range bytes.SplitSeq(line.Text, []byte("\n")) {
 			l.Lines++
-			b = append(append(strconv.AppendInt(b[:0], at, 10), ' '), line.Stream...)
-			b = append(append(append(b, ' '), text...), '\n')
+			b = appendLine(b[:0], at, line.Stream, text)
 			if _, err := z.Write(b); err != nil {
 				return err
 			}
@@ -107,6 +112,16 @@ func writeLines(ctx context.Context, to io.Writer, l *Log, read func(emit func(t
 		return ctx.Err()
 	})
 	return cmp.Or(err, z.Close())
+}
+
+// appendLine appends a line in the file's format. It avoids package fmt, which would allocate for every line.
+func appendLine(b []byte, nanoseconds int64, stream string, text []byte) []byte {
+	b = strconv.AppendInt(b, nanoseconds, 10)
+	b = append(b, ' ')
+	b = append(b, stream...)
+	b = append(b, ' ')
+	b = append(b, text...)
+	return append(b, '\n')
 }
 
 // Read passes the lines of a log that opt selects to emit. Their bytes are only valid during the call. A damaged log
@@ -122,7 +137,8 @@ func (a *Archive) Read(ctx context.Context, l *Log, opt task.LogOptions, emit fu
 	defer f.Close()
 	z, _ := zstd.NewReader(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window)) // as above
 	defer z.Close()
-	in, n := bufio.NewScanner(z), 0
+	n := 0 // lines that have been read; the log is damaged unless this reaches the header's count
+	in := bufio.NewScanner(z)
 	in.Buffer(nil, 4*maxLine) // runtimes split a line at the end of the entry that exceeds the limit
 	in.Split(wholeLines)
 	for ; ctx.Err() == nil && in.Scan(); n++ {

@@ -1,7 +1,6 @@
 package logarchive
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -22,7 +21,11 @@ var (
 // Wants reports whether a log is expected and has yet to be saved.
 func (a *Archive) Wants(k Key) bool {
 	t, ok := a.Expected(k.ID)
-	return ok && t.Key == k && a.size.Load() > 0 && a.Log(k) == nil
+	if !ok || t.Key != k {
+		return false
+	}
+	isEnabled := a.size.Load() > 0
+	return isEnabled && a.Log(k) == nil
 }
 
 // Save stores the last lines of an ended task's log, or all if tail is negative. It does nothing unless the archive
@@ -35,8 +38,12 @@ func (a *Archive) Save(ctx context.Context, t Task, from Source, tail int) error
 		return err
 	}
 	a.tidy()
-	if d, err := a.cfg.Disk(); err != nil || d.Free < reserve(d) {
-		return cmp.Or(err, errDiskFull)
+	disk, err := a.cfg.Disk()
+	if err != nil {
+		return err
+	}
+	if disk.Free < reserve(disk) {
+		return errDiskFull
 	}
 	return a.write(ctx, &Log{Task: t}, from, tail, a.checkRoom)
 }
@@ -47,8 +54,12 @@ func (a *Archive) checkRoom(size uint64) error {
 	if size > a.size.Load()/4 { // one log must not evict all others
 		return errTooLarge
 	}
-	if d, err := a.cfg.Disk(); err != nil || d.Free < reserve(d)/2 {
-		return cmp.Or(err, errDiskFull)
+	disk, err := a.cfg.Disk()
+	if err != nil {
+		return err
+	}
+	if disk.Free < reserve(disk)/2 {
+		return errDiskFull
 	}
 	return nil
 }
@@ -69,12 +80,15 @@ func (a *Archive) write(ctx context.Context, l *Log, from Source, tail int, chec
 	if err != nil {
 		return err
 	}
-	l.size, l.IsCut = onDisk(out.written), tail >= 0 && l.Lines >= tail
-	if err = writeHeader(f, l); err == nil && tail < 0 { // whoever settles for the last lines can't wait for the disk
-		err = f.Sync()
-	}
-	if err != nil {
+	l.size = onDisk(out.written)
+	l.IsCut = tail >= 0 && l.Lines >= tail
+	if err := writeHeader(f, l); err != nil {
 		return err
+	}
+	if tail < 0 { // a caller that only saves the last lines has no time to wait for the disk
+		if err := f.Sync(); err != nil {
+			return err
+		}
 	}
 	defer a.tidy()
 	return a.commit(f.Name(), l)
@@ -85,7 +99,7 @@ func (a *Archive) commit(path string, l *Log) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	saved := a.find(l.Key)
-	if saved != nil && l.IsHeld {
+	if saved != nil && l.IsHeld { // Save has finished while Hold was copying the same log
 		return a.markHeld(saved)
 	}
 	if t, _ := a.Expected(l.ID); t.Key != l.Key || saved != nil {

@@ -35,16 +35,31 @@ func (k Key) slot() string {
 func (t Task) matches(q *api.LogsQuery) bool {
 	stack, _, _ := strings.Cut(t.ID, "/")
 	service, _, _ := strings.Cut(t.ID, ".")
-	created := q.StackCreatedAt.AsTime().UnixNano()
-	return slices.Contains([]string{stack, service, t.slot(), t.main().ID}, q.Of) && (q.Run == 0 || q.Run == t.Run) &&
-		(t.StackCreated == created || t.StackCreated == 0 && t.Created >= created)
+	if !slices.Contains([]string{stack, service, t.slot(), t.main().ID}, q.Of) {
+		return false
+	}
+	if q.Run != 0 && q.Run != t.Run {
+		return false
+	}
+	// A stack that reuses the name of a removed one must not get its logs.
+	stackCreated := q.StackCreatedAt.AsTime().UnixNano()
+	if t.StackCreated == stackCreated {
+		return true
+	}
+	// If the engine didn't say which stack it was, the task counts unless it is older than this one.
+	return t.StackCreated == 0 && t.Created >= stackCreated
 }
 
 // List returns the tasks that a query selects, newest first. Their logs are archived, or still expected.
 func (a *Archive) List(q *api.LogsQuery) []*api.LoggedTask {
 	a.load()
 	// The notes come first: a log is saved before its note is deleted.
-	all := slices.DeleteFunc(a.AllExpected(), func(t Task) bool { return !t.matches(q) })
+	var all []Task
+	for _, t := range a.AllExpected() {
+		if t.matches(q) {
+			all = append(all, t)
+		}
+	}
 	a.mu.Lock()
 	for _, l := range a.logs {
 		if l.matches(q) {
@@ -58,7 +73,8 @@ func (a *Archive) List(q *api.LogsQuery) []*api.LoggedTask {
 	var listed []*api.LoggedTask
 	inSlot := map[string]uint32{}
 	for _, t := range slices.CompactFunc(all, func(x, y Task) bool { return x.main() == y.main() }) {
-		if inSlot[t.slot()]++; q.PerSlot == 0 || inSlot[t.slot()] <= q.PerSlot {
+		inSlot[t.slot()]++
+		if q.PerSlot == 0 || inSlot[t.slot()] <= q.PerSlot {
 			listed = append(listed, &api.LoggedTask{Id: t.main().ID, Created: t.Created, Run: t.Run})
 		}
 	}

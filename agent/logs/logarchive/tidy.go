@@ -19,12 +19,15 @@ func reserve(d diskspace.Space) uint64 { return min(d.Size/10, maxReserve) }
 // steadyFor is how long the wall clock must run without a jump before logs expire by it.
 const steadyFor = time.Hour
 
-// clock is the wall clock and the monotonic clock at the start, or at the last jump.
+// clock is a reading of the wall clock and the monotonic clock. The archive keeps one from its start, or from the
+// last jump.
 type clock struct{ wall, monotonic time.Time }
 
 // observe takes the present readings, and reports whether the wall clock can be believed.
 func (c *clock) observe(wall, monotonic time.Time) bool {
-	if c.wall.IsZero() || (wall.Sub(c.wall)-monotonic.Sub(c.monotonic)).Abs() > time.Minute {
+	drift := wall.Sub(c.wall) - monotonic.Sub(c.monotonic)
+	if c.wall.IsZero() || drift.Abs() > time.Minute {
+		// Round strips the monotonic reading, which Sub would use instead of the wall clock.
 		*c = clock{wall.Round(0), monotonic}
 	}
 	return monotonic.Sub(c.monotonic) >= steadyFor
@@ -35,29 +38,60 @@ func (a *Archive) tidy() {
 	a.load()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	room := a.room()
+	now := clock{wall: a.cfg.Now(), monotonic: time.Now()}
+	isWallSteady := a.clock.observe(now.wall, now.monotonic)
+	count := len(a.logs)
+	remaining := a.logs[:0]
+	for _, l := range a.logs {
+		isOverLimit := a.used > room || count > keptLogs
+		isDue := isOverLimit || l.hasExpired(now, isWallSteady)
+		if a.isHeld(l) || !isDue {
+			remaining = append(remaining, l)
+			continue
+		}
+		a.evict(l)
+		count--
+	}
+	clear(a.logs[len(remaining):]) // so that the evicted logs can be garbage collected
+	a.logs = remaining
+}
+
+// room returns how many bytes the present logs may keep; a.mu is held.
+func (a *Archive) room() uint64 {
 	room := min(a.size.Load(), a.used)
 	for _, l := range a.logs {
 		if a.isHeld(l) { // it didn't count while its runtime had it
 			room += l.size
 		}
 	}
-	if d, err := a.cfg.Disk(); err == nil && d.Free < reserve(d) { // Save reports an error
-		room = min(room, a.used-min(a.used, reserve(d)-d.Free))
+	disk, err := a.cfg.Disk()
+	if err != nil || disk.Free >= reserve(disk) { // Save reports the error
+		return room
 	}
-	const life = keptDays * 24 * time.Hour
-	wall, now, count := a.cfg.Now(), time.Now(), len(a.logs)
-	isSteady := a.clock.observe(wall, now)
-	a.logs = slices.DeleteFunc(a.logs, func(l *Log) bool {
-		hasExpired := now.Sub(l.added) > life || isSteady && wall.Sub(time.Unix(0, l.Saved)) > life
-		if a.isHeld(l) || !hasExpired && a.used <= room && count <= keptLogs {
-			return false
-		}
-		a.remove(a.path(l.Key))
-		a.used, count = a.used-l.size, count-1
-		k := l.main()
-		if a.byTask[k] = slices.DeleteFunc(a.byTask[k], func(o *Log) bool { return o == l }); len(a.byTask[k]) == 0 {
-			delete(a.byTask, k)
-		}
+	shortfall := reserve(disk) - disk.Free
+	if shortfall >= a.used {
+		return 0
+	}
+	return min(room, a.used-shortfall)
+}
+
+// hasExpired reports whether a log is older than keptDays.
+func (l *Log) hasExpired(now clock, isWallSteady bool) bool {
+	const maxAge = keptDays * 24 * time.Hour
+	if now.monotonic.Sub(l.added) > maxAge { // this also expires a log that was saved with a date in the future
 		return true
-	})
+	}
+	return isWallSteady && now.wall.Sub(time.Unix(0, l.Saved)) > maxAge
+}
+
+// evict deletes a log's file and its entry in a.byTask. The caller holds a.mu, and removes the log from a.logs.
+func (a *Archive) evict(l *Log) {
+	a.remove(a.path(l.Key))
+	a.used -= l.size
+	k := l.main()
+	a.byTask[k] = slices.DeleteFunc(a.byTask[k], func(other *Log) bool { return other == l })
+	if len(a.byTask[k]) == 0 {
+		delete(a.byTask, k)
+	}
 }

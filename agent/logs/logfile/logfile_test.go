@@ -45,7 +45,7 @@ func TestWriters(t *testing.T) {
 	var work sync.WaitGroup
 	for n := range writers {
 		w := writer(t, path)
-		w.most = 10_000 // three files hold all lines, but only if none is rotated too early
+		w.maxSize = 10_000 // three files hold all lines, but only if none is rotated too early
 		work.Go(func() {
 			for i := range lines {
 				if _, err := fmt.Fprintf(w, "%d %02d %s\n", n, i, strings.Repeat("x", 94)); err != nil {
@@ -102,7 +102,7 @@ func TestFollow(t *testing.T) {
 	}()
 	growing <- true // now it has found no log
 	w := writer(t, path)
-	w.most = 10
+	w.maxSize = 10
 	for i := range 5 {
 		fmt.Fprintf(w, "line %d\n", i)
 		for got := ""; got == ""; {

@@ -2,7 +2,6 @@ package logfile
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,8 +12,8 @@ import (
 	"orch/internal/wake"
 )
 
-// lookEvery is the pause between looks for new lines.
-const lookEvery = 50 * time.Millisecond
+// pollInterval is the pause between looks for new lines.
+const pollInterval = 50 * time.Millisecond
 
 // Reader reads a log.
 type Reader struct {
@@ -29,54 +28,90 @@ type Reader struct {
 
 // Read passes the log's lines to emit. With Follow, it also waits for the first one.
 func (r *Reader) Read(ctx context.Context, emit func(task.Line) error) error {
-	files, err := openAll(r.Path)
-	for err == nil && len(files) == 0 && r.Follow && r.Growing() {
-		if !wake.Sleep(ctx, lookEvery) {
-			return ctx.Err()
-		}
-		files, err = openAll(r.Path)
-	}
+	files, err := r.waitForFiles(ctx)
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	current := files[len(files)-1]
-	defer func() { current.Close() }()
+	newest := files[len(files)-1]
 	sink := tail{keep: r.Tail, since: r.Since, emit: emit}
-	entries := splitter{entry: func(entry []byte) error { return cmp.Or(r.Parse(entry, sink.add), ctx.Err()) }}
-	for _, f := range files {
+	entries := &splitter{entry: func(entry []byte) error {
+		if err := r.Parse(entry, sink.add); err != nil {
+			return err
+		}
+		return ctx.Err()
+	}}
+	for _, f := range files { // after an error, the loop only closes the files
 		if err == nil {
 			err = entries.drain(f)
 		}
-		if f != current {
+		if f != newest {
 			f.Close()
 		}
 	}
 	if err == nil {
 		err = sink.flush()
 	}
-	for err == nil && r.Follow {
-		growing := r.Growing()
-		if err = entries.drain(current); err != nil {
-			break
+	if err != nil || !r.Follow {
+		newest.Close()
+		return err
+	}
+	return r.follow(ctx, newest, entries)
+}
+
+// waitForFiles is like openAll. With Follow, it waits for the first file as long as the log may get one.
+func (r *Reader) waitForFiles(ctx context.Context) ([]*os.File, error) {
+	for {
+		files, err := openAll(r.Path)
+		if err != nil || len(files) > 0 {
+			return files, err
 		}
-		if next, err2 := os.Open(r.Path); err2 == nil {
-			if same(current, next) {
-				next.Close()
-			} else {
-				err = entries.drain(current) // entries written since, before the rotation
-				current.Close()
-				current = next
-				continue
+		if !r.Follow || !r.Growing() {
+			return nil, nil
+		}
+		if !wake.Sleep(ctx, pollInterval) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// follow reads new entries, across rotations, until the log has stopped growing. It closes current.
+func (r *Reader) follow(ctx context.Context, current *os.File, entries *splitter) error {
+	defer func() { current.Close() }()
+	for {
+		// This comes before the read. Otherwise, the last entries could be written in between, and would be missed.
+		isGrowing := r.Growing()
+		if err := entries.drain(current); err != nil {
+			return err
+		}
+		if next := r.openIfRotated(current); next != nil {
+			err := entries.drain(current) // it may have got more entries just before the rotation
+			current.Close()
+			current = next
+			if err != nil {
+				return err
 			}
+			continue
 		}
-		if !growing {
-			break
+		if !isGrowing {
+			return nil
 		}
-		if !wake.Sleep(ctx, lookEvery) {
+		if !wake.Sleep(ctx, pollInterval) {
 			return ctx.Err()
 		}
 	}
-	return err
+}
+
+// openIfRotated returns the log's newest file if that isn't current, and otherwise nil.
+func (r *Reader) openIfRotated(current *os.File) *os.File {
+	newest, err := os.Open(r.Path)
+	if err != nil {
+		return nil // during a rotation, there is briefly no such file
+	}
+	if isSameFile(current, newest) {
+		newest.Close()
+		return nil
+	}
+	return newest
 }
 
 // openAll opens the existing files of a log and returns them, oldest first. It opens the
@@ -91,7 +126,7 @@ func openAll(path string) ([]*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(all) > 0 && same(all[0], f) {
+		if len(all) > 0 && isSameFile(all[0], f) {
 			f.Close()
 			continue
 		}
@@ -100,8 +135,8 @@ func openAll(path string) ([]*os.File, error) {
 	return all, nil
 }
 
-// same reports whether a and b are the same file.
-func same(a, b *os.File) bool {
+// isSameFile reports whether a and b are the same file.
+func isSameFile(a, b *os.File) bool {
 	x, err1 := a.Stat()
 	y, err2 := b.Stat()
 	return err1 == nil && err2 == nil && os.SameFile(x, y)

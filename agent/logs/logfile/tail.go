@@ -24,7 +24,9 @@ func (t *tail) add(l task.Line) error {
 		return t.emit(l)
 	}
 	t.held = append(t.held, l)
-	if len(t.held) > 2*t.keep+1024 {
+	// Old lines are dropped in batches, so that the others aren't copied for each new one.
+	const minBatch = 1024
+	if len(t.held) > 2*t.keep+minBatch {
 		t.held = append([]task.Line(nil), t.held[len(t.held)-t.keep:]...)
 	}
 	return nil

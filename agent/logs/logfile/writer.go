@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	most  = 10 << 20 // bytes; a larger file is rotated
-	files = 3        // that are kept of a log
+	maxSize = 10 << 20 // bytes; a larger file is rotated
+	files   = 3        // that are kept of a log
 
-	// lockWithin is how long a writer waits for another process. One that hangs must not stop the others: without the
+	// lockTimeout is how long a writer waits for another process. One that hangs must not stop the others: without the
 	// lock, both may rotate the log at the same time, which removes the oldest lines too early.
-	lockWithin = time.Second
-	lockEvery  = time.Millisecond
+	lockTimeout       = time.Second
+	lockRetryInterval = time.Millisecond
 )
 
 // name returns the path of the file that has been rotated age times.
@@ -34,9 +34,9 @@ func name(path string, age int) string {
 
 // Writer appends to a log. It is safe for concurrent use.
 type Writer struct {
-	path   string
-	shared bool  // other processes write, too
-	most   int64 // size in bytes of a file
+	path    string
+	shared  bool  // other processes write, too
+	maxSize int64 // size in bytes of a file
 
 	mu  sync.Mutex
 	f   *os.File
@@ -49,7 +49,7 @@ func Open(path string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{path: path, most: most, f: f}, nil
+	return &Writer{path: path, maxSize: maxSize, f: f}, nil
 }
 
 // OpenShared is Open for a log that other processes write to, too. That makes each call of Write slower.
@@ -71,27 +71,31 @@ func (w *Writer) Write(lines []byte) (n int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	size := w.end
-	if w.shared || size == 0 {
+	if w.shared || size == 0 { // a sole writer knows the size after its first write
 		size = w.lock()
 	}
-	if size > 0 && size+int64(len(lines)) > w.most {
+	if size > 0 && size+int64(len(lines)) > w.maxSize {
 		w.rotate()
 		size = w.lock()
 	}
 	if w.shared {
 		defer func() { _ = unix.Flock(int(w.f.Fd()), unix.LOCK_UN) }()
 	}
-	if size != w.end && w.torn(size) {
+	// Unless the file ends with this writer's last complete write, its last line may lack its end.
+	if size != w.end && w.isTorn(size) {
 		m, err := w.f.WriteString("\n")
-		if size += int64(m); err != nil {
+		if err != nil {
 			return 0, err
 		}
+		size += int64(m)
 	}
 	n, err = w.f.Write(lines)
-	if w.end = size + int64(n); err != nil {
-		w.end = 0 // look at it again
+	if err != nil {
+		w.end = 0 // the next write checks the file for a torn line
+		return n, err
 	}
-	return n, err
+	w.end = size + int64(n)
+	return n, nil
 }
 
 // lock locks the log's newest file, as another process may have rotated the log, and returns its size.
@@ -115,9 +119,12 @@ func (w *Writer) lock() (size int64) {
 }
 
 func flock(f *os.File) {
-	ctx, cancel := context.WithTimeout(context.Background(), lockWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
-	for unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil && wake.Sleep(ctx, lockEvery) {
+	for unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		if !wake.Sleep(ctx, lockRetryInterval) {
+			return // the writer continues without the lock; see lockTimeout
+		}
 	}
 }
 
@@ -128,8 +135,8 @@ func (w *Writer) rotate() {
 	}
 }
 
-// torn reports whether the file ends in the middle of a line, as its writer was killed or the disk was full.
-func (w *Writer) torn(size int64) bool {
+// isTorn reports whether the file ends in the middle of a line, as its writer was killed or the disk was full.
+func (w *Writer) isTorn(size int64) bool {
 	last := []byte{'\n'}
 	_, _ = w.f.ReadAt(last, max(0, size-1))
 	return last[0] != '\n'

@@ -42,10 +42,10 @@ var (
 	keyed = regexp.MustCompile(`(?i)\b(?:level|levelname|loglevel|log\.level|lvl|severity)"?\s*[=:]\s*"?([a-z]+|\d0\b)`)
 	// klog matches the lines of Kubernetes' programs: W0102 15:04:05.000000.
 	klog = regexp.MustCompile(`^([IWEF])\d{4} \d\d:\d\d:\d\d`)
-	// named matches a level that stands by itself near the start: [error], ERROR, warn:. In lower case, it needs a sign
-	// that it is one.
+	// named matches a level that stands by itself near the start: [error], ERROR, warn:. In lower case, it needs
+	// brackets or a colon, as it could be an ordinary word otherwise.
 	named = regexp.MustCompile(`\b(` + capital + `)\b|[\[<(](` + words + `)[\])>]|^(?:\S+ ){0,2}(` + words + `): `)
-	// crashed matches how programs report the end that they come to.
+	// crashed matches the first line of a crash report.
 	crashed = regexp.MustCompile(`^(?:panic: |fatal error: |Traceback \(|Exception in thread |Segmentation fault)`)
 	colors  = regexp.MustCompile("\x1b\\[[0-9;]*m")
 )

@@ -30,15 +30,18 @@ func Read(f *api.LogFilter, opt task.LogOptions, read Source, emit Emit) error {
 	}
 	var known end
 	if opt.Tail >= 0 {
-		if known, err = filter.newest(opt, read, emit); err != nil || !opt.Follow {
+		known, err = filter.newest(opt, read, emit)
+		if err != nil || !opt.Follow {
 			return err
 		}
+		// A second read follows the log from where the first one has ended.
 		if !known.at.IsZero() {
 			opt.Since = known.at
 		}
 		opt.Tail = -1
 	}
 	return each(opt, read, func(l task.Line) error {
+		// Since is inclusive, so the second read repeats the lines with the last time of the first.
 		if known.lines > 0 && l.Time.Equal(known.at) {
 			known.lines--
 			return nil
@@ -47,7 +50,7 @@ func Read(f *api.LogFilter, opt task.LogOptions, read Source, emit Emit) error {
 	})
 }
 
-// end is how far a log was read: up to the time of the last line, which so many lines have.
+// end is how far a log was read: the time of the last line, and how many lines have had exactly that time.
 type end struct {
 	at    time.Time
 	lines int
@@ -57,7 +60,7 @@ type end struct {
 func (f *Filter) newest(opt task.LogOptions, read Source, emit Emit) (end, error) {
 	var known end
 	var last []task.Line
-	most := opt.Tail
+	maxLines := opt.Tail
 	opt.Tail, opt.Follow = -1, false
 	err := each(opt, read, func(l task.Line) error {
 		if !l.Time.Equal(known.at) {
@@ -66,7 +69,8 @@ func (f *Filter) newest(opt task.LogOptions, read Source, emit Emit) (end, error
 		known.lines++
 		return f.pass(l, func(l task.Line) error {
 			l.Text = bytes.Clone(l.Text)
-			if last = append(last, l); len(last) > most {
+			last = append(last, l)
+			if len(last) > maxLines {
 				last = last[1:]
 			}
 			return nil
