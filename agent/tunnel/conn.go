@@ -96,7 +96,8 @@ func (c *Conn) handle(m *api.TunnelFrame) error {
 		}
 	default:
 		n := len(m.GetData()) + len(m.GetStderr())
-		if c.unread += n; c.unread > window {
+		c.unread += n
+		if c.unread > window {
 			return fmt.Errorf("the other side sent more than the %d bytes that it may", window)
 		}
 		if !c.closed && !c.merge(m) {
@@ -156,11 +157,12 @@ func (c *Conn) Next() (*api.TunnelFrame, error) {
 func (c *Conn) acknowledge() {
 	c.mu.Lock()
 	n := c.consumed
-	if n < window/4 { // fewer frames
+	if n < window/4 { // acknowledging in batches saves frames, and leaves the sender enough room
 		c.mu.Unlock()
 		return
 	}
-	c.consumed, c.unread = 0, c.unread-n
+	c.consumed = 0
+	c.unread -= n
 	c.mu.Unlock()
 	_ = c.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Consumed{Consumed: uint32(n)}})
 }
@@ -251,7 +253,8 @@ func (r *reader) Read(p []byte) (int, error) {
 		if result := m.GetResult(); result.GetError() != "" {
 			return 0, errors.New(result.Error)
 		}
-		r.rest, r.end = m.GetData(), m.GetEnd() || m.GetResult() != nil
+		r.rest = m.GetData()
+		r.end = m.GetEnd() || m.GetResult() != nil
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]

@@ -47,10 +47,10 @@ type Node struct {
 }
 
 const (
-	// joinWithin is how long a node may take to join a tunnel.
-	joinWithin = 10 * time.Second
-	// dialWithin is the timeout of a connection attempt to an engine, or to a task.
-	dialWithin = 5 * time.Second
+	// joinTimeout is how long a node may take to join a tunnel.
+	joinTimeout = 10 * time.Second
+	// dialTimeout is the timeout of a connection attempt to an engine, or to a task.
+	dialTimeout = 5 * time.Second
 )
 
 // Run serves tunnels until ctx ends.
@@ -110,14 +110,14 @@ func (n *Node) serve(ctx context.Context, r *api.TunnelRequest, joined chan<- er
 	// Each tunnel has a connection of its own: tunnels must not share the room for unread data that HTTP/2 has for a
 	// connection, neither with each other nor with heartbeats.
 	transport := &http.Transport{
-		TLSClientConfig: n.TLS, ForceAttemptHTTP2: true, TLSHandshakeTimeout: dialWithin,
-		DialContext: (&net.Dialer{Timeout: dialWithin}).DialContext,
-		HTTP2:       &http.HTTP2Config{SendPingTimeout: dialWithin, PingTimeout: dialWithin},
+		TLSClientConfig: n.TLS, ForceAttemptHTTP2: true, TLSHandshakeTimeout: dialTimeout,
+		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		HTTP2:       &http.HTTP2Config{SendPingTimeout: dialTimeout, PingTimeout: dialTimeout},
 	}
 	defer transport.CloseIdleConnections()
 	client := apiconnect.NewTunnelServiceClient(
 		&http.Client{Transport: transport}, "https://"+r.Engine, connect.WithGRPC())
-	late := time.AfterFunc(joinWithin, cancel)
+	late := time.AfterFunc(joinTimeout, cancel)
 	stream := client.JoinTunnel(ctx)
 	CloseWith(ctx, stream)
 	err := stream.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Join{Join: r.Id}})
@@ -125,7 +125,7 @@ func (n *Node) serve(ctx context.Context, r *api.TunnelRequest, joined chan<- er
 		err = receiveErr
 	}
 	if !late.Stop() {
-		err = fmt.Errorf("it did not answer within %s", joinWithin)
+		err = fmt.Errorf("it did not answer within %s", joinTimeout)
 	}
 	if err != nil {
 		if refused, ok := errors.AsType[*connect.Error](err); ok {
@@ -135,6 +135,18 @@ func (n *Node) serve(ctx context.Context, r *api.TunnelRequest, joined chan<- er
 		return
 	}
 	joined <- nil
+	n.serveJoined(ctx, cancel, stream, r)
+}
+
+// joinedStream is the node's side of a tunnel that the engine has accepted.
+type joinedStream interface {
+	Stream
+	CloseRequest() error
+}
+
+// serveJoined carries out the operator's request, and sends its result. It calls cancel, which must end ctx, if the
+// stream ends meanwhile.
+func (n *Node) serveJoined(ctx context.Context, cancel func(), stream joinedStream, r *api.TunnelRequest) {
 	first, err := stream.Receive()
 	if err != nil { // the operator has given up
 		return
@@ -157,7 +169,8 @@ func (n *Node) serve(ctx context.Context, r *api.TunnelRequest, joined chan<- er
 	_ = stream.CloseRequest()
 }
 
-// do does what a tunnel is for.
+// do runs the command, the console, the attachment or the connection to a port that the operator's first frame
+// requests.
 func (n *Node) do(
 	ctx context.Context, conn *Conn, id string, start *api.TunnelStart, c *controls,
 ) *api.TunnelResult {

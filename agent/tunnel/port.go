@@ -37,7 +37,7 @@ func (n *Node) connect(ctx context.Context, conn *Conn, id string, port uint32) 
 // dial connects to a port of a task. A program that only listens on 127.0.0.1 of its own network namespace is reached
 // from there.
 func dial(ctx context.Context, address, namespace, port string) (*net.TCPConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialWithin)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	connect := func(address string) (*net.TCPConn, error) {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(address, port))
@@ -50,10 +50,14 @@ func dial(ctx context.Context, address, namespace, port string) (*net.TCPConn, e
 	if !errors.Is(err, unix.ECONNREFUSED) || namespace == "" {
 		return c, err
 	}
-	if inNamespace(namespace, func() (err error) { c, err = connect("127.0.0.1"); return err }) == nil {
-		return c, nil
+	loopbackErr := inNamespace(namespace, func() (err error) {
+		c, err = connect("127.0.0.1")
+		return err
+	})
+	if loopbackErr != nil {
+		return nil, err // the first error is about the address that other clients use
 	}
-	return nil, err // of the address that others use
+	return c, nil
 }
 
 // inNamespace runs fn on a new thread in a network namespace.

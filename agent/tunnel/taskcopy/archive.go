@@ -68,7 +68,8 @@ func errOutside(name string) error {
 	return fmt.Errorf("the archive has an entry %q outside of what is copied, so nothing was changed", name)
 }
 
-// Rebase gives an entry of an archive of the file or folder from the name that it has in one of to.
+// Rebase renames an entry of an archive whose top file or folder is renamed: from "a" to "b", "a/x" becomes "b/x".
+// It fails for an entry outside of from.
 func Rebase(h *tar.Header, from, to string) (err error) {
 	rebase := func(name string) (string, error) {
 		rest, ok := strings.CutPrefix(name+"/", from+"/")
@@ -91,7 +92,8 @@ func Rewrite(w io.Writer, r io.Reader, change func(*tar.Header) error) error {
 		if err := change(h); err != nil {
 			return err
 		}
-		switch h.Format = tar.FormatUnknown; h.Typeflag {
+		h.Format = tar.FormatUnknown // the changed entry may not fit its old format, so the writer chooses one
+		switch h.Typeflag {
 		case tar.TypeDir:
 			h.Name += "/"
 		case tar.TypeGNUSparse:

@@ -49,7 +49,8 @@ func Run(
 	if err != nil {
 		return err
 	}
-	patient, kill := context.WithCancel(context.WithoutCancel(ctx))
+	// When ctx ends during an upload, the helper first only loses its input, so that it can remove its temporary files.
+	helperCtx, kill := context.WithCancel(context.WithoutCancel(ctx))
 	defer kill()
 	defer context.AfterFunc(ctx, func() {
 		if c.Stdin == nil {
@@ -59,12 +60,12 @@ func Run(
 		c.Stdin.Close()
 		time.AfterFunc(cleanupTimeout, kill)
 	})()
-	var complaint task.Tail
-	exit, err := exec(patient, &task.Command{
+	var stderr task.Tail
+	exit, err := exec(helperCtx, &task.Command{
 		Argv:  []string{child.Executable(), string(child.TaskCopy), string(text)},
-		Stdin: c.Stdin, Stdout: c.Stdout, Stderr: &complaint,
+		Stdin: c.Stdin, Stdout: c.Stdout, Stderr: &stderr,
 	})
-	switch why := strings.TrimSpace(complaint.String()); {
+	switch why := strings.TrimSpace(stderr.String()); {
 	case err != nil || exit == 0:
 		return err
 	case why != "":
@@ -103,7 +104,8 @@ func (j job) do(in io.Reader, out io.Writer) error {
 		if err := confine(); err != nil {
 			return fmt.Errorf("cannot enter the container: %w", err)
 		}
-		j.Path, owners.All = Join(c.Workdir, j.Path), &c.User
+		j.Path = Join(c.Workdir, j.Path)
+		owners.All = &c.User
 		if j.Step != api.TunnelCopy_STEP_PACK {
 			if err := c.User.checkLinks(j.Path); err != nil {
 				return err

@@ -71,14 +71,18 @@ type numericOwner struct{ fs.FileInfo }
 func (numericOwner) Uname() (string, error) { return "", nil }
 func (numericOwner) Gname() (string, error) { return "", nil }
 
+// header writes an entry's header. link is the target of a symbolic link or, for a regular file, of a hard link.
 func (p packer) header(name, link string, info fs.FileInfo) error {
 	h, err := tar.FileInfoHeader(numericOwner{info}, link)
 	if err != nil {
 		return err
 	}
-	h.Name, h.ModTime = name, h.ModTime.Truncate(time.Second)
+	h.Name = name
+	h.ModTime = h.ModTime.Truncate(time.Second) // package tar would round it, perhaps into the future
 	if link != "" && info.Mode().IsRegular() {
-		h.Typeflag, h.Linkname, h.Size = tar.TypeLink, link, 0
+		h.Typeflag = tar.TypeLink
+		h.Linkname = link
+		h.Size = 0
 	}
 	return p.WriteHeader(h)
 }

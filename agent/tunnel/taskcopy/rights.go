@@ -22,8 +22,16 @@ func (o *Owner) mayWrite(dir string) bool {
 	if err != nil {
 		return false
 	}
-	has, mode := ownerOf(info), info.Mode()
-	return o.UID == 0 || o.UID == has.UID || mode&0o002 != 0 || mode&0o020 != 0 && (has.GID == o.GID || has.GID != 0)
+	const groupWrite, othersWrite = 0o020, 0o002
+	owner := ownerOf(info)
+	if o.UID == 0 || o.UID == owner.UID {
+		return true // the owner of a folder can change its mode
+	}
+	if info.Mode()&othersWrite != 0 {
+		return true
+	}
+	mayBeInGroup := owner.GID == o.GID || owner.GID != 0
+	return mayBeInGroup && info.Mode()&groupWrite != 0
 }
 
 // checkLinks returns an error if a link of the user leads an absolute path to a folder that the user can't write. Root
@@ -32,7 +40,19 @@ func (o *Owner) checkLinks(target string) error {
 	if o == nil || o.UID == 0 {
 		return nil
 	}
-	dir, own, rest := "/", "", strings.Split(target, "/")
+	dir, usersLink := o.resolve(target)
+	if usersLink != "" && !o.mayWrite(dir) {
+		return fmt.Errorf("%s is a link of the task's user into %s, which that user can't write: "+
+			"if you mean that folder, name it without the link", usersLink, dir)
+	}
+	return nil
+}
+
+// resolve follows an absolute path as the kernel would. It returns the last existing folder on the way, and the first
+// link that belongs to the user, or "" if none does.
+func (o *Owner) resolve(target string) (dir, usersLink string) {
+	dir = "/"
+	rest := strings.Split(target, "/")
 	for links := 0; len(rest) > 0 && links <= maxLinks; {
 		next := path.Join(dir, rest[0]) // dir has no links, so ".." is its parent
 		rest = rest[1:]
@@ -45,17 +65,14 @@ func (o *Owner) checkLinks(target string) error {
 		if err != nil || info == nil { // a file, or nothing yet
 			break
 		}
-		if links++; own == "" && ownerOf(info).UID == o.UID {
-			own = next
+		links++
+		if usersLink == "" && ownerOf(info).UID == o.UID {
+			usersLink = next
 		}
 		if path.IsAbs(to) {
 			dir = "/"
 		}
 		rest = append(strings.Split(to, "/"), rest...)
 	}
-	if own != "" && !o.mayWrite(dir) {
-		return fmt.Errorf("%s is a link of the task's user into %s, which that user can't write: "+
-			"if you mean that folder, name it without the link", own, dir)
-	}
-	return nil
+	return dir, usersLink
 }

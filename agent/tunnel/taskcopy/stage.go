@@ -83,14 +83,16 @@ func (s *stage) enter(name string) (*stagedFolder, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		err = os.Mkdir(f.path, 0o700)
 	case err == nil:
-		if f.before = info; isReadOnly(info) { // an earlier copy may have left it so
+		f.before = info
+		if isReadOnly(info) { // an earlier copy may have left it so
 			_ = os.Chmod(f.path, info.Mode()|0o700) // if it isn't ours, writing into it will say so
 		}
 	}
 	if err != nil {
 		return nil, plain(f.path, err)
 	}
-	s.folders, s.entered[name] = append(s.folders, f), f
+	s.folders = append(s.folders, f)
+	s.entered[name] = f
 	return f, nil
 }
 
@@ -153,7 +155,8 @@ func (s *stage) write(path string, h *tar.Header, owner *Owner, content io.Reade
 // couldn't have replaced itself.
 func (s *stage) ownerFor(h *tar.Header, old fs.FileInfo) *Owner {
 	o := s.owners.Of(h)
-	if o != nil && !s.owners.Keep && old != nil && !o.mayWrite(Join(s.dir, path.Dir(h.Name))) {
+	goesToTasksUser := o != nil && !s.owners.Keep
+	if goesToTasksUser && old != nil && !o.mayWrite(Join(s.dir, path.Dir(h.Name))) {
 		return ownerOf(old)
 	}
 	return o
@@ -197,6 +200,7 @@ func (s *stage) end(failed error) error {
 		}
 		os.Remove(f.temporary) // it also remains if it was a hard link to the file that it replaces
 	}
+	// Children come first: a folder must be empty to be removed, and its final mode may forbid entering it.
 	for _, f := range slices.Backward(s.folders) {
 		if failed == nil {
 			failed = plain(f.path, s.finish(f))

@@ -49,7 +49,7 @@ func Receive(r io.Reader, name, to string, owners Owners) error {
 	var s *stage
 	var as string
 	err = each(r, func(h *tar.Header, content io.Reader) (err error) {
-		if s == nil {
+		if s == nil { // only the first entry tells whether a file or a folder is copied, and so where it goes
 			var dir string
 			if dir, as, err = target.Place(name, name == "." || h.Typeflag == tar.TypeDir); err != nil {
 				return err
@@ -75,7 +75,8 @@ func Receive(r io.Reader, name, to string, owners Owners) error {
 // needFolder returns an error unless dir is a folder.
 func needFolder(dir string) error {
 	info, err := os.Stat(dir)
-	if errors.Is(err, os.ErrNotExist) || err == nil && !info.IsDir() {
+	isFile := err == nil && !info.IsDir()
+	if isFile || errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("there is no folder %s: create it first", dir)
 	}
 	return plain(dir, err)
