@@ -38,8 +38,9 @@ func copyLog(to *logfile.Writer, stream string, in io.Reader) {
 			out = append(out, piece...)
 			out = append(out, '\n')
 		}
-		// Lines that have arrived together are written together, which saves system calls.
-		if len(out) > 0 && (r.Buffered() == 0 || len(out) > maxPiece) {
+		// Lines that have arrived together are written together, which saves system calls. They don't wait for an
+		// unfinished line, such as a prompt, whose end may never come.
+		if len(out) > 0 && (!hasBufferedLine(r) || len(out) > maxPiece) {
 			_, _ = to.Write(out)
 			out = out[:0]
 		}
@@ -47,6 +48,12 @@ func copyLog(to *logfile.Writer, stream string, in io.Reader) {
 			return
 		}
 	}
+}
+
+// hasBufferedLine reports whether a whole line can be read without waiting.
+func hasBufferedLine(r *bufio.Reader) bool {
+	buffered, _ := r.Peek(r.Buffered())
+	return bytes.IndexByte(buffered, '\n') >= 0
 }
 
 // parser turns the entries of a log into lines.
