@@ -2,7 +2,6 @@ package restic
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
-
-	"orch/internal/shellwords"
 )
 
 // BackupOptions describe a snapshot. All are optional.
@@ -68,6 +64,7 @@ func (r Repository) Backup(ctx context.Context, dir string, o BackupOptions) (Su
 			return s, err
 		}
 	}
+	// The folder is empty, so the snapshot gets a placeholder, which counts for neither progress nor size.
 	o.Progress = nil
 	s, err := r.BackupStream(ctx, emptyName, func(w io.Writer) error {
 		_, err := io.WriteString(w, emptyContent)
@@ -91,70 +88,20 @@ func (r Repository) backup(ctx context.Context, c call, o BackupOptions) (Summar
 			return Summary{}, err
 		}
 	}
-	out := &backupOutput{progress: o.Progress}
-	source, isBusy := c.args, c.isBusy
-	c.stdout = &lineWriter{line: out.add}
-	c.isBusy = func() bool { return out.advanced.Swap(false) || isBusy != nil && isBusy() }
-	var incomplete []string
-	try := func() error {
-		c.args = append(o.args(), source...)
-		skipped := skippedFiles{dir: c.dirName}
-		if o.Untrusted {
-			c.take = skipped.take
-		}
-		out.summary.ID = ""
-		said, err := r.write(ctx, c)
-		switch {
-		case errors.Is(err, errIncomplete) && skipped.onlyGone():
-			return nil
-		case errors.Is(err, errIncomplete) && isID(out.summary.ID):
-			incomplete = append(incomplete, out.summary.ID)
-		case err != nil && o.Untrusted && !skipped.anyElse && said.find("snapshot is empty") != "":
-			return errEmptied
-		}
-		return err
-	}
-
-	s := &out.summary
-	err := try()
-	switch {
-	case errors.Is(err, ErrNoRepository):
-		if err := r.create(ctx); err != nil {
-			return Summary{}, err
-		}
-		s.ParentMissing, o.Parent = o.Parent != "", ""
-		err = try()
-	case errors.Is(err, ErrNoSnapshot) && o.Parent != "" && c.stdin == nil:
-		s.ParentMissing, o.Parent = true, ""
-		err = try()
-	case errors.Is(err, ErrDamaged) && o.Parent != "" && c.stdin == nil &&
-		strings.Contains(err.Error(), "load snapshot "+o.Parent[:8]): // restic 0.14 does without it by itself
-		o.Parent = ""
-		err = try()
-	}
-	if len(incomplete) > 0 && c.stdin == nil {
-		// restic also says so if it has saved again what the parent has lost. Against the new snapshot, it only reads
-		// what is really missing.
-		o.Parent = s.ID
-		err = try()
-	}
-	if len(incomplete) > 0 {
-		// They have no rows, so nothing else would remove them, and `restic restore latest` would choose one unless a
-		// complete one has followed.
-		if _, left := r.write(ctx, call{args: append([]string{"forget"}, incomplete...)}); left != nil && err != nil {
-			err = fmt.Errorf("%w; the incomplete snapshots %.8s were not removed: %v", err, incomplete, left)
-		}
-	}
-	switch {
-	case err != nil:
+	b := &backupAttempts{repo: r, call: c, options: o, out: backupOutput{progress: o.Progress}}
+	if err := b.run(ctx); err != nil {
 		return Summary{}, err
-	case !isID(s.ID):
+	}
+	s := b.out.summary
+	if !isID(s.ID) {
 		return Summary{}, errors.New("restic has exited without the id of a snapshot")
 	}
-	if s.ID, err = r.fullID(ctx, s.ID); err != nil {
+	id, err := r.fullID(ctx, s.ID)
+	if err != nil {
 		return Summary{}, err
 	}
-	return *s, nil
+	s.ID = id
+	return s, nil
 }
 
 func (o BackupOptions) args() []string {
@@ -180,48 +127,6 @@ func (o BackupOptions) args() []string {
 	return args
 }
 
-// create creates a repository after a call has failed with ErrNoRepository.
-func (r Repository) create(ctx context.Context) error {
-	if err := r.checkProbe(ctx); err != nil {
-		return err
-	}
-	if strings.HasPrefix(r.URL, "/") {
-		// A creation that was interrupted may have left a key, which restic would try instead of the new one.
-		if _, err := os.Lstat(filepath.Join(r.URL, "config")); errors.Is(err, os.ErrNotExist) {
-			os.RemoveAll(filepath.Join(r.URL, "keys"))
-		}
-	}
-	if _, err := r.run(ctx, call{args: []string{"init"}}); err != nil {
-		return fmt.Errorf("cannot create the repository: %w", err)
-	}
-	return nil
-}
-
-// checkProbe refuses a folder, here or on an SFTP server, that lacks the repository of its target's test. It may be the
-// mount point of a disk that is away.
-func (r Repository) checkProbe(ctx context.Context) error {
-	m := layout.FindStringSubmatch(r.URL)
-	if m == nil || m[2] == ProbePath || strings.HasPrefix(r.URL, "s3:") {
-		return nil
-	}
-	probe, isThere := r, false
-	probe.HasBackups = false
-	if probe.URL = m[1] + "/" + ProbePath; strings.HasPrefix(r.URL, "/") {
-		_, err := os.Stat(probe.URL)
-		isThere = err == nil
-	} else if _, err := probe.Snapshots(ctx); err == nil || errors.Is(err, ErrWrongPassword) || // it has its own
-		errors.Is(err, ErrKeyless) {
-		isThere = true
-	} else if !errors.Is(err, ErrNoRepository) {
-		return err
-	}
-	if !isThere {
-		return fmt.Errorf("%s is not the folder that was added as a target: mount its disk; or if the backups are "+
-			"lost, start over with `orch backup target add NAME %s --replace`", m[1], shellwords.Quote(m[1]))
-	}
-	return nil
-}
-
 // fullID completes the short id that restic 0.14 prints. The cache has a file of that name, which saves a call.
 func (r Repository) fullID(ctx context.Context, id string) (string, error) {
 	if len(id) == idLength {
@@ -242,42 +147,4 @@ func (r Repository) fullID(ctx context.Context, id string) (string, error) {
 		return "", fmt.Errorf("restic has saved snapshot %s, but the repository lists %d with that id", id, len(found))
 	}
 	return found[0], nil
-}
-
-// backupOutput reads the output of `restic backup --json`.
-type backupOutput struct {
-	progress func(Progress)
-	advanced atomic.Bool
-	counted  uint64
-	summary  Summary
-}
-
-func (o *backupOutput) add(line []byte) {
-	var m struct {
-		Type       string `json:"message_type"`
-		TotalFiles uint64 `json:"total_files"`
-		FilesDone  uint64 `json:"files_done"`
-		TotalBytes uint64 `json:"total_bytes"`
-		BytesDone  uint64 `json:"bytes_done"`
-		ID         string `json:"snapshot_id"`
-		Size       uint64 `json:"total_bytes_processed"`
-		Files      uint64 `json:"total_files_processed"`
-		Added      uint64 `json:"data_added"`
-	}
-	if json.Unmarshal(line, &m) != nil {
-		return
-	}
-	switch m.Type {
-	case "status":
-		if counted := m.TotalFiles + m.FilesDone + m.BytesDone; counted != o.counted {
-			o.counted = counted
-			o.advanced.Store(true)
-		}
-		if o.progress != nil {
-			o.progress(Progress{Done: m.BytesDone, Size: m.TotalBytes})
-		}
-	case "summary":
-		o.summary.ID, o.summary.Size, o.summary.Files = m.ID, m.Size, m.Files
-		o.summary.Added += m.Added // over all tries
-	}
 }

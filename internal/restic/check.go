@@ -30,13 +30,14 @@ var (
 		`(invalid data returned|too short|ciphertext verification failed)`)
 )
 
-// take is a call.take.
+// take notes what a line of restic's standard error says. It returns true to keep the line out of the call's messages.
 func (f *findings) take(raw []byte) bool {
 	line := string(raw)
 	short := fmt.Sprintf("%.200s", strings.ToValidUTF8(line, "?"))
 	pack, snapshot := corruptPack.FindStringSubmatch(line), corruptSnapshot.FindStringSubmatch(line)
-	switch ids, isOffer := strings.CutPrefix(line, "restic repair packs "); {
-	case gapWords.MatchString(line): // it has the name of a file, which must not pass for a cause
+	ids, isOffer := strings.CutPrefix(line, "restic repair packs ")
+	switch {
+	case gapWords.MatchString(line): // It is withheld, because the name of a user's file in it might match a cause.
 		f.gap = cmp.Or(f.gap, "a backup needs data that the index lacks")
 		return true
 	case isOffer:
@@ -44,9 +45,11 @@ func (f *findings) take(raw []byte) bool {
 	case wrongIndexWords.MatchString(line):
 		f.wrongIndex = cmp.Or(f.wrongIndex, short)
 	case pack != nil:
-		f.unreadable, f.corrupt = cmp.Or(f.unreadable, short), append(f.corrupt, "data/"+pack[1][:2]+"/"+pack[1])
+		f.unreadable = cmp.Or(f.unreadable, short)
+		f.corrupt = append(f.corrupt, "data/"+pack[1][:2]+"/"+pack[1])
 	case snapshot != nil:
-		f.unreadable, f.corrupt = cmp.Or(f.unreadable, short), append(f.corrupt, "snapshots/"+snapshot[1])
+		f.unreadable = cmp.Or(f.unreadable, short)
+		f.corrupt = append(f.corrupt, "snapshots/"+snapshot[1])
 	case unreadableWords.MatchString(line) && !strings.Contains(line, "<index/"):
 		f.unreadable = cmp.Or(f.unreadable, short)
 	}
@@ -60,29 +63,40 @@ func (r Repository) check(ctx context.Context, part, parts uint32) (f findings, 
 	if parts > 0 {
 		c.args = append(c.args, fmt.Sprintf("--read-data-subset=%d/%d", part, parts))
 	}
-	if _, f.failure = r.run(ctx, c); f.failure == nil {
-		return findings{}, nil // a retry has succeeded, if it has said anything
+	_, f.failure = r.run(ctx, c)
+	if f.failure == nil {
+		return findings{}, nil // Any complaint was about a request that has succeeded on a retry.
 	}
-	failed, ok := errors.AsType[*failure](f.failure)
-	if !ok || failed.kind != nil && failed.kind != ErrDamaged {
+	if !mayBeDamage(f.failure) {
 		return f, f.failure
 	}
 	if f.unreadable != "" && len(f.corrupt) == 0 { // it doesn't name a snapshot that was written with another key
 		r.run(ctx, call{args: []string{"--no-lock", "snapshots"}, take: f.take})
 	}
 	if slices.ContainsFunc(f.corrupt, func(path string) bool { return strings.HasPrefix(path, "snapshots/") }) {
-		var ids []string
-		ids, err = r.IDs(ctx)
-		for _, id := range ids {
-			isIt := func(start string) bool { return strings.HasPrefix("snapshots/"+id, start) }
-			if i := slices.IndexFunc(f.corrupt, isIt); i >= 0 {
-				f.corrupt[i] = "snapshots/" + id
-			}
-		}
+		err = r.completeSnapshotPaths(ctx, f.corrupt)
 	}
 	slices.Sort(f.corrupt)
 	f.corrupt = slices.Compact(f.corrupt)
 	return f, err
+}
+
+// mayBeDamage reports whether restic has failed without naming another cause, such as the network.
+func mayBeDamage(err error) bool {
+	failed, ok := errors.AsType[*failure](err)
+	return ok && (failed.kind == nil || failed.kind == ErrDamaged)
+}
+
+// completeSnapshotPaths replaces the short ids in the paths of snapshots, so that an operator can delete those files.
+func (r Repository) completeSnapshotPaths(ctx context.Context, paths []string) error {
+	ids, err := r.IDs(ctx)
+	for _, id := range ids {
+		full := "snapshots/" + id
+		if i := slices.IndexFunc(paths, func(short string) bool { return strings.HasPrefix(full, short) }); i >= 0 {
+			paths[i] = full
+		}
+	}
+	return err
 }
 
 // Broken returns those of some snapshots that need data which the index lacks. Those that are gone don't count.
@@ -93,6 +107,7 @@ func (r Repository) Broken(ctx context.Context, ids []string) ([]string, error) 
 	case len(ids) == 1:
 		return ids, nil
 	}
+	// restic doesn't say which of them is broken, so they are bisected.
 	first, err := r.Broken(ctx, ids[:len(ids)/2])
 	if err != nil {
 		return nil, err
@@ -106,9 +121,9 @@ func (r Repository) areWhole(ctx context.Context, ids []string) (bool, error) {
 	if err := checkIDs(ids); err != nil || len(ids) == 0 {
 		return true, err
 	}
-	_, said, err := r.output(ctx, append([]string{"stats", "--mode=raw-data"}, ids...)...)
-	if err == nil && said.hasSkipped {
-		err = said.explain(0, errors.New("it could not load all snapshots"))
+	_, msgs, err := r.output(ctx, append([]string{"stats", "--mode=raw-data"}, ids...)...)
+	if err == nil && msgs.hasSkipped {
+		err = msgs.explain(0, errors.New("it could not load all snapshots"))
 	}
 	if errors.Is(err, ErrDamaged) {
 		return false, nil

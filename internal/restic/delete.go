@@ -24,19 +24,20 @@ func (r Repository) Delete(ctx context.Context, ids []string, isDisposable func(
 	}
 	all, err := r.Snapshots(ctx)
 	if errors.Is(err, ErrNoRepository) {
-		return nil, r.checkProbe(ctx)
+		return nil, r.checkProbe(ctx) // It may only seem to be gone because its disk isn't mounted.
 	} else if err != nil {
 		return nil, err
 	}
 	var others []string
-	stays := false
+	mustStay := false // Another snapshot isn't disposable.
 	for _, s := range all {
 		if !slices.Contains(ids, s.ID) {
-			others, stays = append(others, s.ID), stays || !isDisposable(s)
+			others = append(others, s.ID)
+			mustStay = mustStay || !isDisposable(s)
 		}
 	}
 	switch {
-	case stays:
+	case mustStay:
 		return others, r.Forget(ctx, ids)
 	case len(all) == 0: // an unfinished backup may have left data, or may still hold its lock
 		_, err = r.write(ctx, call{args: []string{"prune"}})
@@ -133,12 +134,16 @@ func (r Repository) sftp(ctx context.Context, l Location, script string) (string
 	if err != nil {
 		return "", err
 	}
-	var out, said strings.Builder
+	var out, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "sftp", append(options, "-b", "-", "--", "["+l.Host+"]")...)
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = hostEnv(), processAttributes(), time.Second
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(script), &out, &said
+	cmd.Env = hostEnv()
+	cmd.SysProcAttr = processAttributes()
+	cmd.WaitDelay = time.Second
+	cmd.Stdin = strings.NewReader(script)
+	cmd.Stdout = &out
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("sftp: %w: %s", err, strings.Join(strings.Fields(said.String()), " "))
+		return "", fmt.Errorf("sftp: %w: %s", err, strings.Join(strings.Fields(stderr.String()), " "))
 	}
 	return out.String(), nil
 }

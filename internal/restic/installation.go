@@ -15,7 +15,7 @@ type Installation struct {
 
 	mu      sync.Mutex // held during Update
 	file    os.FileInfo
-	retryAt time.Time // zero: the file has answered
+	retryAt time.Time // when a restic that has failed is run again; zero: it has told its version
 }
 
 // Version returns the result of the last Update, or "" if the host has no restic that works.
@@ -37,9 +37,8 @@ func (i *Installation) Update(ctx context.Context) {
 		i.version.Store(nil)
 		return
 	}
-	isSame := i.file != nil && os.SameFile(file, i.file) && file.Size() == i.file.Size() &&
-		file.ModTime().Equal(i.file.ModTime())
-	if isSame && (i.retryAt.IsZero() || time.Now().Before(i.retryAt)) {
+	isRetryDue := !i.retryAt.IsZero() && !time.Now().Before(i.retryAt)
+	if i.file != nil && isUnchanged(i.file, file) && !isRetryDue {
 		return
 	}
 	version, err := Version(ctx)
@@ -51,4 +50,8 @@ func (i *Installation) Update(ctx context.Context) {
 		i.retryAt = time.Now().Add(10 * time.Minute)
 	}
 	i.version.Store(&version)
+}
+
+func isUnchanged(before, now os.FileInfo) bool {
+	return os.SameFile(before, now) && before.Size() == now.Size() && before.ModTime().Equal(now.ModTime())
 }

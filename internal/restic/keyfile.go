@@ -1,7 +1,6 @@
 package restic
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -58,7 +57,8 @@ func (f KeyFile) Text() []byte {
 		}
 	}
 	block := func(name, value string) {
-		if value = strings.TrimSpace(string(textfile.LF([]byte(value)))); value != "" {
+		value = strings.TrimSpace(string(textfile.LF([]byte(value))))
+		if value != "" {
 			text = fmt.Appendf(text, "%s:\n  %s\n", name, strings.ReplaceAll(value, "\n", "\n  "))
 		}
 	}
@@ -81,6 +81,7 @@ func (f KeyFile) CheckPath(path string) error {
 	old, err := ReadKeyFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
+		return nil
 	case err != nil:
 		return fmt.Errorf("%s exists, and is not overwritten: %w", path, err)
 	case old.Key != f.Key:
@@ -114,76 +115,6 @@ func ReadKeyFile(path string) (KeyFile, error) {
 	f, err := ParseKeyFile(b)
 	if err != nil {
 		return KeyFile{}, fmt.Errorf("cannot read the recovery key in %s: %w", path, err)
-	}
-	return f, nil
-}
-
-// ParseKeyFile is like ReadKeyFile for the file's content. Only the key is required. Errors never quote the file.
-func ParseKeyFile(b []byte) (KeyFile, error) {
-	b, err := textfile.Decode(b)
-	if err != nil {
-		return KeyFile{}, err
-	}
-	if bytes.HasPrefix(b, []byte(`{\rtf`)) {
-		return KeyFile{}, errors.New("it is rich text (RTF): save it as plain text")
-	}
-	var f KeyFile
-	var ca, sshKey string
-	var block *string // that the next lines belong to
-	blocks := map[string]*string{"ca": &ca, "ssh-key": &sshKey, "host-keys": &f.Access.HostKeys}
-	fields := map[string]*string{
-		"cluster": &f.Cluster, "cluster-id": &f.ClusterID, "target": &f.Target, "url": &f.URL, "key": &f.Key,
-	}
-	for i, raw := range strings.Split(string(b), "\n") {
-		line := strings.TrimSpace(raw)
-		name, value, _ := strings.Cut(line, ":")
-		if block == nil || !strings.HasPrefix(raw, " ") { // text around a certificate may have "URL:" or "CA:"
-			name = strings.ToLower(strings.TrimSpace(name))
-		}
-		value = strings.TrimSpace(value)
-		variable := strings.ToUpper(name)
-		if name != "url" && variable != SecretAccessKey { // these may contain anything
-			value = trailingComment.ReplaceAllString(value, "")
-		}
-		switch {
-		case line == "" || line[0] == '#' || line == "---" || line == "..." || strings.HasPrefix(line, "```"):
-		case blocks[name] != nil && value == "":
-			block = blocks[name]
-		case fields[name] != nil && *fields[name] != "":
-			return KeyFile{}, fmt.Errorf("line %d: %q appears twice", i+1, name)
-		case fields[name] != nil:
-			*fields[name], block = value, nil
-		case variable == AccessKeyID || variable == SecretAccessKey || variable == Region:
-			if f.Access.Env == nil {
-				f.Access.Env = map[string]string{}
-			}
-			f.Access.Env[variable], block = value, nil
-		case block != nil && typesetBoundary.MatchString(line):
-			return KeyFile{}, fmt.Errorf("line %d: an editor has replaced hyphens with dashes: the line must start "+
-				"and end with 5 hyphens", i+1)
-		case block != nil:
-			*block += strings.ReplaceAll(line, "\u00a0", " ") + "\n"
-		case f.Key == "" && strings.HasPrefix(normalizeKey(line), keyPrefix+"-"):
-			f.Key = line
-		default:
-			return KeyFile{}, fmt.Errorf("line %d doesn't belong in a file from `orch backup target add`", i+1)
-		}
-	}
-	switch {
-	case f.Key == "" && bytes.Contains(b, []byte(" key: "+keyPrefix)):
-		return KeyFile{}, errors.New(`it has lost its line breaks: put "key:" and each other field on its own line`)
-	case f.Key == "":
-		return KeyFile{}, errors.New(`it has no line that starts with "key:"`)
-	}
-	if ca != "" {
-		f.Access.CA = []byte(ca)
-	}
-	if sshKey != "" {
-		f.Access.SSHKey = []byte(sshKey)
-	}
-	f.Key = normalizeKey(f.Key)
-	if err := CheckKey(f.Key); err != nil {
-		return KeyFile{}, err
 	}
 	return f, nil
 }

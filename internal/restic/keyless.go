@@ -11,14 +11,14 @@ import (
 // run runs restic, and returns its messages. If restic has failed, the error is a *failure. If it couldn't open the
 // repository, the files there decide why, so ErrNoRepository means that one may be created.
 func (r Repository) run(ctx context.Context, c call) (*messages, error) {
-	said, err := r.runOnce(ctx, c)
+	msgs, err := r.runOnce(ctx, c)
 	isMissing := errors.Is(err, ErrNoRepository)
 	if !isMissing && !errors.Is(err, ErrWrongPassword) && !errors.Is(err, errWrongKey) {
-		return said, err
+		return msgs, err
 	}
-	found, unlisted := r.listContents(ctx)
-	if unlisted != nil {
-		return said, fmt.Errorf("cannot open %s, nor list its files: %w", r.URL, unlisted)
+	found, listErr := r.listContents(ctx)
+	if listErr != nil {
+		return msgs, fmt.Errorf("cannot open %s, nor list its files: %w", r.URL, listErr)
 	}
 	// All keys have the same password, and restic only tries the first. It may be from an older orch that has created
 	// the repository again.
@@ -28,18 +28,18 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 			break
 		}
 		c.args = append([]string{"--key-hint=" + key}, args...)
-		said, err = r.runOnce(ctx, c)
+		msgs, err = r.runOnce(ctx, c)
 	}
 	hasLostKey := len(found.keys) == 0 || errors.Is(err, errWrongKey)
 	switch {
 	case found.hasData && isMissing: // the config is gone, and a new one would make the data unreadable
-		return said, r.keyless()
+		return msgs, r.keyless()
 	case found.hasData && hasLostKey: // restic blames the password, but no other one would help
-		return said, r.keyless()
+		return msgs, r.keyless()
 	case isMissing && r.HasBackups: // the cluster knows of backups here, so a new repository would hide their loss
-		return said, cmp.Or(r.checkProbe(ctx), r.keyless())
+		return msgs, cmp.Or(r.checkProbe(ctx), r.keyless())
 	}
-	return said, err
+	return msgs, err
 }
 
 // keyless returns ErrKeyless with the ways out.

@@ -44,7 +44,8 @@ type Location struct {
 
 var (
 	sshName = regexp.MustCompile(`^[A-Za-z0-9_:][A-Za-z0-9_.:@-]*$`)
-	layout  = regexp.MustCompile(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
+	// layout splits the URL of a repository into the target's URL and the path below it.
+	layout = regexp.MustCompile(`^(.*)/(volumes/[^/]+/[^/]+|cluster|probe)$`)
 )
 
 // ParseURL checks the URL of a target or a repository. Its errors don't repeat the URL, which may have a password.
@@ -54,7 +55,9 @@ func ParseURL(text string) (Location, error) {
 	case strings.ContainsFunc(text, unicode.IsControl), strings.TrimSpace(text) != text:
 		return l, errors.New("the URL has a control character, or starts or ends with a space")
 	case strings.HasPrefix(text, "/"):
-		if l.Kind, l.URL = Folder, path.Clean(text); l.URL == "/" {
+		l.Kind = Folder
+		l.URL = path.Clean(text)
+		if l.URL == "/" {
 			return l, errors.New("the root folder can't be a backup target: name a folder, such as /mnt/backups")
 		}
 		return l, nil
@@ -83,7 +86,10 @@ func (l *Location) parseS3() error {
 		return errors.New("an S3 target is s3:HOST/BUCKET[/PATH], such as s3:s3.amazonaws.com/my-backups, " +
 			"or s3:http://HOST:PORT/BUCKET[/PATH]")
 	}
-	l.Host, l.Port, l.origin, l.path = u.Hostname(), u.Port(), u.Scheme+"://"+u.Host, u.Path
+	l.Host = u.Hostname()
+	l.Port = u.Port()
+	l.origin = u.Scheme + "://" + u.Host
+	l.path = u.Path
 	if l.URL != "s3:"+rest { // without a scheme, restic decodes nothing
 		l.path = strings.TrimPrefix(rest, l.origin)
 	}
@@ -101,7 +107,10 @@ func (l *Location) parseSFTP() error {
 		if _, has := u.User.Password(); has {
 			return errors.New("the URL must not have a password: SFTP targets use a key, see --ssh-key")
 		}
-		l.User, l.Host, l.Port, dir = u.User.Username(), u.Hostname(), u.Port(), strings.TrimPrefix(u.Path, "/")
+		l.User = u.User.Username()
+		l.Host = u.Hostname()
+		l.Port = u.Port()
+		dir = strings.TrimPrefix(u.Path, "/")
 	} else {
 		var login string
 		login, dir, _ = strings.Cut(strings.TrimPrefix(l.URL, "sftp:"), ":")

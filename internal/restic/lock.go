@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -27,27 +25,27 @@ type lock struct {
 
 // write runs a call that changes the repository. If that is locked, it removes stale locks, and waits for others.
 func (r Repository) write(ctx context.Context, c call) (*messages, error) {
-	said, err := r.run(ctx, c)
+	msgs, err := r.run(ctx, c)
 	if !errors.Is(err, ErrLocked) {
-		return said, err
+		return msgs, err
 	}
 	const tries = 4
 	pause := cmp.Or(r.LockTimeout, lockTimeout) / (tries - 1)
 	for try := 1; ; try++ {
 		if err := r.removeStaleLocks(ctx); err != nil {
-			return said, fmt.Errorf("cannot remove stale locks: %w", err)
+			return msgs, fmt.Errorf("cannot remove stale locks: %w", err)
 		}
-		if said, err = r.run(ctx, c); !errors.Is(err, ErrLocked) {
-			return said, err
+		if msgs, err = r.run(ctx, c); !errors.Is(err, ErrLocked) {
+			return msgs, err
 		}
 		if try == tries {
-			return said, fmt.Errorf("%w; if that process is gone, its lock is removed once it is %d minutes old",
+			return msgs, fmt.Errorf("%w; if that process is gone, its lock is removed once it is %d minutes old",
 				err, int(staleAfter.Minutes()))
 		}
 		r.reportRetry(err.Error())
 		select {
 		case <-ctx.Done():
-			return said, fmt.Errorf("%w: %w", context.Cause(ctx), err)
+			return msgs, fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		case <-time.After(pause):
 		}
 	}
@@ -61,7 +59,7 @@ func (r Repository) removeStaleLocks(ctx context.Context) error {
 	}
 	host, _ := os.Hostname()
 	anyStale := false
-	for _, id := range slices.DeleteFunc(strings.Fields(string(ids)), func(id string) bool { return !isID(id) }) {
+	for _, id := range parseIDs(ids) {
 		var l lock
 		if out, _, err := r.output(ctx, "cat", "lock", id); err != nil || json.Unmarshal(out, &l) != nil {
 			continue // it was released meanwhile, or restic ignores it, too
@@ -70,6 +68,7 @@ func (r Repository) removeStaleLocks(ctx context.Context) error {
 		case time.Since(l.Time) > staleAfter:
 			anyStale = true
 		case l.Hostname != host, isRestic(l.PID):
+			continue // Its holder may be alive.
 		case l.PID > 0 && syscall.Kill(l.PID, 0) == syscall.ESRCH:
 			anyStale = true
 		default:
@@ -87,17 +86,27 @@ func (r Repository) removeStaleLocks(ctx context.Context) error {
 // locked by a dead host must not prevent a restore. restic checks all that it reads, so without a lock, the worst
 // outcome is an error.
 func (r Repository) read(ctx context.Context, c call) (*messages, error) {
-	said, err := r.run(ctx, c)
+	msgs, err := r.run(ctx, c)
+	if err == nil || msgs.hasDelivered(c) {
+		return msgs, err
+	}
 	isLocked := errors.Is(err, ErrLocked)
-	cannotLock := err != nil && ctx.Err() == nil && !errors.Is(err, ErrStalled) && !errors.Is(err, errDown) &&
-		said.find("Save(<lock/")+said.find("unable to create lock") != ""
-	if !isLocked && !cannotLock || said.hasPrinted && c.stdout != nil {
-		return said, err
+	isLockRefused := ctx.Err() == nil && hasRefusedLock(msgs, err)
+	if !isLocked && !isLockRefused {
+		return msgs, err
 	}
 	c.args = append([]string{"--no-lock"}, c.args...)
-	said, again := r.run(ctx, c)
+	msgs, again := r.run(ctx, c)
 	if isLocked && errors.Is(again, ErrDamaged) { // the holder of the lock may have moved the data
-		return said, fmt.Errorf("%w, and can't be read meanwhile", err)
+		return msgs, fmt.Errorf("%w, and can't be read meanwhile", err)
 	}
-	return said, again
+	return msgs, again
+}
+
+// hasRefusedLock reports whether a call has failed because a target that responds didn't store its lock.
+func hasRefusedLock(msgs *messages, err error) bool {
+	if errors.Is(err, ErrStalled) || errors.Is(err, errDown) {
+		return false
+	}
+	return msgs.has("Save(<lock/") || msgs.has("unable to create lock")
 }

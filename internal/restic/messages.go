@@ -84,7 +84,10 @@ var (
 
 // isSkip reports whether a message says that restic has ignored a snapshot that may exist. It exits with 0 then.
 func isSkip(line string) bool {
-	return strings.Contains(line, "could not load snapshots") || skipped.MatchString(line) && !gone.MatchString(line)
+	if strings.Contains(line, "could not load snapshots") { // The whole list has failed.
+		return true
+	}
+	return skipped.MatchString(line) && !gone.MatchString(line)
 }
 
 // noise matches lines that add nothing: stack traces, and advice that isn't orch's.
@@ -128,7 +131,7 @@ type messages struct {
 }
 
 func (m *messages) add(raw []byte) {
-	const kept, longest = 40, 400
+	const maxLines, maxLength = 40, 400
 	line := plain(raw)
 	for _, secret := range m.secrets {
 		if len(secret) >= 8 { // shorter ones would match ordinary words
@@ -143,11 +146,11 @@ func (m *messages) add(raw []byte) {
 	if m.isLocal && strings.HasPrefix(line, "Load(<") { // elsewhere, a broken connection looks the same
 		line = strings.Replace(line, "unexpected EOF", "the file is too short", 1)
 	}
-	if len(line) > longest {
-		line = line[:longest/2] + "..." + line[len(line)-longest/2:]
+	if len(line) > maxLength {
+		line = line[:maxLength/2] + "..." + line[len(line)-maxLength/2:]
 	}
-	if len(m.lines) == kept {
-		m.lines = slices.Delete(m.lines, kept/2, kept/2+1)
+	if len(m.lines) == maxLines {
+		m.lines = slices.Delete(m.lines, maxLines/2, maxLines/2+1)
 	}
 	m.lines = append(m.lines, strings.ToValidUTF8(line, "?"))
 
@@ -162,22 +165,33 @@ const maxHopelessTries, maxThrottledTries = 3, 6
 
 // retry reports a request that restic would retry for minutes, and ends the call if that is in vain.
 func (m *messages) retry(request, line string) {
-	cause, limit := causeOf(line), 0
+	cause := causeOf(line)
+	if cause != nil {
+		m.retrying(cause.text)
+	} else {
+		m.retrying("a request has failed" + quote(line))
+	}
+	limit, isLimited := maxTries(request, cause)
+	if !isLimited {
+		return
+	}
+	m.retries[request]++
+	if m.retries[request] == limit {
+		m.giveUp()
+	}
+}
+
+// maxTries returns how often a request may fail for a cause, which is nil if it is unknown.
+func maxTries(request string, cause *failure) (limit int, isLimited bool) {
 	switch {
 	case strings.HasPrefix(request, "Stat(<config/"): // the first request, which restic 0.14 tries once
-		limit = 1
-	case cause == nil || cause.kind == errDown:
+		return 1, true
+	case cause == nil || cause.kind == errDown: // It may pass, so restic decides when to give up.
+		return 0, false
 	case cause.kind == errThrottled:
-		limit = maxThrottledTries
-	default:
-		limit = maxHopelessTries
+		return maxThrottledTries, true
 	}
-	m.retrying(cmp.Or(cause, &failure{text: "a request has failed" + quote(line)}).text)
-	if limit > 0 {
-		if m.retries[request]++; m.retries[request] == limit {
-			m.giveUp()
-		}
-	}
+	return maxHopelessTries, true
 }
 
 // causeOf returns the failure that some lines name, or nil.
@@ -213,7 +227,8 @@ func (m message) reason() string {
 // plain returns the text of a line, which may be JSON.
 func plain(line []byte) string {
 	var m message
-	if json.Unmarshal(line, &m); m.Type == "" {
+	_ = json.Unmarshal(line, &m) // A field of an unexpected type leaves the others usable.
+	if m.Type == "" {
 		return string(line)
 	}
 	if m.Item != "" {
@@ -222,15 +237,13 @@ func plain(line []byte) string {
 	return cmp.Or(m.Message, m.reason())
 }
 
-// find returns the last line that has a text, or "".
-func (m *messages) find(text string) string {
-	for _, line := range slices.Backward(m.lines) {
-		if strings.Contains(line, text) {
-			return line
-		}
-	}
-	return ""
+// has reports whether any line contains a text.
+func (m *messages) has(text string) bool {
+	return slices.ContainsFunc(m.lines, func(line string) bool { return strings.Contains(line, text) })
 }
+
+// hasDelivered reports whether the caller has got some of a call's output. Repeating the call would send that twice.
+func (m *messages) hasDelivered(c call) bool { return m.hasPrinted && c.stdout != nil }
 
 // quote returns restic's first and last words in parentheses, after a space.
 func (m *messages) quote() string {
@@ -249,9 +262,12 @@ func quote(lines ...string) string {
 	return " (restic: " + strings.Join(lines, "; ") + ")"
 }
 
+// exitIncomplete is the exit code of a backup that has saved a snapshot without some files.
+const exitIncomplete = 3
+
 // explain returns the error of a run that has failed. ended says how the process has ended.
 func (m *messages) explain(code int, ended error) error {
-	if code == 3 && m.find("source file could not be read") != "" {
+	if code == exitIncomplete && m.has("source file could not be read") {
 		return &failure{kind: errIncomplete, text: errIncomplete.Error() + quote(m.lines[0])}
 	}
 	return cmp.Or(causeOf(m.lines...), &failure{text: fmt.Sprintf("restic has failed: %v%s", ended, m.quote())})
@@ -259,6 +275,9 @@ func (m *messages) explain(code int, ended error) error {
 
 // IsUnreadable reports whether restic has failed to read a backup, and the node isn't known to be at fault.
 func IsUnreadable(err error) bool {
+	if errors.Is(err, ErrDamaged) {
+		return true
+	}
 	f, ok := errors.AsType[*failure](err)
-	return ok && f.kind != errDiskFull || errors.Is(err, ErrDamaged)
+	return ok && f.kind != errDiskFull
 }

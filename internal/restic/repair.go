@@ -33,17 +33,16 @@ type Damage struct {
 // removes no snapshot. Nobody may prune meanwhile.
 func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if c.Parts == 0 {
-		if _, news, err := r.checkStructure(ctx, c.Whole); err != nil || news == "" && r.loadsWithoutCache(ctx) {
+		_, newDamage, err := r.checkStructure(ctx, c.Whole)
+		if err != nil {
 			return d, err
+		}
+		if newDamage == "" && r.loadsWithoutCache(ctx) { // This is the usual case, and cheap thanks to the cache.
+			return d, nil
 		}
 	}
 	// The node's cache hides damage, and may itself be what is damaged.
-	var work string
-	if r.CacheDir == "" {
-		work, err = os.MkdirTemp("", "orch-restic-")
-	} else {
-		work, err = emptyCache(filepath.Join(r.CacheDir, "restores"))
-	}
+	work, err := r.temporaryCache()
 	if err != nil {
 		return d, err
 	}
@@ -57,7 +56,8 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	}
 	if f.failure != nil { // also for known gaps, as their packs may have been put back
 		_, err := r.write(ctx, call{args: []string{"rebuild-index"}})
-		if err != nil && (d.Found != "" || !errors.Is(err, ErrLocked)) {
+		canWait := d.Found == "" && errors.Is(err, ErrLocked) // Nothing new is lost, so a later check may do it.
+		if err != nil && !canWait {
 			return d, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
 		}
 	}
@@ -72,11 +72,24 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 	if c.Parts == 0 {
 		return d, nil
 	}
-	if f, err = r.checkData(ctx, c); err != nil {
+	return r.repairData(ctx, c, d)
+}
+
+func (r Repository) temporaryCache() (string, error) {
+	if r.CacheDir == "" {
+		return os.MkdirTemp("", "orch-restic-")
+	}
+	return emptyCache(filepath.Join(r.CacheDir, "restores"))
+}
+
+// repairData reads packs, salvages those that restic can, and adds its findings to d. r has a temporary cache.
+func (r Repository) repairData(ctx context.Context, c Check, d Damage) (Damage, error) {
+	f, err := r.checkData(ctx, c)
+	if err != nil {
 		return d, err
 	}
 	if len(f.salvageable) > 0 { // restic leaves copies of the packs in its folder
-		repair := call{args: append([]string{"repair", "packs"}, f.salvageable...), dir: work}
+		repair := call{args: append([]string{"repair", "packs"}, f.salvageable...), dir: r.CacheDir}
 		if _, err := r.write(ctx, repair); err != nil {
 			return d, fmt.Errorf("%w, and its files can't be repaired: %w", ErrDamaged, err)
 		}
@@ -91,19 +104,24 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 // No snapshot has the tag, so restic reads nothing else.
 func (r Repository) loadsWithoutCache(ctx context.Context) bool {
 	r.CacheDir = ""
-	_, said, err := r.output(ctx, "stats", "--tag=none")
-	return err == nil && !said.hasSkipped
+	_, msgs, err := r.output(ctx, "stats", "--tag=none")
+	return err == nil && !msgs.hasSkipped
 }
 
 // checkStructure also returns the first sign of damage that wasn't known, or "".
-func (r Repository) checkStructure(ctx context.Context, whole []string) (f findings, news string, err error) {
+func (r Repository) checkStructure(ctx context.Context, whole []string) (f findings, newDamage string, err error) {
 	f, err = r.check(ctx, 0, 0)
-	if news = cmp.Or(f.wrongIndex, f.unreadable); err != nil || f.failure == nil || news != "" {
-		return f, news, err
+	newDamage = cmp.Or(f.wrongIndex, f.unreadable)
+	if err != nil || newDamage != "" {
+		return f, newDamage, err
 	}
-	if f.gap == "" && !errors.Is(f.failure, ErrDamaged) {
+	if f.failure == nil {
+		return f, "", nil
+	}
+	if f.gap == "" && !errors.Is(f.failure, ErrDamaged) { // The check has failed without any sign of damage.
 		return f, "", f.failure
 	}
+	// The check fails for as long as any snapshot lacks data. That is only new if one of the whole ones does.
 	if ok, err := r.areWhole(ctx, whole); ok || err != nil {
 		return f, "", err
 	}
@@ -116,31 +134,36 @@ func (r Repository) checkData(ctx context.Context, c Check) (findings, error) {
 		// restic divides the packs by the first byte of their ids.
 		first, _ := strconv.ParseUint(fmt.Sprintf("%.2s", path.Base(c.Corrupt[0])), 16, 8)
 		f, err := r.check(ctx, uint32(first)+1, 256)
-		if err != nil || slices.Contains(f.corrupt, c.Corrupt[0]) && len(f.salvageable) == 0 {
+		staysCorrupt := slices.Contains(f.corrupt, c.Corrupt[0]) && len(f.salvageable) == 0
+		if err != nil || staysCorrupt {
 			f.corrupt = slices.Clone(c.Corrupt)
 			return f, err
 		}
 	}
 	f, err := r.check(ctx, c.Part, c.Parts)
-	if err == nil && len(f.corrupt) == 0 && (f.gap == "" || f.unreadable != "") {
-		err = f.failure // nothing explains it
+	if err != nil {
+		return f, err
 	}
-	return f, err
+	hasOnlyGaps := f.gap != "" && f.unreadable == ""
+	if len(f.corrupt) > 0 || hasOnlyGaps { // The findings explain why restic has failed.
+		return f, nil
+	}
+	return f, f.failure
 }
 
 // indexWords say that a file of the index is unreadable, or may be lost.
 var indexWords = regexp.MustCompile(`<index/|not found in (repository|index)|[uU]nknown blob|blob <\S+> not found`)
 
 // readWithNewIndex rebuilds the index from the packs, and repeats a read that has failed with the given messages.
-func (r Repository) readWithNewIndex(ctx context.Context, c call, said *messages) (*messages, error) {
+func (r Repository) readWithNewIndex(ctx context.Context, c call, msgs *messages) (*messages, error) {
 	switch _, err := r.write(ctx, call{args: []string{"rebuild-index"}}); {
 	case errors.Is(err, ErrReadOnly):
-		return said, fmt.Errorf("%w%s, and %w in a rehearsal; a real restore does that, and so does "+
-			"`orch backup run` for this data on the real cluster", ErrDamaged, said.quote(), ErrIndex)
+		return msgs, fmt.Errorf("%w%s, and %w in a rehearsal; a real restore does that, and so does "+
+			"`orch backup run` for this data on the real cluster", ErrDamaged, msgs.quote(), ErrIndex)
 	case err != nil:
-		return said, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
-	case said.hasPrinted && c.stdout != nil:
-		return said, fmt.Errorf("%w%s; its index is rebuilt now, so try once more", ErrDamaged, said.quote())
+		return msgs, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
+	case msgs.hasDelivered(c):
+		return msgs, fmt.Errorf("%w%s; its index is rebuilt now, so try once more", ErrDamaged, msgs.quote())
 	}
 	return r.read(ctx, c)
 }

@@ -29,6 +29,11 @@ func (r Repository) restore(ctx context.Context, id, dir string, progress func(P
 	if err := r.readSnapshot(ctx, id, c); err != nil {
 		return err
 	}
+	return removePlaceholder(dir)
+}
+
+// removePlaceholder deletes the file that stands for an empty folder, but not a user's file of the same name.
+func removePlaceholder(dir string) error {
 	marker := filepath.Join(dir, emptyName)
 	if info, err := os.Lstat(marker); err == nil && info.Mode().IsRegular() && info.Size() == int64(len(emptyContent)) {
 		if content, _ := os.ReadFile(marker); string(content) == emptyContent {
@@ -82,12 +87,12 @@ func (r Repository) readSnapshot(ctx context.Context, id string, c call) error {
 		}
 		defer os.RemoveAll(r.CacheDir)
 	}
-	said, err := r.read(ctx, c)
-	if r.RepairsIndex && errors.Is(err, ErrDamaged) && slices.ContainsFunc(said.lines, indexWords.MatchString) {
-		said, err = r.readWithNewIndex(ctx, c, said)
+	msgs, err := r.read(ctx, c)
+	if r.RepairsIndex && errors.Is(err, ErrDamaged) && slices.ContainsFunc(msgs.lines, indexWords.MatchString) {
+		msgs, err = r.readWithNewIndex(ctx, c, msgs)
 	}
-	if err == nil && said.find("ignoring error") != "" {
-		return said.explain(0, errors.New("it has skipped files"))
+	if err == nil && msgs.has("ignoring error") {
+		return msgs.explain(0, errors.New("it has skipped files"))
 	}
 	return err
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	interruptTimeout    = 10 * time.Second // how long restic has to release its lock before it is killed
-	leastTraffic        = 256 << 10        // bytes that count as progress; retries and keepalives move fewer
+	minTraffic          = 256 << 10        // bytes that count as progress; retries and keepalives move fewer
 	defaultStallTimeout = 5 * time.Minute
 	niceness            = 10
 )
@@ -47,7 +47,7 @@ type call struct {
 func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	running, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	said := &messages{
+	msgs := &messages{
 		secrets: []string{r.Password, r.Access.Env[SecretAccessKey]}, isLocal: strings.HasPrefix(r.URL, "/"),
 		giveUp: func() { stop(nil) }, retrying: r.reportRetry, retries: map[string]int{},
 	}
@@ -56,19 +56,20 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	defer files.remove()
 	cmd, err := r.command(running, &files, c.args)
 	if err != nil {
-		return said, err
+		return msgs, err
 	}
-	var printed, complained atomic.Uint64
+	var stdoutBytes, stderrBytes atomic.Uint64
 	stderr := &lineWriter{line: func(line []byte) {
 		if c.take == nil || !c.take(line) {
-			said.add(line)
+			msgs.add(line)
 		}
 	}}
-	cmd.Dir, cmd.Stderr = c.dir, counter{stderr, &complained}
+	cmd.Dir = c.dir
+	cmd.Stderr = counter{stderr, &stderrBytes}
 	if c.dirName != "" {
 		cmd.Env = append(cmd.Env, "PWD="+c.dirName)
 	}
-	cmd.Stdout = counter{cmp.Or(c.stdout, io.Discard), &printed}
+	cmd.Stdout = counter{cmp.Or(c.stdout, io.Discard), &stdoutBytes}
 	if c.stdin != nil {
 		cmd.Stdin = c.stdin
 	}
@@ -76,7 +77,7 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	runtime.LockOSThread() // restic dies with the thread that has started it
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
-		return said, fmt.Errorf("cannot start restic: %w", cmp.Or(context.Cause(ctx), err))
+		return msgs, fmt.Errorf("cannot start restic: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	pid := cmd.Process.Pid
 	syscall.Setpriority(syscall.PRIO_PGRP, pid, niceness)
@@ -84,39 +85,46 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	watched, exited := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(watched)
-		if r.watch(running, pid, c, func() uint64 { return printed.Load() + complained.Load() }) {
+		if r.watch(running, pid, c, func() uint64 { return stdoutBytes.Load() + stderrBytes.Load() }) {
 			stop(ErrStalled)
 		}
-		select { // cmd.WaitDelay would also cut off a slow reader of the output, after restic has succeeded
-		case <-exited:
-		case <-time.After(interruptTimeout):
-			cmd.Process.Kill()
-		}
+		killUnlessExited(cmd.Process, exited)
 	}()
 	err = cmd.Wait()
 	close(exited)
 	if err != nil && files.sshLog != "" {
 		syscall.Kill(-pid, syscall.SIGKILL) // an ssh that waits for its server would outlive restic
 	}
-	cause := context.Cause(running)
+	cause := context.Cause(running) // It is read before the watcher is stopped, which sets a cause too.
 	stop(nil)
 	<-watched
 	stderr.flush()
-	if log, _ := os.ReadFile(files.sshLog); err != nil {
+	if err != nil {
+		log, _ := os.ReadFile(files.sshLog) // There is none without ssh.
 		stderr.Write(log)
 	}
-	said.hasPrinted = printed.Load() > 0
+	msgs.hasPrinted = stdoutBytes.Load() > 0
 
 	switch {
 	case err == nil:
-		return said, nil
+		return msgs, nil
 	case ctx.Err() != nil:
-		return said, fmt.Errorf("restic was stopped: %w", context.Cause(ctx))
+		return msgs, fmt.Errorf("restic was stopped: %w", context.Cause(ctx))
 	case errors.Is(cause, ErrStalled):
-		return said, &failure{kind: ErrStalled, text: fmt.Sprintf("%v: restic has made no progress for %v%s",
-			ErrStalled, r.stallTimeout(), said.quote())}
+		return msgs, &failure{kind: ErrStalled, text: fmt.Sprintf("%v: restic has made no progress for %v%s",
+			ErrStalled, r.stallTimeout(), msgs.quote())}
 	}
-	return said, said.explain(cmd.ProcessState.ExitCode(), err)
+	return msgs, msgs.explain(cmd.ProcessState.ExitCode(), err)
+}
+
+// killUnlessExited kills a process that was interrupted and doesn't exit in time. exec.Cmd.WaitDelay would do that too,
+// but would also cut off a slow reader of the output after restic has succeeded.
+func killUnlessExited(p *os.Process, exited <-chan struct{}) {
+	select {
+	case <-exited:
+	case <-time.After(interruptTimeout):
+		p.Kill()
+	}
 }
 
 // watch returns true once restic has stalled, or false when ctx ends.
@@ -125,7 +133,7 @@ func (r Repository) watch(ctx context.Context, pid int, c call, printed func() u
 	const tick = 250 * time.Millisecond
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	var mark int64
+	var trafficAtProgress int64
 	for idle := time.Duration(0); idle < r.stallTimeout(); idle += tick {
 		select {
 		case <-ctx.Done():
@@ -136,9 +144,12 @@ func (r Repository) watch(ctx context.Context, pid int, c call, printed func() u
 		if known && c.written != nil {
 			c.written(written)
 		}
-		traffic := int64(read + written - printed())
-		if c.isBusy != nil && c.isBusy() || !known || traffic-mark >= leastTraffic {
-			mark, idle = traffic, 0
+		traffic := int64(read + written - printed()) // restic prints its status even while the target hangs.
+		isBusy := c.isBusy != nil && c.isBusy()
+		// Where the traffic isn't known, a stall can't be told from work.
+		if isBusy || !known || traffic-trafficAtProgress >= minTraffic {
+			trafficAtProgress = traffic
+			idle = 0
 			r.reportRetry("")
 		}
 	}
@@ -148,8 +159,8 @@ func (r Repository) watch(ctx context.Context, pid int, c call, printed func() u
 // output runs restic without a lock, and returns what it prints.
 func (r Repository) output(ctx context.Context, args ...string) ([]byte, *messages, error) {
 	var out bytes.Buffer
-	said, err := r.run(ctx, call{args: append([]string{"--no-lock"}, args...), stdout: &out})
-	return out.Bytes(), said, err
+	msgs, err := r.run(ctx, call{args: append([]string{"--no-lock"}, args...), stdout: &out})
+	return out.Bytes(), msgs, err
 }
 
 type counter struct {

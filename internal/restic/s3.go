@@ -51,7 +51,10 @@ func newS3Client(ctx context.Context, l Location, a Access) *s3Client {
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(a.CA)
 	}
 	bucket, prefix, _ := strings.Cut(path.Clean(l.path)[1:]+"/", "/")
-	s := &s3Client{transport, l.origin, bucket, cmp.Or(a.Env[Region], defaultRegion), prefix, a}
+	s := &s3Client{
+		transport: transport, origin: l.origin, bucket: bucket, prefix: prefix, access: a,
+		region: cmp.Or(a.Env[Region], defaultRegion),
+	}
 	s.findRegion(ctx)
 	return s
 }
@@ -159,10 +162,12 @@ func (s *s3Client) sendOnce(ctx context.Context, method, object string, query ur
 	}
 	defer response.Body.Close()
 	err = xml.NewDecoder(io.LimitReader(response.Body, maxS3Response)).Decode(&r)
-	r.code, s.region = response.StatusCode, cmp.Or(response.Header.Get("X-Amz-Bucket-Region"), r.Region, s.region)
+	r.code = response.StatusCode
+	s.region = cmp.Or(response.Header.Get("X-Amz-Bucket-Region"), r.Region, s.region)
 	if r.code/100 != 2 {
 		return r, fmt.Errorf("%s %s: %s", method, name, cmp.Or(r.Message, response.Status))
-	} else if method != http.MethodGet { // only those responses have a body
+	}
+	if method != http.MethodGet { // Only the response to a GET has a body to decode.
 		return r, nil
 	}
 	return r, err

@@ -31,7 +31,18 @@ func checkIDs(ids []string) error {
 // IDs returns the ids of all snapshots on the target, whether or not they can be read.
 func (r Repository) IDs(ctx context.Context) ([]string, error) {
 	out, _, err := r.output(ctx, "list", "snapshots")
-	return slices.DeleteFunc(strings.Fields(string(out)), func(s string) bool { return !isID(s) }), err
+	return parseIDs(out), err
+}
+
+// parseIDs returns the ids in the output of `restic list`.
+func parseIDs(out []byte) []string {
+	ids := []string{}
+	for word := range strings.FieldsSeq(string(out)) {
+		if isID(word) {
+			ids = append(ids, word)
+		}
+	}
+	return ids
 }
 
 // Snapshot is a snapshot in a repository.
@@ -47,13 +58,14 @@ type Snapshot struct {
 
 // Snapshots returns all snapshots, oldest first. If some can't be read, it returns the others with the error.
 func (r Repository) Snapshots(ctx context.Context) ([]Snapshot, error) {
-	out, said, err := r.output(ctx, "snapshots", "--json")
+	out, msgs, err := r.output(ctx, "snapshots", "--json")
 	if err != nil {
 		return nil, err
 	}
 	var all []Snapshot
-	if err = json.Unmarshal(out, &all); said.hasSkipped {
-		err = said.explain(0, errors.New("it could not load all snapshots"))
+	err = json.Unmarshal(out, &all)
+	if msgs.hasSkipped {
+		err = msgs.explain(0, errors.New("it could not load all snapshots"))
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot read restic's list of snapshots: %w", err)
 	}
@@ -67,7 +79,7 @@ func (r Repository) Forget(ctx context.Context, ids []string) error {
 		return err
 	}
 	hasPruned := false
-	said, err := r.write(ctx, call{
+	msgs, err := r.write(ctx, call{
 		args: append([]string{"forget", "--prune"}, ids...),
 		stdout: &lineWriter{line: func(line []byte) {
 			hasPruned = hasPruned || strings.Contains(string(line), "running prune")
@@ -75,13 +87,21 @@ func (r Repository) Forget(ctx context.Context, ids []string) error {
 	})
 	switch {
 	case errors.Is(err, ErrNoRepository):
-		return r.checkProbe(ctx)
+		return r.checkProbe(ctx) // It may only seem to be gone because its disk isn't mounted.
 	case err != nil:
-	case said.hasSkipped:
-		return said.explain(0, errors.New("it could not load all snapshots"))
+		return r.explainFailedPrune(ctx, err)
+	case msgs.hasSkipped:
+		return msgs.explain(0, errors.New("it could not load all snapshots"))
 	case !hasPruned: // all were gone: an earlier call may have ended before it had pruned
-		_, err = r.write(ctx, call{args: []string{"prune"}})
+		if _, err := r.write(ctx, call{args: []string{"prune"}}); err != nil {
+			return r.explainFailedPrune(ctx, err)
+		}
 	}
+	return nil
+}
+
+// explainFailedPrune names the snapshots that keep restic from pruning, if there are any. Otherwise it returns err.
+func (r Repository) explainFailedPrune(ctx context.Context, err error) error {
 	if errors.Is(err, ErrDamaged) {
 		all, _ := r.IDs(ctx) // if these fail, restic's own words have to do
 		if broken, _ := r.Broken(ctx, all); len(broken) > 0 {

@@ -38,18 +38,17 @@ func (r Repository) BackupStream(
 		s, failed = r.backup(running, call{
 			args: []string{"--stdin", "--stdin-filename=" + name}, stdin: theirs,
 			// While restic waits for a slow dump, the target isn't to blame.
-			isBusy: func() bool { return in.moved.Swap(false) || !in.waiting.Load() && !isComplete.Load() },
+			isBusy: func() bool {
+				if in.moved.Swap(false) {
+					return true
+				}
+				return !in.waiting.Load() && !isComplete.Load()
+			},
 		}, o)
 	}()
 
-	err = write(in)
-	switch {
-	case err != nil:
-	case in.err != nil:
-		err = in.err
-	case in.size == 0:
-		err = ErrEmpty
-	default:
+	err = writeWhole(in, write)
+	if err == nil {
 		isComplete.Store(true)
 		err = ours.CloseWrite()
 	}
@@ -58,7 +57,7 @@ func (r Repository) BackupStream(
 	}
 	<-ended
 	switch {
-	case failed != nil && (err == nil || in.err != nil):
+	case failed != nil && (err == nil || in.err != nil): // restic has failed first, and wasn't just stopped above.
 		return Summary{}, failed
 	case err != nil:
 		return Summary{}, err
@@ -66,6 +65,20 @@ func (r Repository) BackupStream(
 		return Summary{}, fmt.Errorf("restic has saved %d bytes of a dump that has %d", s.Size, in.size)
 	}
 	return s, nil
+}
+
+// writeWhole returns an error unless write has written something, and all of it has arrived.
+func writeWhole(in *meter, write func(io.Writer) error) error {
+	if err := write(in); err != nil {
+		return err
+	}
+	if in.err != nil { // write has ignored it.
+		return in.err
+	}
+	if in.size == 0 {
+		return ErrEmpty
+	}
+	return nil
 }
 
 // newInput returns the two ends of restic's input. If this process dies, a pipe would end as if the stream were
@@ -97,10 +110,11 @@ func newInput() (ours *net.UnixConn, theirs *os.File, err error) {
 
 // meter is a writer that shows which side of a stream waits for the other.
 type meter struct {
-	to             io.Writer
-	moved, waiting atomic.Bool
-	size           uint64
-	err            error // the first
+	to      io.Writer
+	moved   atomic.Bool // a write has returned since the last check for a stall
+	waiting atomic.Bool // a write is in progress
+	size    uint64
+	err     error // the first
 }
 
 func (m *meter) Write(p []byte) (int, error) {
@@ -111,6 +125,7 @@ func (m *meter) Write(p []byte) (int, error) {
 	n, err := m.to.Write(p)
 	m.moved.Store(true)
 	m.waiting.Store(false)
-	m.size, m.err = m.size+uint64(n), err
+	m.size += uint64(n)
+	m.err = err
 	return n, err
 }

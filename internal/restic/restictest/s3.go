@@ -123,8 +123,11 @@ func (s *S3) Env() []string {
 // Put stores an object below the target's URL. Without content, it deletes the object.
 func (s *S3) Put(t testing.TB, name, content string) {
 	switch file := filepath.Join(s.dir, "orch", name); {
-	case s.dir == "":
-		method := map[bool]string{true: http.MethodDelete, false: http.MethodPut}[content == ""]
+	case s.dir == "": // The server is the fake.
+		method := http.MethodPut
+		if content == "" {
+			method = http.MethodDelete
+		}
 		request := httptest.NewRequest(method, "/", strings.NewReader(content))
 		request.URL.Path = "/" + bucket + "/" + file
 		request.Header.Set("Content-Length", fmt.Sprint(len(content)))
@@ -149,13 +152,30 @@ func (s *S3) Set(f Fault) {
 func (s *S3) faultOf(r *http.Request) (Fault, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isData, isWrite := strings.Contains(r.URL.Path, "/data/"), r.Method == http.MethodPut
-	if f := s.fault; f == Healthy || (f == Full || f == FullOfData) && !isWrite ||
-		(f == FullOfData || f == HangingData || f == Archived) && !isData ||
-		f == Archived && isWrite || f == Throttled && !strings.Contains(r.URL.Path, "/index/") {
+	if !s.fault.affects(r) {
 		return Healthy, nil
 	}
 	return s.fault, s.changed
+}
+
+func (f Fault) affects(r *http.Request) bool {
+	isData := strings.Contains(r.URL.Path, "/data/")
+	isWrite := r.Method == http.MethodPut
+	switch f {
+	case Healthy:
+		return false
+	case Full:
+		return isWrite
+	case FullOfData:
+		return isWrite && isData
+	case HangingData:
+		return isData
+	case Archived:
+		return isData && !isWrite
+	case Throttled:
+		return strings.Contains(r.URL.Path, "/index/")
+	}
+	return true
 }
 
 // ServeHTTP serves a request, so that a test can put another server in front.

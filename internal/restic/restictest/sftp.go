@@ -63,11 +63,14 @@ func NewSFTP(t testing.TB) *SFTP {
 				return
 			}
 			socket, err := conn.File()
-			if conn.Close(); err != nil {
+			conn.Close()
+			if err != nil {
 				continue
 			}
 			cmd := exec.CommandContext(t.Context(), sshd, "-i", "-e", "-f", config)
-			cmd.Stdin, cmd.Stdout, cmd.Stderr = socket, socket, t.Output()
+			cmd.Stdin = socket
+			cmd.Stdout = socket
+			cmd.Stderr = t.Output()
 			if cmd.Start() == nil {
 				serving.Go(func() { cmd.Wait() })
 			}
