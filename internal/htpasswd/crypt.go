@@ -13,10 +13,13 @@ import (
 // crypt returns the last part of a supported hash whose other parts are settings, such as "$5$rounds=1000$salt".
 func crypt(settings string, password []byte) string {
 	parts := strings.Split(settings, "$")
-	scheme, salt, rounds := parts[1], []byte(parts[len(parts)-1]), 5000
+	scheme := parts[1]
+	salt := []byte(parts[len(parts)-1])
+	rounds := 5000 // the default of SHA-crypt
 	if len(parts) == 4 {
 		rounds, _ = strconv.Atoi(strings.TrimPrefix(parts[2], "rounds="))
 	}
+	// The numbers are the order in which each algorithm's definition encodes the bytes of its digest.
 	switch scheme {
 	case "5":
 		return encode(shaCrypt(sha256.New(), password, salt, rounds), 0, 10, 20, 21, 1, 11, 12, 22, 2, 3, 13, 23, 24, 4,

@@ -23,16 +23,30 @@ type User struct {
 // Parse returns the entries of a file. It skips empty lines and comments, also those after a hash.
 func Parse(file []byte) (all []User) {
 	for i, line := range strings.Split(strings.TrimPrefix(string(file), "\ufeff"), "\n") {
-		for line = strings.TrimSpace(line); line != "" && line[0] != '#'; line = strings.TrimSpace(line) {
-			name, rest, _ := strings.Cut(line, ":")
-			end := strings.IndexAny(rest+" ", ": \t\r")
-			all = append(all, User{Name: name, Hash: rest[:end], Line: i + 1})
-			if line = rest[end:]; strings.HasPrefix(line, ":") || !strings.Contains(line, ":") {
-				break // otherwise another user follows on the same line
-			}
-		}
+		all = append(all, parseLine(line, i+1)...)
 	}
 	return all
+}
+
+// parseLine returns the entries of a line, which may have several with blanks between them.
+func parseLine(line string, number int) (users []User) {
+	for {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			return users
+		}
+		name, rest, _ := strings.Cut(line, ":")
+		end := strings.IndexAny(rest, ": \t\r")
+		if end < 0 {
+			end = len(rest)
+		}
+		users = append(users, User{Name: name, Hash: rest[:end], Line: number})
+		line = rest[end:]
+		// A third field is a comment, and so is text that can't be another NAME:HASH.
+		if strings.HasPrefix(line, ":") || !strings.Contains(line, ":") {
+			return users
+		}
+	}
 }
 
 var (

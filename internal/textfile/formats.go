@@ -18,7 +18,8 @@ func MendCR(text []byte, quoted *regexp.Regexp) []byte {
 	if quoted != nil && bytes.IndexByte(text, '\r') >= 0 {
 		rest = quoted.ReplaceAll(text, []byte(`$1""`))
 	}
-	if bareCR.Match(rest) || bytes.HasSuffix(rest, []byte("\r")) && !bytes.Contains(rest, []byte("\n")) {
+	isOneLineWithCR := bytes.HasSuffix(rest, []byte("\r")) && !bytes.Contains(rest, []byte("\n"))
+	if bareCR.Match(rest) || isOneLineWithCR {
 		return LF(text)
 	}
 	return text
@@ -50,19 +51,24 @@ func YAMLCause(text []byte, err error) *Error {
 	message := err.Error()
 	isTab := strings.Contains(message, "found a tab character")
 	isToken := strings.Contains(message, "cannot start any token")
-	n, line := 0, 1
-	_, _ = fmt.Sscanf(message, "yaml: line %d:", &line) // errors in the first line have no number
+	reported := 1 // Errors in the first line have no number.
+	_, _ = fmt.Sscanf(message, "yaml: line %d:", &reported)
+	n := 0
 	for l := range bytes.Lines(text) {
-		if n++; n < line-1 {
+		n++
+		if n < reported-1 {
 			continue
 		}
-		if m := tabIndent.Find(l); m != nil && (isToken && n == line || isTab && n >= line) {
+		hasBadToken := isToken && n == reported
+		mayHaveBadTab := isTab && n >= reported
+		isNearError := n <= reported+1
+		if m := tabIndent.Find(l); m != nil && (hasBadToken || mayHaveBadTab) {
 			return &Error{n, len(m), "YAML doesn't allow tabs for indentation: replace them with spaces"}
 		}
-		if m := noBreakSpace.Find(l); m != nil && n <= line+1 {
+		if m := noBreakSpace.Find(l); m != nil && isNearError {
 			return &Error{n, len(m) - 1, "YAML doesn't read a no-break space (U+00A0) as a space: replace it with one"}
 		}
-		if isToken && n == line && bytes.HasPrefix(l, []byte("```")) {
+		if hasBadToken && bytes.HasPrefix(l, []byte("```")) {
 			return &Error{n, 1, "``` is Markdown, not YAML: remove the line"}
 		}
 	}

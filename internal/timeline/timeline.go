@@ -85,14 +85,8 @@ func (s *Stream[T]) Close() {
 // Next returns the oldest items, at most 256, and blocks until it has one. It returns an error only if ctx ends.
 func (m *Merge[T]) Next(ctx context.Context) ([]T, error) {
 	for {
-		var all []T
 		m.mu.Lock()
-		item, found, wait := m.take()
-		for ; found; item, found, wait = m.take() {
-			if all = append(all, item); len(all) == ahead {
-				break
-			}
-		}
+		all, wait := m.takeBatch()
 		m.mu.Unlock()
 		if len(all) > 0 {
 			return all, nil
@@ -110,17 +104,31 @@ func (m *Merge[T]) Next(ctx context.Context) ([]T, error) {
 	}
 }
 
+// takeBatch repeats take. wait is as for take, if there are no items. The caller holds m.mu.
+func (m *Merge[T]) takeBatch() (all []T, wait time.Duration) {
+	for len(all) < ahead {
+		item, found, wait := m.take()
+		if !found {
+			return all, wait
+		}
+		all = append(all, item)
+	}
+	return all, 0
+}
+
 // take removes the oldest item if none can come before it, or if it has waited for long enough. Otherwise, it returns
 // how much longer that will take, or 0 if it depends on the streams alone. The caller holds m.mu.
 func (m *Merge[T]) take() (item T, found bool, wait time.Duration) {
 	var oldest *Stream[T]
 	var awaited time.Time
-	silent, full := false, false
+	silent := false // An open stream has no item, so it may yet bring an older one.
+	full := false   // A stream's writer is blocked.
 	m.streams = slices.DeleteFunc(m.streams, func(s *Stream[T]) bool { return s.closed && len(s.items) == 0 })
 	for _, s := range m.streams {
 		switch {
 		case len(s.items) == 0:
-			if silent = true; s.awaited.After(awaited) {
+			silent = true
+			if s.awaited.After(awaited) {
 				awaited = s.awaited
 			}
 		case oldest == nil || m.At(s.items[0].item).Before(m.At(oldest.items[0].item)):
@@ -128,17 +136,21 @@ func (m *Merge[T]) take() (item T, found bool, wait time.Duration) {
 		}
 		full = full || len(s.items) == ahead
 	}
-	if oldest == nil || silent && m.Patience == 0 {
+	if oldest == nil {
 		return item, false, 0
 	}
-	if silent {
-		if wait = time.Until(awaited); wait > 0 {
-			return item, false, wait
-		}
-	}
 	first := oldest.items[0]
-	if wait = m.Patience - time.Since(first.since); silent && !full && wait > 0 {
-		return item, false, wait
+	if silent {
+		if m.Patience == 0 {
+			return item, false, 0
+		}
+		if left := time.Until(awaited); left > 0 {
+			return item, false, left
+		}
+		// Waiting with a full stream would limit its writer to one buffer of items for each period of Patience.
+		if left := m.Patience - time.Since(first.since); left > 0 && !full {
+			return item, false, left
+		}
 	}
 	oldest.items[0] = queued[T]{} // for the garbage collector
 	oldest.items = oldest.items[1:]
