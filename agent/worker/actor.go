@@ -24,21 +24,22 @@ type actor struct {
 	changes wake.Signal // what Next considers may have changed
 	revised wake.Signal // revision has changed
 	resync  wake.Signal // its volumes may have the files of a task that has ended
-	doubt   wake.Signal // what attend considers may have changed
+	doubt   wake.Signal // what watchOutages considers may have changed
 	// announced is set with each change of the status, for checkRoles.
 	announced wake.Signal
 	// sidecars are those of the task; nil: it has none.
 	sidecars *sidecars
-	logged   logarchive.Task
-	deadline *deadline // nil: it has none
+	logged   logarchive.Task // identifies the task in the log archive
+	deadline *deadline       // nil: it has none
 	// operator passes the one command of a console to run's goroutine; nil for other tasks.
 	operator chan *consoleRequest
-	// hurry ends unhurried, once a later task waits for the id.
+	// hurry cancels unhurried once a later task waits for this one's id. Only the end of its log is archived then.
 	unhurried context.Context
 	hurry     context.CancelFunc
 
-	launched, forgotten bool   // guarded by w.mu
-	pauses              uint64 // how often the task was frozen; guarded by w.gate.mu
+	launched  bool   // its goroutine is running; guarded by w.mu
+	forgotten bool   // nothing is left of the task, and the actor is about to be deleted; guarded by w.mu
+	pauses    uint64 // how often the task was frozen; guarded by w.gate.mu
 	// filesSince is when the task has started, for syncFiles; guarded by w.syncing.
 	filesSince time.Time
 
@@ -49,29 +50,29 @@ type actor struct {
 	observed *task.Observed
 	// blocked is set from when the task has to wait for its data until it is prepared. Only run's goroutine uses it.
 	blocked bool
-	// blockedAtStart is set once its start had to wait: being prepared again is no news then.
+	// blockedAtStart is set for good once its start has had to wait for its data. blocked then stays set, too.
 	blockedAtStart bool
 
-	mu         sync.Mutex
-	notBefore  time.Time
-	k          task.Knowledge
-	revision   task.Revision // that the task should have; t.Files are those of its first assignment
-	secrets    task.Concealer
-	warnings   [2]health.Warning // from the readiness and the liveness check
-	status     *api.TaskStatus   // the last one known; see outage
-	stale      []*api.StaleFiles // without those of its sidecars
-	failedAt   time.Time         // when it last stopped being healthy
-	reported   bool              // status is from this agent's own observation
-	attached   bool              // this agent has seen the task run
-	tried      bool              // an agent may have tried to start it
-	idle       bool              // the task was seen not to run, and isn't being started
-	givenUp    bool              // an assignment has said that the task has ended
-	healthy    bool              // the task is ready, apart from its sidecars
-	slow       bool              // its own check has passed before, and only times out now
-	namespace  string
-	processes  task.Processes
-	current    context.CancelFunc
-	stopReason string // of a console
+	mu           sync.Mutex
+	notBefore    time.Time // the end of its restart delay
+	knowledge    task.Knowledge
+	revision     task.Revision // that the task should have; t.Files are those of its first assignment
+	secrets      task.Concealer
+	warnings     [checkKinds]health.Warning
+	status       *api.TaskStatus   // the last one known; see outage
+	stale        []*api.StaleFiles // without those of its sidecars
+	failedAt     time.Time         // when it last stopped being healthy
+	reported     bool              // status is from this agent's own observation
+	attached     bool              // this agent has seen the task run
+	tried        bool              // an agent may have tried to start it
+	idle         bool              // the task was seen not to run, and isn't being started
+	givenUp      bool              // an assignment has said that the task has ended
+	healthy      bool              // the task is ready, apart from its sidecars
+	slow         bool              // its own check has passed before, and only times out now
+	namespace    string
+	processes    task.Processes
+	cancelAction context.CancelFunc // interrupts the action in progress
+	stopReason   string             // of a console
 	// outage changes what is reported of status while the runtime doesn't answer.
 	outage       task.Outage
 	inspectError string // of the latest attempt to observe the task
@@ -99,24 +100,15 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 		StackCreated: as.StackCreatedAt.AsTime().UnixNano(), Run: as.Run,
 	}
 	a.unhurried, a.hurry = context.WithCancel(context.Background())
-	a.revision, a.givenUp = task.Revision{ID: as.Revision, Files: t.Files}, ended(as.Status)
-	a.k = task.Knowledge{Desired: as.Desired, State: as.Status.GetState(), Hold: as.Hold, Drained: as.Drained}
-	// The engine's status holds until this agent has observed the task, so that an
-	// adopted task stays in rotation.
-	a.status = &api.TaskStatus{TaskId: t.ID}
-	if as.Status != nil {
-		a.status = proto.CloneOf(as.Status)
-		a.healthy, a.slow = as.Status.Ready, as.Status.Slow
-		a.stale, a.filesSince = as.Status.StaleFiles, as.Status.StartedAt.AsTime()
-	}
-	if s := a.status; s.UnobservedSince != nil { // an outage has outlasted the agent, which finds out again
-		s.UnobservedSince, s.HostFaultSince, s.Message = nil, nil, ""
-	}
-	a.tried = a.status.PreparedAt != nil && !as.Hold // the start follows the preparation at once
+	a.revision = task.Revision{ID: as.Revision, Files: t.Files}
+	a.givenUp = hasEnded(as.Status)
+	a.knowledge = task.Knowledge{Desired: as.Desired, State: as.Status.GetState(), Hold: as.Hold, Drained: as.Drained}
+	a.restoreStatus(as)
 	t.Network = task.NetworkOf(t.ID, t.Spec)
 	a.sidecars = w.newSidecars(a, as.Status.GetSidecars())
 	if as.Console {
-		a.operator, a.stopReason = make(chan *consoleRequest), as.StopReason
+		a.operator = make(chan *consoleRequest)
+		a.stopReason = as.StopReason
 	}
 	if as.NotBefore != nil {
 		a.notBefore = as.NotBefore.AsTime()
@@ -124,14 +116,37 @@ func (w *Worker) newActor(as *api.Assignment) *actor {
 	return a
 }
 
+// restoreStatus starts from the status that the engine knows. That holds until this agent has observed the task, so
+// that an adopted task stays in rotation.
+func (a *actor) restoreStatus(as *api.Assignment) {
+	if as.Status == nil {
+		a.status = &api.TaskStatus{TaskId: as.TaskId}
+		return
+	}
+	a.status = proto.CloneOf(as.Status)
+	a.healthy = as.Status.Ready
+	a.slow = as.Status.Slow
+	a.stale = as.Status.StaleFiles
+	a.filesSince = as.Status.StartedAt.AsTime()
+	// The earlier agent ended during an outage of the runtime. This one finds out for itself whether that continues.
+	if a.status.UnobservedSince != nil {
+		a.status.UnobservedSince = nil
+		a.status.HostFaultSince = nil
+		a.status.Message = ""
+	}
+	a.tried = a.status.PreparedAt != nil && !as.Hold // the start follows the preparation at once
+}
+
 // assign applies a change of the desired state.
 func (a *actor) assign(as *api.Assignment) {
 	files := resolveFiles(as.Files, a.w.urls(a.t))
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if as.Desired > a.k.Desired || as.Drained && !a.k.Drained {
+	isNewlyDrained := as.Drained && !a.knowledge.Drained
+	if as.Desired > a.knowledge.Desired || isNewlyDrained {
 		a.stopReason = as.StopReason
-		a.k.Desired, a.k.Drained = max(as.Desired, a.k.Desired), as.Drained
+		a.knowledge.Desired = max(as.Desired, a.knowledge.Desired)
+		a.knowledge.Drained = as.Drained
 		a.interrupt()
 	}
 	if as.Revision != "" && as.Revision != a.revision.ID {
@@ -139,42 +154,43 @@ func (a *actor) assign(as *api.Assignment) {
 		a.secrets.Add(as)
 		a.revised.Set()
 	}
-	if a.k.Hold && !as.Hold {
-		a.k.Hold = false
+	if a.knowledge.Hold && !as.Hold {
+		a.knowledge.Hold = false
 		a.changes.Set() // without interrupt, which would end the preparation
 	}
-	if state := as.Status.GetState(); state >= api.TaskState_TASK_STATE_COMPLETE && a.k.State < state {
-		a.k.State = state // LOST: the engine has given up the task
+	if state := as.Status.GetState(); state >= api.TaskState_TASK_STATE_COMPLETE && a.knowledge.State < state {
+		a.knowledge.State = state // LOST: the engine has given up the task
 		a.givenUp = true
 		a.interrupt()
 	}
 }
 
+// remove records that the task is no longer assigned. The actor's goroutine then stops and deletes it.
 func (a *actor) remove() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.k.Removed = true
+	a.knowledge.Removed = true
 	a.interrupt()
 }
 
 // interrupt cancels the current action, so that Next is asked again; a.mu is held.
 func (a *actor) interrupt() {
-	if a.current != nil {
-		a.current()
+	if a.cancelAction != nil {
+		a.cancelAction()
 	}
 	a.changes.Set()
 	a.doubt.Set()
 }
 
-func (a *actor) ended() bool {
+func (a *actor) hasEnded() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.k.State >= api.TaskState_TASK_STATE_COMPLETE
+	return a.knowledge.State >= api.TaskState_TASK_STATE_COMPLETE
 }
 
-// over reports whether the task has ended or was removed: it won't start any more.
-func (a *actor) over() bool {
+// isOver reports whether the task has ended or was removed: it won't start any more.
+func (a *actor) isOver() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.k.Removed || a.k.State >= api.TaskState_TASK_STATE_COMPLETE
+	return a.knowledge.Removed || a.knowledge.State >= api.TaskState_TASK_STATE_COMPLETE
 }

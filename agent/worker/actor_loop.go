@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"orch/agent/task"
-	"orch/engine/api"
 )
 
-// retry is the pause after a runtime has failed.
-const retry = time.Second
+// retryDelay is the wait before the next attempt, as after a runtime has failed.
+const retryDelay = time.Second
 
 // run drives the task until it is forgotten or ctx ends.
 func (a *actor) run(ctx context.Context) {
@@ -21,91 +20,83 @@ func (a *actor) run(ctx context.Context) {
 		a.console(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	var attending sync.WaitGroup
-	defer attending.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer cancel()
-	attending.Go(func() { a.attend(ctx) })
-	attending.Go(func() { a.checkRoles(ctx) })
-	defer a.watchDeadline()()
+	background.Go(func() { a.watchOutages(ctx) })
+	background.Go(func() { a.checkRoles(ctx) })
+	stopWatching := a.watchDeadline()
+	defer stopWatching()
 	for ctx.Err() == nil {
-		var seen task.Observed
-		if a.runtime != nil {
-			var err error
-			if seen, err = a.observe(ctx); ctx.Err() != nil {
-				return
-			}
-			if a.inspected(err); err != nil {
-				a.rest(ctx, retry)
-				continue
-			}
-			a.runtimeRecovered()
-		}
-		if a.isEarlier(seen) {
-			a.removeEarlier(ctx)
-			a.rest(ctx, retry/10)
-			continue
-		}
-		a.expectLog()
-		k, act := a.next(ctx, seen)
-		if a.deadline != nil && seen.Phase != task.Running && a.over() {
-			a.w.storeDeadline(a.t.ID, nil)
-		}
-		if seen.Phase != task.Running && a.over() {
-			a.wakeSharers()
-		}
-		switch act.action {
-		case task.Rest:
-			if !a.ended() || a.sidecars.stop(ctx) { // of a task that the engine has given up
-				if seen.Phase == task.Exited {
-					a.archiveLog(ctx)
-				}
-				a.rest(ctx, 0)
-			}
-		case task.Prepare:
-			a.prepare(act.ctx)
-		case task.Start:
-			a.start(ctx, act.ctx)
-		case task.Watch:
-			a.watch(act.ctx, seen)
-		case task.Stop:
-			a.stop(ctx)
-		case task.Finish:
-			state, text, err := a.result(ctx, k, seen)
-			if err != nil {
-				a.inspected(err)
-				a.rest(ctx, retry)
-				break
-			}
-			if !a.sidecars.stop(ctx) {
-				break // the agent ends
-			}
-			if state == api.TaskState_TASK_STATE_FAILED && seen.Phase == task.Exited {
-				a.failed(ctx, text, seen)
-			} else {
-				a.finish(state, text, seen)
-			}
-		case task.Remove:
-			if !a.sidecars.stop(ctx) || !a.w.rescue(ctx, a.unhurried, a.runtime, a.logged) {
-				break // the agent ends
-			}
-			if err := a.runtime.Remove(ctx, a.t.ID); err != nil {
-				a.w.Logger.Warn("cannot remove a task", "task", a.t.ID, "error", err)
-				a.rest(ctx, retry)
-			}
-		case task.Forget:
-			if !a.sidecars.remove(ctx) {
-				break // the agent ends
-			}
-			a.w.Archive.Forget(a.logged.Key)
-			a.w.mu.Lock()
-			a.forgotten = true
-			a.w.mu.Unlock()
-			a.w.localChanges.Set()
-			act.cancel()
+		if isForgotten := a.reconcile(ctx); isForgotten {
 			return
 		}
-		act.cancel()
 	}
+}
+
+// reconcile observes the task and carries out one action. An action that fails needs no retry of its own, because the
+// next call chooses it again.
+func (a *actor) reconcile(ctx context.Context) (isForgotten bool) {
+	var seen task.Observed
+	if a.runtime != nil { // a task without a runtime has failed, and counts as absent until it is removed
+		var err error
+		seen, err = a.observe(ctx)
+		if ctx.Err() != nil {
+			return false
+		}
+		a.setInspectError(err)
+		if err != nil {
+			a.rest(ctx, retryDelay)
+			return false
+		}
+		a.clearRuntimeError()
+	}
+	if a.isEarlier(seen) {
+		a.removeEarlier(ctx)
+		a.rest(ctx, retryDelay/10) // a removal that fails must not become a busy loop
+		return false
+	}
+	a.expectLog() // after isEarlier, which reads the record that this replaces
+	knowledge, act := a.next(ctx, seen)
+	defer act.cancel()
+	if seen.Phase != task.Running && a.isOver() {
+		if a.deadline != nil {
+			a.w.storeDeadline(a.t.ID, nil)
+		}
+		a.wakeSharers() // they get their own files back
+	}
+	// Only the actions that a change of the desired state makes pointless get act.ctx. The others run to their end.
+	switch act.action {
+	case task.Rest:
+		a.awaitChange(ctx, seen)
+	case task.Prepare:
+		a.prepare(act.ctx)
+	case task.Start:
+		a.start(ctx, act.ctx)
+	case task.Watch:
+		a.watch(act.ctx, seen)
+	case task.Stop:
+		a.stop(ctx)
+	case task.Finish:
+		a.reportEnd(ctx, knowledge, seen)
+	case task.Remove:
+		a.removeFromRuntime(ctx)
+	case task.Forget:
+		return a.forget(ctx)
+	}
+	return false
+}
+
+// awaitChange waits while the task is on hold, or has ended and is still assigned.
+func (a *actor) awaitChange(ctx context.Context, seen task.Observed) {
+	// A task that the engine has given up ends without reportEnd, so its sidecars may still be running.
+	if a.hasEnded() && !a.sidecars.stop(ctx) {
+		return // the agent is shutting down
+	}
+	if seen.Phase == task.Exited {
+		a.archiveLog(ctx)
+	}
+	a.rest(ctx, 0)
 }
 
 // observe returns the task's state. It only asks the runtime if the last action hasn't returned that.
@@ -117,27 +108,32 @@ func (a *actor) observe(ctx context.Context) (task.Observed, error) {
 	return a.inspect(ctx, inspectTimeout)
 }
 
+// step is an action that interrupt can cancel.
 type step struct {
 	action task.Action
 	ctx    context.Context // ends when what is desired changes
 	cancel context.CancelFunc
 }
 
+// next chooses the next action, and returns it with the knowledge that it is based on. The action is registered under
+// the same lock, so each change is either considered here or interrupts it.
 func (a *actor) next(ctx context.Context, seen task.Observed) (task.Knowledge, step) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.k.Phase = seen.Phase
-	a.k.TimedOut = a.k.TimedOut || a.deadline.hasPassed() && seen.Phase != task.Exited
-	s := step{action: task.Next(a.k)}
+	a.knowledge.Phase = seen.Phase
+	if a.deadline.hasPassed() && seen.Phase != task.Exited { // a job that has exited by itself keeps its result
+		a.knowledge.TimedOut = true
+	}
+	s := step{action: task.Next(a.knowledge)}
 	a.idle = seen.Phase != task.Running && s.action != task.Start
 	a.tried = a.tried || s.action == task.Start
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	a.current = s.cancel
+	a.cancelAction = s.cancel
 	select { // Next has just considered all changes so far
 	case <-a.changes.C():
 	default:
 	}
-	return a.k, s
+	return a.knowledge, s
 }
 
 // rest waits for a change, for at most d unless that is 0.

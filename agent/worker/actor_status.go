@@ -13,10 +13,11 @@ import (
 	"orch/engine/api"
 )
 
-// update changes the status and, if it differs from the last one, reports it.
+// update changes the status and, if it differs from the last one, reports it. change is called with a.mu held. The
+// Ready and Slow that it sees and sets are the task's own, without regard to its sidecars.
 func (a *actor) update(change func(*api.TaskStatus)) {
 	a.mu.Lock()
-	if a.reported && ended(a.status) { // an action that hung may return after cancelUnstarted
+	if a.reported && hasEnded(a.status) { // an action that hung may return after cancelUnstarted
 		a.mu.Unlock()
 		return
 	}
@@ -26,14 +27,32 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	if a.healthy && !s.Ready {
 		a.failedAt = time.Now()
 	}
-	a.healthy, a.slow = s.Ready, s.Slow
+	a.healthy = s.Ready
+	a.slow = s.Slow
+	a.completeStatus(s)
+	isUnchanged := a.reported && proto.Equal(s, a.status)
+	a.status = s
+	a.knowledge.State = s.State
+	a.reported = true
+	a.mu.Unlock()
+	if !isUnchanged {
+		a.announce() // it takes w.mu, which must not be locked after a.mu
+	}
+}
+
+// completeStatus sets the fields of a new status that follow from the sidecars and the previous status; a.mu is held.
+func (a *actor) completeStatus(s *api.TaskStatus) {
 	s.StaleFiles = slices.Concat(a.stale, a.sidecars.staleFiles())
-	all, unready, isFailing := a.sidecars.statuses()
-	if s.Sidecars = all; s.Ready && unready != "" {
-		s.Ready, s.Message = false, unready
+	sidecars, whyUnready, isSidecarFailing := a.sidecars.statuses()
+	s.Sidecars = sidecars
+	if s.Ready && whyUnready != "" {
+		s.Ready = false
+		s.Message = whyUnready
 	}
 	s.State = max(s.State, a.status.State) // states only advance
-	s.Slow = !s.Ready && (a.healthy || a.slow) && !isFailing && s.State == api.TaskState_TASK_STATE_RUNNING
+	// A slow task still gets traffic if no task is ready. So none of its checks may fail other than by timing out.
+	hasOnlyTimeouts := (a.healthy || a.slow) && !isSidecarFailing
+	s.Slow = s.State == api.TaskState_TASK_STATE_RUNNING && !s.Ready && hasOnlyTimeouts
 	if s.State != a.status.State || s.StateSince == nil {
 		s.StateSince = timestamppb.Now()
 	}
@@ -45,12 +64,6 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	}
 	if s.Ready && !a.status.Ready {
 		s.ReadySince = timestamppb.Now()
-	}
-	same := a.reported && proto.Equal(s, a.status)
-	a.status, a.k.State, a.reported = s, s.State, true
-	a.mu.Unlock()
-	if !same {
-		a.announce()
 	}
 }
 
@@ -90,11 +103,14 @@ func (a *actor) conceal(text string) string {
 const (
 	lastLines = 100 // number of lines of a failed task's output that are searched for the reason
 	maxReason = 200 // bytes
+
+	lastLinesTimeout = time.Second // how long reading them may delay the report of the failure
 )
 
-// failed reports a failed task. Its message is the line of the output that explains the failure, followed by how.
-func (a *actor) failed(ctx context.Context, how string, seen task.Observed) {
-	reading, cancel := context.WithTimeout(ctx, retry)
+// failWithOutput reports a task that has exited with a failure. Its message is the line of the output that explains
+// the failure, followed by how it has ended.
+func (a *actor) failWithOutput(ctx context.Context, how string, seen task.Observed) {
+	reading, cancel := context.WithTimeout(ctx, lastLinesTimeout)
 	defer cancel()
 	var lines []task.Line
 	err := a.runtime.Logs(reading, a.t.ID, task.LogOptions{Tail: lastLines}, func(l task.Line) error {
@@ -105,7 +121,8 @@ func (a *actor) failed(ctx context.Context, how string, seen task.Observed) {
 	if err != nil {
 		reason, more = "", false
 	}
-	if reason = strings.ToValidUTF8(reason, "?"); len(reason) > maxReason {
+	reason = strings.ToValidUTF8(reason, "?")
+	if len(reason) > maxReason {
 		reason, more = strings.ToValidUTF8(reason[:maxReason], "")+task.Ellipsis, true
 	}
 	text := reason + "; " + how
@@ -120,31 +137,34 @@ func (a *actor) failed(ctx context.Context, how string, seen task.Observed) {
 		text += "; " + volume
 	}
 	a.update(func(s *api.TaskStatus) {
-		s.State, s.Ready, s.Message, s.MoreOutput = api.TaskState_TASK_STATE_FAILED, false, text, more
+		s.State = api.TaskState_TASK_STATE_FAILED
+		s.Ready = false
+		s.Message = text
+		s.MoreOutput = more
 		s.ExitCode = seen.Code()
 	})
 }
 
-// runtimeFailed reports an error of the runtime as the task's message, and waits before the next attempt.
-func (a *actor) runtimeFailed(ctx context.Context, err error) {
+// reportRuntimeError reports an error of the runtime as the task's message, and waits before the next attempt.
+func (a *actor) reportRuntimeError(ctx context.Context, err error) {
 	a.update(func(s *api.TaskStatus) {
 		if a.savedMessage == nil {
 			a.savedMessage = new(s.Message)
 		}
 		s.Message = err.Error()
 	})
-	a.rest(ctx, retry)
+	a.rest(ctx, retryDelay)
 }
 
-// runtimeRecovered restores the message from before runtimeFailed.
-func (a *actor) runtimeRecovered() {
+// clearRuntimeError restores the message from before reportRuntimeError.
+func (a *actor) clearRuntimeError() {
 	if a.savedMessage != nil {
-		a.note(*a.savedMessage)
+		a.setMessage(*a.savedMessage)
 		a.savedMessage = nil
 	}
 }
 
-func (a *actor) note(message string) {
+func (a *actor) setMessage(message string) {
 	a.update(func(s *api.TaskStatus) { s.Message = message })
 }
 
@@ -155,12 +175,17 @@ func (a *actor) giveUp(ctx context.Context, message string) {
 	}
 }
 
+// fail reports the task as failed, without an exit code.
 func (a *actor) fail(message string) {
 	a.finish(api.TaskState_TASK_STATE_FAILED, message, task.Observed{})
 }
 
+// finish reports the task's final state.
 func (a *actor) finish(state api.TaskState, message string, seen task.Observed) {
 	a.update(func(s *api.TaskStatus) {
-		s.State, s.Ready, s.Message, s.ExitCode = state, false, message, seen.Code()
+		s.State = state
+		s.Ready = false
+		s.Message = message
+		s.ExitCode = seen.Code()
 	})
 }

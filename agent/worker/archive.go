@@ -32,15 +32,21 @@ func (w *Worker) archive(ctx context.Context, r Runtime, t logarchive.Task) erro
 	return w.Archive.Save(ctx, t, r, -1)
 }
 
-// rescue archives as much as it can of the log of a task that is about to be removed. unhurried ends when another task
-// waits for the id. It returns false if the agent ends first: the task must stay for the next one.
-func (w *Worker) rescue(ctx, unhurried context.Context, r Runtime, t logarchive.Task) bool {
-	whole, cancel := until(ctx, unhurried, 0)
+// salvageLog archives as much as it can of the log of a task that is about to be removed. unhurried ends when another
+// task waits for the id. It returns false if the agent ends first: the task must stay for the next one.
+func (w *Worker) salvageLog(ctx, unhurried context.Context, r Runtime, t logarchive.Task) bool {
+	whole, cancel := withEndAfter(ctx, unhurried, 0)
 	defer cancel()
-	if unhurried.Err() == nil && w.archive(whole, r, t) == nil || ctx.Err() != nil {
-		return ctx.Err() == nil
+	if unhurried.Err() == nil {
+		if err := w.archive(whole, r, t); err == nil {
+			return ctx.Err() == nil
+		}
 	}
-	tail, cancel := until(ctx, unhurried, hurryTimeout)
+	if ctx.Err() != nil {
+		return false
+	}
+	// There is no time for the whole log, or copying it has failed. Its last lines are better than nothing.
+	tail, cancel := withEndAfter(ctx, unhurried, hurryTimeout)
 	defer cancel()
 	tail, cancel = context.WithTimeout(tail, archiveTimeout)
 	defer cancel()
@@ -50,8 +56,8 @@ func (w *Worker) rescue(ctx, unhurried context.Context, r Runtime, t logarchive.
 	return ctx.Err() == nil
 }
 
-// until returns a context that also ends a grace period after another one.
-func until(ctx, other context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+// withEndAfter returns a context that also ends a grace period after another one.
+func withEndAfter(ctx, other context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(other, func() { wake.Sleep(ctx, grace); cancel() })
 	return ctx, func() { stop(); cancel() }
@@ -69,27 +75,32 @@ func (a *actor) expectLog() {
 
 // archiveLog copies the log of the actor's task, which has ended.
 func (a *actor) archiveLog(ctx context.Context) {
-	ctx, cancel := until(ctx, a.unhurried, 0)
+	ctx, cancel := withEndAfter(ctx, a.unhurried, 0)
 	defer cancel()
-	_ = a.w.archive(ctx, a.runtime, a.logged) // the runtime still has the log, and rescue tries again
+	_ = a.w.archive(ctx, a.runtime, a.logged) // the runtime still has the log, and salvageLog tries again
 }
 
 // isEarlier reports whether what the runtime has under the id of the actor's task belongs to an earlier task.
 func (a *actor) isEarlier(seen task.Observed) bool {
-	noted, ok := a.w.Archive.Expected(a.t.ID)
+	recorded, isRecorded := a.w.Archive.Expected(a.t.ID)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	isNew := !a.tried && a.k.State < api.TaskState_TASK_STATE_STARTING
-	return seen.Version != "" && seen.Version != a.t.Version ||
-		isNew && seen.Phase == task.Exited && ok && noted.Key != a.logged.Key
+	if seen.Version != "" && seen.Version != a.t.Version {
+		return true
+	}
+	// A slot that is removed and created again may get the same id and version. Only the archive's record then tells
+	// the tasks apart. Without it, the new task would report the old one's exit as its own.
+	isNew := !a.tried && a.knowledge.State < api.TaskState_TASK_STATE_STARTING
+	hasOtherLog := isRecorded && recorded.Key != a.logged.Key
+	return isNew && seen.Phase == task.Exited && hasOtherLog
 }
 
 // removeEarlier removes the earlier task that has the id of the actor's task.
 func (a *actor) removeEarlier(ctx context.Context) {
 	hurried, cancel := context.WithCancel(ctx)
-	cancel()
+	cancel() // this task is already waiting for the id
 	earlier, _ := a.w.Archive.Expected(a.t.ID)
-	if a.w.stopStray(ctx, a.runtime, a.t.ID) && a.w.rescue(ctx, hurried, a.runtime, earlier) {
+	if a.w.stopStray(ctx, a.runtime, a.t.ID) && a.w.salvageLog(ctx, hurried, a.runtime, earlier) {
 		a.w.removeStray(ctx, a.runtime, a.t.ID, earlier.Key)
 	}
 }

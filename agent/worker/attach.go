@@ -13,13 +13,13 @@ import (
 // killed is the exit code of a command that got a SIGKILL.
 const killed = 128 + 9
 
-// endWithin is how long after the death of a task's processes its runtime may notice that it has ended.
-const endWithin = 500 * time.Millisecond
+// exitNoticeTimeout is how long after the death of a task's processes its runtime may notice that it has ended.
+const exitNoticeTimeout = 500 * time.Millisecond
 
 // Enter runs a command inside the task with this id for an operator, and kills it when ctx ends. It returns
 // task.ErrEnded if the task ends first.
 func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit int, err error) {
-	a, err := w.running(id)
+	a, err := w.assignedActor(id)
 	if err != nil {
 		return -1, err
 	}
@@ -53,16 +53,16 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 func (a *actor) exitTimeout() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.k.Desired == api.TaskDesired_TASK_DESIRED_STOP && a.k.Drained {
-		return startWithin
+	if a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP && a.knowledge.Drained {
+		return startTimeout
 	}
-	return endWithin
+	return exitNoticeTimeout
 }
 
 // Attach connects an operator with the streams that the task's own program has, until ctx ends or the operator
 // detaches. If the task ends first, it returns its exit code and task.ErrEnded.
 func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit int, err error) {
-	a, err := w.running(id)
+	a, err := w.assignedActor(id)
 	if err != nil {
 		return -1, err
 	}
@@ -78,7 +78,7 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 	if err := a.runtime.Attach(ctx, id, c); err != nil {
 		return -1, err
 	}
-	patience := startWithin // without a terminal, only the end of the task closes its streams
+	patience := startTimeout // without a terminal, only the end of the task closes its streams
 	if a.t.Spec.Tty {
 		patience = a.exitTimeout()
 	}
@@ -93,11 +93,11 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 // Address returns where this node reaches the task with this id, without a port, and the path of its network namespace
 // unless that is the host's.
 func (w *Worker) Address(id string) (address, namespace string, err error) {
-	a, err := w.running(id)
+	a, err := w.assignedActor(id)
 	if err != nil {
 		return "", "", err
 	}
-	if why := w.isolated(a.t.Spec.Runtime); why != "" {
+	if why := w.isolationReason(a.t.Spec.Runtime); why != "" {
 		return "", "", fmt.Errorf(
 			"this node can't connect to containers: %s; publish the port with mode = \"host\"", why)
 	}
@@ -108,8 +108,8 @@ func (w *Worker) Address(id string) (address, namespace string, err error) {
 	return t.Address, t.Namespace, nil
 }
 
-// isolated returns why this node can't connect to the tasks of a runtime, or "" if it can.
-func (w *Worker) isolated(runtime string) string {
+// isolationReason returns why this node can't connect to the tasks of a runtime, or "" if it can.
+func (w *Worker) isolationReason(runtime string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, f := range w.facts {
@@ -120,8 +120,8 @@ func (w *Worker) isolated(runtime string) string {
 	return ""
 }
 
-// running returns the actor of a task, unless this node doesn't run it.
-func (w *Worker) running(id string) (*actor, error) {
+// assignedActor returns the actor of a task, unless this node lacks the task or its runtime.
+func (w *Worker) assignedActor(id string) (*actor, error) {
 	w.mu.Lock()
 	a := w.actors[id]
 	w.mu.Unlock()

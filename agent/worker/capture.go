@@ -29,11 +29,16 @@ func (w *Worker) Wanted(stack, service string) (all []Wanted) {
 			continue
 		}
 		a.mu.Lock()
-		running := a.status.State == api.TaskState_TASK_STATE_RUNNING
-		starts := !ended(a.status) && !a.k.Hold && !a.k.Removed && a.k.Desired == api.TaskDesired_TASK_DESIRED_RUN
-		if running || starts {
-			ready := running && starts && a.status.Ready
-			all = append(all, Wanted{a.t, running, ready, a.status.ImageVolumes, a.processes.PID})
+		isRunning := a.status.State == api.TaskState_TASK_STATE_RUNNING
+		shouldRun := a.shouldRun()
+		if isRunning || shouldRun {
+			all = append(all, Wanted{
+				Task:      a.t,
+				Running:   isRunning,
+				Ready:     isRunning && shouldRun && a.status.Ready,
+				Unmounted: a.status.ImageVolumes,
+				PID:       a.processes.PID,
+			})
 		}
 		a.mu.Unlock()
 	}
@@ -41,12 +46,20 @@ func (w *Worker) Wanted(stack, service string) (all []Wanted) {
 	return all
 }
 
+// shouldRun reports whether the task is meant to start or to keep running; a.mu is held.
+func (a *actor) shouldRun() bool {
+	if hasEnded(a.status) || a.knowledge.Removed {
+		return false
+	}
+	return a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_RUN && !a.knowledge.Hold
+}
+
 // Capture is like Exec, but passes the command's standard output to out, and returns the end of its standard error.
 // Exit code 0 without an error means that out has all of the output, and that the task has outlasted the command.
 func (w *Worker) Capture(
 	ctx context.Context, id string, argv []string, out io.Writer,
 ) (exit int, stderr string, err error) {
-	a, err := w.running(id)
+	a, err := w.assignedActor(id)
 	if err != nil {
 		return -1, "", err
 	}

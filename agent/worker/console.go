@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"orch/agent/task"
 	"orch/engine/api"
 )
@@ -36,15 +34,16 @@ type consoleRequest struct {
 // when the command or ctx ends. The error wraps task.ErrEnded if the cluster has ended it.
 func (w *Worker) Console(ctx context.Context, id string, c *task.Command) (exit int, err error) {
 	r := &consoleRequest{ctx: ctx, command: c, done: make(chan struct{})}
-	for late := time.After(consoleTimeout); ; {
-		var operator chan<- *consoleRequest
-		switch a, _ := w.running(id); {
-		case a == nil:
-		case !a.t.Console: // an older leader has chosen a task of the service
-			return -1, errors.New("consoles need a newer orch on all engines: run `orch upgrade`")
-		case a.over():
-			return killed, a.consoleEnded()
-		default:
+	late := time.After(consoleTimeout)
+	for {
+		var operator chan<- *consoleRequest // nil, and so never selected, until the assignment has arrived
+		if a, err := w.assignedActor(id); err == nil {
+			if !a.t.Console { // an older leader has chosen a task of the service
+				return -1, errors.New("consoles need a newer orch on all engines: run `orch upgrade`")
+			}
+			if a.isOver() {
+				return killed, a.consoleEnded()
+			}
 			operator = a.operator
 		}
 		select {
@@ -66,13 +65,16 @@ func (a *actor) console(ctx context.Context) {
 	_, act := a.next(ctx, task.Observed{})
 	defer act.cancel()
 	a.mu.Lock()
-	a.idle, a.tried = false, true
+	a.idle = false
+	a.tried = true
 	a.mu.Unlock()
+	// The operator gets the result after the first attempt to remove the task, whether or not that succeeds.
 	respond := func() {}
 	if act.action == task.Prepare {
 		select {
 		case r := <-a.operator:
-			if r.exit, r.err = a.runConsole(act.ctx, r); r.err != nil && act.ctx.Err() != nil {
+			r.exit, r.err = a.runConsole(act.ctx, r)
+			if r.err != nil && act.ctx.Err() != nil {
 				r.exit, r.err = killed, a.consoleEnded()
 			} else if r.err != nil {
 				r.err = errors.New(a.conceal(r.err.Error()))
@@ -90,8 +92,9 @@ func (a *actor) console(ctx context.Context) {
 			return
 		}
 		respond()
-		a.note("cannot remove it: " + err.Error())
-		if a.rest(ctx, retry); ctx.Err() != nil {
+		a.setMessage("cannot remove it: " + err.Error())
+		a.rest(ctx, retryDelay)
+		if ctx.Err() != nil {
 			return
 		}
 	}
@@ -110,7 +113,8 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
 	t, c := *a.t, *r.command
-	if c.Stdout = (abortable{ctx, c.Stdout}); c.Stderr != nil {
+	c.Stdout = abortable{ctx, c.Stdout}
+	if c.Stderr != nil {
 		c.Stderr = abortable{ctx, c.Stderr}
 	}
 	if err := t.CheckSecrets(); err != nil {
@@ -125,7 +129,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 	if err := a.runtime.Prepare(ctx, &t, progressTo(&c)); err != nil {
 		return -1, err
 	}
-	leave, err := a.w.gate.enter(ctx, a.t, false)
+	leave, err := a.w.gate.enter(ctx, a.t, awaitPauses)
 	if err != nil {
 		return -1, err
 	}
@@ -137,9 +141,8 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 		a.namespace, a.processes = seen.Namespace, seen.Processes
 		a.mu.Unlock()
 		a.update(func(s *api.TaskStatus) {
-			s.State, s.StartedAt = api.TaskState_TASK_STATE_RUNNING, timestamppb.New(seen.StartedAt)
-			s.RuntimeId, s.ImageId, s.Address = seen.RuntimeID, seen.ImageID, seen.Address
-			s.ImageContent = seen.ImageContent
+			s.State = api.TaskState_TASK_STATE_RUNNING
+			recordStart(s, seen)
 		})
 	})
 }
@@ -148,7 +151,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 func (a *actor) removeConsole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleRemoveTimeout)
 	defer cancel()
-	leave, err := a.w.gate.enter(ctx, a.t, false) // this is no reason to fail a backup
+	leave, err := a.w.gate.enter(ctx, a.t, awaitPauses) // this is no reason to fail a backup
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ type abortable struct {
 
 // Write implements io.Writer.
 func (w abortable) Write(p []byte) (int, error) {
-	p, written := bytes.Clone(p), make(chan error, 1)
+	p = bytes.Clone(p) // the write may outlast this call, after which the caller reuses p
+	written := make(chan error, 1)
 	go func() { // ends with the tunnel at the latest
 		_, err := w.to.Write(p)
 		written <- err
@@ -39,10 +40,11 @@ func (w abortable) Write(p []byte) (int, error) {
 func progressTo(c *task.Command) func(string) {
 	last := time.Now()
 	return func(text string) {
-		if time.Since(last) < progressEvery {
+		if time.Since(last) < progressInterval {
 			return
 		}
-		if last = time.Now(); c.Terminal != nil {
+		last = time.Now()
+		if c.Terminal != nil {
 			fmt.Fprintf(c.Stdout, "orch: %s\r\n", text)
 		} else {
 			fmt.Fprintf(c.Stderr, "orch: %s\n", text)

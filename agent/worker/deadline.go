@@ -87,14 +87,19 @@ func (w *Worker) resumeDeadlines(ctx context.Context) {
 		var d deadline
 		path := filepath.Join(w.DeadlineDir, f.Name())
 		content, err := os.ReadFile(path)
-		if err = errors.Join(err, json.Unmarshal(content, &d)); err != nil || w.runtimes[d.Runtime] == nil {
+		err = errors.Join(err, json.Unmarshal(content, &d))
+		if err != nil || w.runtimes[d.Runtime] == nil {
 			w.Logger.Warn("discarding an unreadable timeout of a task", "file", path, "error", err)
 			_ = os.Remove(path)
 			continue
 		}
 		w.work.Go(func() {
-			for wait := time.Until(d.At); wake.Sleep(ctx, wait) && !w.stopOverdue(ctx, d); {
-				wait = retry
+			wait := time.Until(d.At)
+			for wake.Sleep(ctx, wait) {
+				if w.stopOverdue(ctx, d) {
+					return
+				}
+				wait = retryDelay
 			}
 		})
 	}

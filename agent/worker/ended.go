@@ -15,7 +15,7 @@ func (w *Worker) endedActor(id string) *actor {
 	w.mu.Lock()
 	a := w.actors[task.MainID(id)]
 	w.mu.Unlock()
-	if a == nil || a.runtime == nil || !a.ended() {
+	if a == nil || a.runtime == nil || !a.hasEnded() {
 		return nil
 	}
 	return a

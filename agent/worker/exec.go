@@ -37,13 +37,18 @@ func (a *actor) checkCommand(during context.Context) func(context.Context, []str
 	return func(ctx context.Context, argv []string) (int, string, error) {
 		var limit time.Duration
 		if deadline, ok := ctx.Deadline(); ok && a.t.Spec.Runtime == api.RuntimeDocker {
-			limit = max(time.Until(deadline), 1)
+			// The check's timeout becomes the command's limit, which only counts from when its process exists.
+			// Otherwise a slow Docker would fail good tasks.
+			limit = max(time.Until(deadline), time.Nanosecond) // 0 would be no limit
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(during, limit+execAllowance)
 			defer cancel()
 		}
 		exit, output, err := a.outputOf(ctx, api.FillWords(argv, a.t.Secrets), limit)
-		if task.HostFault(err) || err != nil && !a.isAnswered(during) {
+		if err == nil {
+			return exit, output, nil
+		}
+		if task.HostFault(err) || !a.isAnswered(during) {
 			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
 		}
 		return exit, output, err

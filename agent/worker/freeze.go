@@ -85,6 +85,7 @@ func (w *Worker) pause(
 		abort(nil)
 	}
 	w.countPause(selects)
+	// The actors are selected again, because tasks may have started while the gate was still open.
 	tasks, err := w.runningOf(ctx, w.selected(selects))
 	if err != nil {
 		over()
@@ -170,19 +171,28 @@ func (w *Worker) runningAmong(ctx context.Context, r Runtime, selects func(id st
 // before the first assignments arrive, and until the tasks that they lack have stopped.
 func (w *Worker) awaitKnown(ctx context.Context, row *api.Volume) error {
 	r := w.runtimes[row.GetRuntime()]
-	for r != nil {
-		ids, err := w.runningAmong(ctx, r, func(id string) bool {
-			suspect := len(w.listed) == 0 && !task.IsScratch(id) || strings.HasPrefix(id, row.Stack()+"/")
-			return suspect && w.actors[task.MainID(id)] == nil
-		})
+	if r == nil {
+		return nil // there is no row, or no task of this node can mount it
+	}
+	isUnknownWriter := func(id string) bool {
+		if w.actors[task.MainID(id)] != nil {
+			return false
+		}
+		hasSwept := len(w.listed) > 0 // the first assignments start the first sweep
+		if !hasSwept && !task.IsScratch(id) {
+			return true
+		}
+		return strings.HasPrefix(id, row.Stack()+"/")
+	}
+	for {
+		ids, err := w.runningAmong(ctx, r, isUnknownWriter)
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		if !wake.Sleep(ctx, retry/4) {
+		if !wake.Sleep(ctx, retryDelay/4) {
 			return fmt.Errorf("task %s still runs, although it isn't assigned to this node", ids[0])
 		}
 	}
-	return nil
 }
 
 // awaitThaw returns once the task isn't frozen or ctx ends, with the number of times that it has been.
@@ -203,7 +213,7 @@ func (a *actor) check(ctx context.Context, check *api.HealthCheck, address strin
 
 // thawAndStop stops the task. A frozen one couldn't handle its stop signal.
 func (a *actor) thawAndStop(ctx context.Context) error {
-	leave, err := a.w.gate.enter(ctx, a.t, true)
+	leave, err := a.w.gate.enter(ctx, a.t, abortPauses)
 	if err != nil {
 		return err
 	}

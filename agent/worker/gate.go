@@ -56,16 +56,23 @@ func (g *gate) isClosed(t *task.Task) bool {
 	return slices.ContainsFunc(g.closed, func(c *closure) bool { return c.selects(t) })
 }
 
-// enter waits until no pause selects a task, and lets none begin until leave is called. To stop the task, it ends the
-// pauses instead of waiting for their end.
-func (g *gate) enter(ctx context.Context, t *task.Task, toStop bool) (leave func(), err error) {
+// pausePolicy says what a caller of enter does about the pauses that select its task.
+type pausePolicy int
+
+const (
+	awaitPauses pausePolicy = iota
+	abortPauses             // the task has to stop, even though that fails a snapshot
+)
+
+// enter waits until no pause selects a task, and lets none begin until leave is called.
+func (g *gate) enter(ctx context.Context, t *task.Task, policy pausePolicy) (leave func(), err error) {
 	err = g.await(ctx, func() bool {
 		if !g.isClosed(t) {
 			g.inside[t]++
 			return true
 		}
 		for _, c := range g.closed {
-			if toStop && c.selects(t) {
+			if policy == abortPauses && c.selects(t) {
 				c.abort(fmt.Errorf("task %s had to stop during the pause", t.ID))
 			}
 		}
@@ -73,7 +80,8 @@ func (g *gate) enter(ctx context.Context, t *task.Task, toStop bool) (leave func
 	})
 	return func() {
 		g.change(func() {
-			if g.inside[t]--; g.inside[t] == 0 {
+			g.inside[t]--
+			if g.inside[t] == 0 {
 				delete(g.inside, t)
 			}
 		})

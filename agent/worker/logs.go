@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
-	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -14,36 +12,39 @@ import (
 	"orch/agent/logs/logfilter"
 	"orch/agent/task"
 	"orch/engine/api"
-	"orch/internal/timeline"
 	"orch/internal/wake"
 )
 
 // Logs reads the logs of the requested tasks and their sidecars concurrently, or the access log, and passes their lines
 // to send, until all logs have ended or ctx ends. Calls of send don't overlap.
-func (w *Worker) Logs(ctx context.Context, ask *api.LogRequest, send func(*api.LogBatch) error) error {
-	if ask.AccessOf != "" {
-		if err := send(&api.LogBatch{Subscription: ask.Subscription, Access: true}); err != nil {
+func (w *Worker) Logs(ctx context.Context, req *api.LogRequest, send func(*api.LogBatch) error) error {
+	if req.AccessOf != "" {
+		if err := send(&api.LogBatch{Subscription: req.Subscription, Access: true}); err != nil {
 			return err
 		}
-		return merge(ctx, ask, [][]reader{{{"access log", "", w.accessLog}}}, nil, send)
+		access := reader{what: "access log", read: w.accessLog}
+		return merge(ctx, req, [][]reader{{access}}, nil, send)
 	}
 	var missing []string
 	var all [][]reader
 	var archived []*logarchive.Log
-	for i, id := range ask.TaskIds {
+	for i, id := range req.TaskIds {
 		k := logarchive.Key{ID: id}
-		if i < len(ask.Created) {
-			k.Created = ask.Created[i]
+		if i < len(req.Created) {
+			k.Created = req.Created[i]
 		}
 		a, isWaiting := w.actorOf(k)
-		for isWaiting && ask.Follow && wake.Sleep(ctx, nextRun) {
+		for isWaiting && req.Follow && wake.Sleep(ctx, startPollInterval) {
 			a, isWaiting = w.actorOf(k)
 		}
 		if a != nil && a.runtime != nil {
-			all = append(append(all, []reader{a.reader(id)}), a.sidecars.readers(ask)...)
+			all = append(all, []reader{a.reader(id)})
+			all = append(all, a.sidecars.readers(req)...)
 			continue
 		}
-		unsaved, _ := w.Archive.Expected(id) // first, as its log is saved before it is forgotten
+		// The task has no actor. A sweep saves its log and then forgets that it is expected, so looking in the opposite
+		// order finds it in at least one place.
+		unsaved, _ := w.Archive.Expected(id)
 		logs := w.Archive.Logs(k)
 		archived = append(archived, logs...)
 		isSaved := slices.ContainsFunc(logs, func(l *logarchive.Log) bool { return l.Key == k })
@@ -60,7 +61,7 @@ func (w *Worker) Logs(ctx context.Context, ask *api.LogRequest, send func(*api.L
 		}
 		all = append(all, chain)
 	}
-	return merge(ctx, ask, all, missing, send)
+	return merge(ctx, req, all, missing, send)
 }
 
 // actorOf returns the actor of a task, or nil and whether the task waits for the removal of an earlier one. A key
@@ -79,93 +80,7 @@ func (w *Worker) actorOf(k logarchive.Key) (a *actor, isWaiting bool) {
 type reader struct {
 	what string // for messages
 	from string // id of the task; empty: none
-	read func(ctx context.Context, ask *api.LogRequest, emit logfilter.Emit) error
-}
-
-// entry is a line of a log, or its end with what went wrong.
-type entry struct {
-	at      time.Time
-	line    *api.LogLine // nil: the end
-	problem string
-}
-
-// patience is how long a line waits for older ones of other tasks, if new lines are followed.
-const patience = 50 * time.Millisecond
-
-// merge passes the lines of several logs to send, in the order of their times, what went wrong with them, and what is
-// missing. The logs of each chain are read one after another.
-func merge(
-	ctx context.Context, ask *api.LogRequest, chains [][]reader, missing []string, send func(*api.LogBatch) error,
-) error {
-	m := &timeline.Merge[entry]{At: func(e entry) time.Time { return e.at }}
-	if ask.Follow {
-		m.Patience = patience
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var readers sync.WaitGroup
-	defer readers.Wait()
-	defer cancel()
-	open := 0
-	for _, chain := range chains {
-		open += len(chain)
-		s := m.Stream()
-		readers.Go(func() {
-			defer s.Close()
-			for _, r := range chain {
-				end := entry{}
-				err := r.read(ctx, ask, func(l task.Line) error {
-					end.at = l.Time
-					return s.Put(ctx, entry{at: l.Time, line: r.line(l)})
-				})
-				if err != nil {
-					end.problem = fmt.Sprintf("%s: %v", r.what, err)
-				}
-				if s.Put(ctx, end) != nil {
-					return // nobody reads any more
-				}
-			}
-		})
-	}
-	batch := func(lines []*api.LogLine, problem string) error {
-		return send(&api.LogBatch{
-			Subscription: ask.Subscription, Lines: lines, Error: problem, Filtered: ask.Filter != nil,
-		})
-	}
-	for open > 0 {
-		entries, err := m.Next(ctx)
-		if err != nil {
-			return err
-		}
-		var lines []*api.LogLine
-		var problems []string
-		for _, e := range entries {
-			switch {
-			case e.line != nil:
-				lines = append(lines, e.line)
-				continue
-			case e.problem != "":
-				problems = append(problems, e.problem)
-			}
-			open--
-		}
-		if len(lines) > 0 {
-			err = batch(lines, "")
-		}
-		for _, problem := range problems {
-			if err == nil {
-				err = batch(nil, problem)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, problem := range missing {
-		if err := batch(nil, problem); err != nil {
-			return err
-		}
-	}
-	return send(&api.LogBatch{Subscription: ask.Subscription, End: true})
+	read func(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error
 }
 
 // line returns a line as it is sent.
@@ -174,19 +89,19 @@ func (r reader) line(l task.Line) *api.LogLine {
 }
 
 // accessLog reads the requests that routes took on this node.
-func (w *Worker) accessLog(ctx context.Context, ask *api.LogRequest, emit logfilter.Emit) error {
+func (w *Worker) accessLog(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error {
 	if w.AccessLog == nil {
 		return nil
 	}
-	return logfilter.Read(ask.Filter, logOptions(ask), func(opt task.LogOptions, emit logfilter.Emit) error {
-		return w.AccessLog(ctx, ask.AccessOf, opt, emit)
+	return logfilter.Read(req.Filter, logOptions(req), func(opt task.LogOptions, emit logfilter.Emit) error {
+		return w.AccessLog(ctx, req.AccessOf, opt, emit)
 	}, emit)
 }
 
-func logOptions(ask *api.LogRequest) task.LogOptions {
-	opt := task.LogOptions{Follow: ask.Follow, Tail: int(ask.Tail)}
-	if ask.Since != nil {
-		opt.Since = ask.Since.AsTime()
+func logOptions(req *api.LogRequest) task.LogOptions {
+	opt := task.LogOptions{Follow: req.Follow, Tail: int(req.Tail)}
+	if req.Since != nil {
+		opt.Since = req.Since.AsTime()
 	}
 	return opt
 }

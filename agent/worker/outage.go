@@ -44,8 +44,8 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 	}
 }
 
-// unanswered returns why the task's runtime can't be asked about it, or "".
-func (a *actor) unanswered() string {
+// outageReason returns why the task's runtime can't be asked about it, or "".
+func (a *actor) outageReason() string {
 	a.w.mu.Lock()
 	outage := a.w.outages[a.t.Spec.Runtime]
 	a.w.mu.Unlock()
@@ -59,8 +59,8 @@ func (a *actor) unanswered() string {
 	return outage.Error
 }
 
-// inspected records the error of the actor's latest attempt to observe its task, which may be nil.
-func (a *actor) inspected(err error) {
+// setInspectError records the error of the actor's latest attempt to observe its task, which may be nil.
+func (a *actor) setInspectError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
@@ -83,18 +83,18 @@ func (a *actor) inspect(ctx context.Context, timeout time.Duration) (task.Observ
 
 // isAnswered reports whether the runtime answers now. A command that timed out says nothing about the task otherwise.
 func (a *actor) isAnswered(ctx context.Context) bool {
-	if a.unanswered() != "" {
+	if a.outageReason() != "" {
 		return false
 	}
 	_, err := a.inspect(ctx, answerTimeout)
 	return err == nil
 }
 
-// attend reports the task during each outage of its runtime, until ctx ends.
-func (a *actor) attend(ctx context.Context) {
+// watchOutages reports the task during each outage of its runtime, until ctx ends.
+func (a *actor) watchOutages(ctx context.Context) {
 	for ctx.Err() == nil {
-		if reason := a.unanswered(); reason != "" && !ended(a.lastKnown()) {
-			a.outlast(ctx, reason)
+		if reason := a.outageReason(); reason != "" && !hasEnded(a.lastKnown()) {
+			a.reportOutage(ctx, reason)
 			continue
 		}
 		select {
@@ -104,8 +104,8 @@ func (a *actor) attend(ctx context.Context) {
 	}
 }
 
-// outlast reports the task by its signs until the runtime answers again, or the task starts or ends.
-func (a *actor) outlast(ctx context.Context, reason string) {
+// reportOutage reports the task by its signs until the runtime answers again, or the task starts or ends.
+func (a *actor) reportOutage(ctx context.Context, reason string) {
 	ctx, cancel := context.WithCancel(ctx)
 	w := a.newWitness(ctx)
 	defer w.checks.Wait()
@@ -115,44 +115,51 @@ func (a *actor) outlast(ctx context.Context, reason string) {
 		select {
 		case <-ctx.Done():
 		case <-a.doubt.C():
-		case <-time.After(retry):
+		case <-time.After(retryDelay):
 		}
 		a.cancelUnstarted()
-		if now := a.unanswered(); now != "" {
-			reason = now
+		if latest := a.outageReason(); latest != "" {
+			reason = latest
 			continue
 		}
-		switch seen, err := a.inspect(ctx, answerTimeout); {
-		case err != nil:
-		case w.started && seen.Phase != task.Running:
-			w.died = true // it must not count as ready until the actor has reported its end
-		default:
-			a.setOutage("", w)
-			return
+		seen, err := a.inspect(ctx, answerTimeout)
+		if err != nil {
+			continue
 		}
+		// The task has ended during the outage. Its last known status may say that it is ready, so the outage stays in
+		// effect until the actor has reported the end.
+		if w.started && seen.Phase != task.Running {
+			w.died = true
+			continue
+		}
+		a.setOutage("", w)
+		return
 	}
 }
 
 // setOutage reports the task as w sees it or, without a reason, as its actor does. It returns false if the task has
 // started or ended since w began.
 func (a *actor) setOutage(reason string, w *witness) bool {
-	signs := w.signs()
+	signs := w.collectSigns()
 	a.mu.Lock()
-	current := !ended(a.status) && hasStarted(a.status) == w.started
-	signs.ToStop = a.k.Desired == api.TaskDesired_TASK_DESIRED_STOP
+	current := !hasEnded(a.status) && hasStarted(a.status) == w.started
+	signs.ToStop = a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP
 	var next task.Outage
 	if current && reason != "" {
-		next.Reason, next.Drained = reason, signs.ToStop && a.k.Drained
+		next.Reason = reason
+		next.Drained = signs.ToStop && a.knowledge.Drained
 		if !signs.Runs() {
 			next.Alive = signs.Alive
-			if next.Unobserved = a.outage.Unobserved; next.Unobserved.IsZero() {
+			next.Unobserved = a.outage.Unobserved
+			if next.Unobserved.IsZero() {
 				next.Unobserved = time.Now()
 				a.dropRoles()
 			}
 		}
 	}
 	changed := next != a.outage
-	a.outage, a.reported = next, a.reported || changed
+	a.outage = next
+	a.reported = a.reported || changed
 	a.mu.Unlock()
 	if changed {
 		a.announce()
@@ -164,7 +171,7 @@ func (a *actor) setOutage(reason string, w *witness) bool {
 // runtime, and lets its successor start on another node.
 func (a *actor) cancelUnstarted() {
 	a.mu.Lock()
-	cancel := a.k.Desired == api.TaskDesired_TASK_DESIRED_STOP && !a.tried && !hasStarted(a.status)
+	cancel := a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP && !a.tried && !hasStarted(a.status)
 	a.givenUp = a.givenUp || cancel
 	a.mu.Unlock()
 	if cancel {

@@ -12,28 +12,29 @@ import (
 	"orch/internal/wake"
 )
 
-// signalWithin is how long a runtime may take to send a signal.
-const signalWithin = 10 * time.Second
+// signalTimeout is how long a runtime may take to send a signal.
+const signalTimeout = 10 * time.Second
 
 // revisions returns the revision that the task should have, and the id of the one that it has.
-func (a *actor) revisions() (wanted task.Revision, has string) {
+func (a *actor) revisions() (wanted task.Revision, loadedID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.revision, a.status.Revision
 }
 
-// reloads keeps the files of a running task up to date until ctx ends.
-func (a *actor) reloads(ctx context.Context) {
+// keepReloading keeps the files of a running task up to date until ctx ends.
+func (a *actor) keepReloading(ctx context.Context) {
 	var loaded []*api.TaskFile // nil: unknown
 	failed := false            // the files may be of any revision
 	for ctx.Err() == nil {
-		wanted, has := a.revisions()
-		if wanted.ID != has || failed {
+		wanted, loadedID := a.revisions()
+		if wanted.ID != loadedID || failed {
 			err := a.load(ctx, wanted, wanted.Signals(loaded))
-			if failed = err != nil; failed {
+			failed = err != nil
+			if failed {
 				loaded = nil
 				a.update(func(s *api.TaskStatus) { s.ReloadError = err.Error() })
-				wake.Sleep(ctx, retry)
+				wake.Sleep(ctx, retryDelay)
 				continue
 			}
 		}
@@ -55,16 +56,16 @@ func (a *actor) load(ctx context.Context, r task.Revision, signals []string) err
 	}
 	a.sidecars.fetch()    // assigns the files to them, too
 	if len(signals) > 0 { // Docker may thaw a container to deliver one
-		leave, err := a.w.gate.enter(ctx, a.t, false)
+		leave, err := a.w.gate.enter(ctx, a.t, awaitPauses)
 		if err != nil {
 			return nil // ctx has ended, and the status still has the earlier revision
 		}
 		defer leave()
 	}
 	// A task that dies of the signal ends ctx, and has to be reported with the revision that it died of.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), signalWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), signalTimeout)
 	defer cancel()
-	if task.MainID(a.t.ID) != a.t.ID {
+	if isSidecar := task.MainID(a.t.ID) != a.t.ID; isSidecar {
 		signals = nil
 	}
 	for _, signal := range signals {
@@ -72,6 +73,10 @@ func (a *actor) load(ctx context.Context, r task.Revision, signals []string) err
 			return err
 		}
 	}
-	a.update(func(s *api.TaskStatus) { s.Revision, s.RevisionSince, s.ReloadError = r.ID, timestamppb.Now(), "" })
+	a.update(func(s *api.TaskStatus) {
+		s.Revision = r.ID
+		s.RevisionSince = timestamppb.Now()
+		s.ReloadError = ""
+	})
 	return nil
 }

@@ -14,7 +14,9 @@ import (
 // stacks by NAME.STACK; processes reach them, on whatever node and runtime, by a port of their own node.
 func (w *Worker) urls(t *task.Task) func(api.Url) string {
 	return func(u api.Url) string {
-		host, port, id := u.Service, itoa(u.Port), t.Stack+"/"+u.Service
+		host := u.Service
+		port := itoa(u.Port)
+		id := t.Stack + "/" + u.Service
 		if stack, name, other := strings.Cut(u.Service, "/"); other {
 			host, id = name+"."+stack, u.Service
 		}
@@ -50,7 +52,8 @@ func (w *Worker) resolve(t *task.Task) {
 func resolveFiles(all []*api.TaskFile, url func(api.Url) string) []*api.TaskFile {
 	files := make([]*api.TaskFile, len(all))
 	for i, f := range all {
-		if files[i] = f; !f.Secret {
+		files[i] = f
+		if !f.Secret {
 			files[i] = proto.CloneOf(f)
 			files[i].Content = []byte(api.ResolveUrls(string(f.Content), url))
 		}

@@ -24,19 +24,31 @@ func (a *actor) checkRoles(ctx context.Context) {
 			for _, r := range a.t.Spec.Roles {
 				check := afterPass(r.Check, slices.Contains(checked.Roles, r.Name))
 				check = sinceStart(check, checked.StartedAt.AsTime())
-				report := func(h Health) { a.role(during, r.Name, h) }
+				report := func(h Health) { a.applyRoleResult(during, r.Name, h) }
 				checks.Go(func() { a.check(during, check, checked.Address, a.checkCommand(during), report) })
 			}
 		}
-		for now := checked; during.Err() == nil && (now == nil) == (checked == nil) &&
-			now.GetAddress() == checked.GetAddress(); now = a.checkable() {
-			select {
-			case <-during.Done():
-			case <-a.announced.C():
-			}
-		}
+		a.awaitOtherTarget(during, checked)
 		cancel()
 		checks.Wait()
+	}
+}
+
+// awaitOtherTarget waits until the role checks have to start, stop or use another address, or until ctx ends. checked
+// is the result of checkable that they are based on.
+func (a *actor) awaitOtherTarget(ctx context.Context, checked *api.TaskStatus) {
+	wasCheckable := checked != nil
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.announced.C():
+		}
+		latest := a.checkable()
+		isCheckable := latest != nil
+		if isCheckable != wasCheckable || latest.GetAddress() != checked.GetAddress() {
+			return
+		}
 	}
 }
 
@@ -65,12 +77,15 @@ func (a *actor) dropRoles() {
 	a.status.Roles = nil
 }
 
-// role applies the result of a role's check. A task that had the role when this agent started keeps it until the check
-// has failed as often as it allows, so that a restart leaves no gap.
-func (a *actor) role(during context.Context, name string, h Health) {
+// applyRoleResult applies the result of a role's check. A task that had the role when this agent started keeps it until
+// the check has failed as often as it allows, so that a restart leaves no gap.
+func (a *actor) applyRoleResult(during context.Context, name string, h Health) {
 	a.update(func(s *api.TaskStatus) {
-		switch at, has := slices.BinarySearch(s.Roles, name); {
-		case during.Err() != nil: // dropRoles may have overtaken the result
+		if during.Err() != nil {
+			return // a late result must not bring back a role that dropRoles has ended
+		}
+		at, has := slices.BinarySearch(s.Roles, name)
+		switch {
 		case h.Healthy && !has:
 			s.Roles = slices.Insert(s.Roles, at, name)
 		case h.GivenUp && has:

@@ -14,7 +14,7 @@ func (w *Worker) Running() (all []*task.Task) {
 	defer w.mu.Unlock()
 	for _, a := range w.actors {
 		a.mu.Lock()
-		if a.status.State >= api.TaskState_TASK_STATE_STARTING && !ended(a.status) {
+		if a.status.State >= api.TaskState_TASK_STATE_STARTING && !hasEnded(a.status) {
 			all = append(all, a.t)
 		}
 		a.mu.Unlock()

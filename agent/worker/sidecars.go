@@ -1,8 +1,6 @@
 package worker
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +19,8 @@ import (
 // and adopts them like any other; this decides when. Its methods are for the task's actor. A nil *sidecars has none,
 // and its methods return at once.
 //
-// The methods with a context return false if it ended first. As they begin with what is, they may be called again.
+// The methods with a context return false if it ended first. They start from the observed state, so they can be
+// retried.
 type sidecars struct {
 	a     *actor
 	inner *Worker
@@ -31,34 +30,38 @@ type sidecars struct {
 	all []*sidecar // the one that holds the network is the first
 }
 
+// sidecar is the state of one sidecar across its runs.
 type sidecar struct {
 	*api.Sidecar
-	run      uint32 // number of the newest run, from 1
-	failures int    // runs that ended in a row
-	ended    string // how the run before ended
-	checked  bool   // the run before had a health check of its image
+	run           uint32 // number of the newest run, from 1
+	failures      int    // runs that ended in a row
+	lastMessage   string // how the previous run ended
+	hadImageCheck bool   // the previous run had a health check of its image
 	// before is its status from before this agent started, or nil.
 	before *api.SidecarStatus
 }
 
-// what returns a sidecar's name for messages.
-func (s *sidecar) what() string {
-	if holds(s) {
+// label returns a sidecar's name for messages.
+func (s *sidecar) label() string {
+	if isHolder(s) {
 		return "the container that keeps its network"
 	}
 	return fmt.Sprintf("sidecar %q", s.Name)
 }
 
-// gates reports whether the task isn't ready while the sidecar isn't, as that has a health check. st is the status of
-// its newest run. Before the first run, nobody knows what its image declares: the task waits.
-func (s *sidecar) gates(st *api.TaskStatus) bool {
+// gatesReadiness reports whether the task is only ready while the sidecar is, because that has a health check. st is
+// the status of its newest run.
+func (s *sidecar) gatesReadiness(st *api.TaskStatus) bool {
 	switch {
 	case s.Task.Health != nil:
 		return s.Task.Health.Type != api.HealthNone
 	case st.GetStartedAt() != nil:
 		return st.ImageHealth != nil
 	}
-	return s.checked || s.run == 1 && s.Task.Runtime == api.RuntimeDocker
+	// What an image declares is only known once a run has started. The task waits for the first, in case it has a
+	// check.
+	isImageUnknown := s.run == 1 && s.Task.Runtime == api.RuntimeDocker
+	return s.hadImageCheck || isImageUnknown
 }
 
 // newSidecars returns the sidecars of a's task, whose earlier runs are in known.
@@ -73,7 +76,8 @@ func (w *Worker) newSidecars(a *actor, known []*api.SidecarStatus) *sidecars {
 	for _, s := range a.t.Spec.Sidecars {
 		next := &sidecar{Sidecar: s, run: 1}
 		if i := slices.IndexFunc(known, func(k *api.SidecarStatus) bool { return k.Name == s.Name }); i >= 0 {
-			next.before, next.run = known[i], max(1, known[i].Run)
+			next.before = known[i]
+			next.run = max(1, known[i].Run)
 		}
 		c.all = append(c.all, next)
 	}
@@ -109,7 +113,9 @@ func (c *sidecars) staleFiles() (all []*api.StaleFiles) {
 func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) {
 	t := c.a.t
 	spec, secretEnv := api.FillProgram(proto.CloneOf(s.Task), t.Secrets)
-	spec.Dns, spec.DnsSearch, spec.DockerAliases = t.Spec.Dns, t.Spec.DnsSearch, t.Spec.DockerAliases
+	spec.Dns = t.Spec.Dns
+	spec.DnsSearch = t.Spec.DnsSearch
+	spec.DockerAliases = t.Spec.DockerAliases
 	as := &api.Assignment{
 		TaskId: c.id(s, run), Desired: api.TaskDesired_TASK_DESIRED_RUN, CreatedAt: timestamppb.New(c.a.created),
 		Stack: t.Stack, Service: t.Service, Slot: t.Slot, Version: t.Version, Labels: t.Labels, Networks: t.Networks,
@@ -119,12 +125,16 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 	}
 	if !task.Holds(s.Sidecar) {
 		wanted, _ := c.a.revisions()
-		spec.Mounts, as.Volumes, as.Revision, as.Files = t.Spec.Mounts, t.Volumes, wanted.ID, wanted.Files
+		spec.Mounts = t.Spec.Mounts
+		as.Volumes = t.Volumes
+		as.Revision = wanted.ID
+		as.Files = wanted.Files
 		spec.KeepImageVolumes = t.Spec.KeepImageVolumes
 		if spec.GetHealth().GetType() != api.HealthNone {
 			spec.Liveness = spec.Health // it is restarted if it stays unhealthy; the check of an image doesn't do that
 		}
 	}
+	// A run that was ready for the earlier agent stays so, or a restart of the agent would make its task unready.
 	if b := s.before; b.GetRun() == run && b.Ready {
 		as.Status = &api.TaskStatus{TaskId: as.TaskId, State: b.State, Ready: true, RuntimeId: b.RuntimeId}
 	}
@@ -132,12 +142,13 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 	c.inner.Assign(&api.Assignments{Tasks: []*api.Assignment{as}})
 }
 
-// drop removes a run that has ended. It is assigned before, as an agent that was restarted doesn't know it.
+// drop removes a run that has ended. It assigns the run first, because a restarted agent has no actor for it yet.
 func (c *sidecars) drop(s *sidecar, run uint32) {
 	c.assign(s, run, stop)
 	c.inner.Assign(&api.Assignments{Removed: []string{c.id(s, run)}})
 }
 
+// hold, start and stop are the changes for assign. An assignment starts its task unless it says otherwise.
 func hold(as *api.Assignment) { as.Hold = true }
 func start(*api.Assignment)   {}
 func stop(as *api.Assignment) { as.Desired, as.Drained = api.TaskDesired_TASK_DESIRED_STOP, true }
@@ -152,163 +163,9 @@ func (c *sidecars) assignAll(which func(*sidecar) bool, change func(*api.Assignm
 }
 
 func every(*sidecar) bool         { return true }
-func holds(s *sidecar) bool       { return task.Holds(s.Sidecar) }
-func declared(s *sidecar) bool    { return !holds(s) }
-func startsEarly(s *sidecar) bool { return declared(s) && s.Start != api.StartAfter }
-
-// fetch begins to prepare the sidecars. Those that run only get the task's newest files.
-func (c *sidecars) fetch() {
-	if c != nil {
-		c.assignAll(every, hold)
-	}
-}
-
-// prepared waits until the sidecars are prepared.
-func (c *sidecars) prepared(ctx context.Context) bool {
-	return c == nil || c.reach(ctx, every, func(s *api.TaskStatus) bool {
-		return s.GetPreparedAt() != nil || s.GetState() >= api.TaskState_TASK_STATE_STARTING
-	})
-}
-
-// start starts the sidecars that the task's own program needs, and waits until they are ready.
-func (c *sidecars) start(ctx context.Context) bool {
-	if c == nil {
-		return true
-	}
-	for _, which := range []func(*sidecar) bool{holds, startsEarly} {
-		c.assignAll(which, start)
-		if !c.reach(ctx, which, func(s *api.TaskStatus) bool { return s.GetReady() }) {
-			return false
-		}
-	}
-	return true
-}
-
-// reach waits until the sidecars that which returns true for are far enough. If one ends before that, the task fails,
-// and reach returns false, too.
-func (c *sidecars) reach(ctx context.Context, which func(*sidecar) bool, enough func(*api.TaskStatus) bool) bool {
-	for {
-		var late *sidecar
-		var is *api.TaskStatus
-		for _, s := range c.all {
-			st := c.status(s)
-			switch {
-			case !which(s) || late != nil:
-			case ended(st):
-				c.a.giveUp(ctx, s.what()+": "+st.Message)
-				return false
-			case !enough(st):
-				late, is = s, st
-			}
-		}
-		if late == nil {
-			return true
-		}
-		c.a.update(func(s *api.TaskStatus) {
-			s.HostFaultSince, s.Message = is.GetHostFaultSince(), "waiting for "+late.what()
-			if is.GetMessage() != "" {
-				s.Message = late.what() + ": " + is.Message
-			}
-		})
-		if !c.await(ctx) {
-			return false
-		}
-	}
-}
-
-// tend starts the remaining sidecars of a running task, and restarts those that end. It returns why the task has to
-// end, or "" once ctx ends.
-func (c *sidecars) tend(ctx context.Context) string {
-	c.assignAll(every, start)
-	for {
-		for _, s := range c.all {
-			st := c.status(s)
-			switch {
-			case !ended(st):
-			case s.Restart == api.RestartTask:
-				return s.what() + ": " + st.Message
-			default:
-				c.restart(s, st)
-			}
-		}
-		c.a.update(func(*api.TaskStatus) {}) // it has the statuses of its sidecars
-		if !c.await(ctx) {
-			return ""
-		}
-	}
-}
-
-// restart starts the next run of a sidecar whose last one has ended with status st. The output of that is kept, the one
-// before is removed.
-func (c *sidecars) restart(s *sidecar, st *api.TaskStatus) {
-	if task.Steady(st) {
-		s.failures = 0
-	}
-	s.failures++
-	c.mu.Lock()
-	s.run++
-	s.ended, s.checked = st.Message, st.ImageHealth != nil
-	c.mu.Unlock()
-	if s.run > 2 {
-		c.drop(s, s.run-2)
-	}
-	at := timestamppb.New(time.Now().Add(task.RestartDelay(s.failures)))
-	c.assign(s, s.run, func(as *api.Assignment) { as.NotBefore = at })
-}
-
-// stop stops the sidecars, and last the network that they share.
-func (c *sidecars) stop(ctx context.Context) bool {
-	if c == nil {
-		return true
-	}
-	for _, which := range []func(*sidecar) bool{declared, holds} {
-		c.assignAll(which, stop)
-		for slices.ContainsFunc(c.all, func(s *sidecar) bool { return which(s) && !ended(c.status(s)) }) {
-			if !c.await(ctx) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// remove deletes what is left of the sidecars. No other method but those that read may follow.
-func (c *sidecars) remove(ctx context.Context) bool {
-	if !c.stop(ctx) {
-		return false
-	}
-	if c == nil {
-		return true
-	}
-	var ids []string
-	for _, s := range c.all {
-		for run := max(s.run, 2) - 1; run <= s.run; run++ {
-			c.drop(s, run)
-			ids = append(ids, c.id(s, run))
-		}
-	}
-	defer context.AfterFunc(c.a.unhurried, func() { c.inner.hurry(c.a.t.ID) })()
-	known := func(id string) bool {
-		_, known := c.inner.status(id)
-		return known
-	}
-	for slices.ContainsFunc(ids, known) {
-		if !c.await(ctx) {
-			return false
-		}
-	}
-	return true
-}
-
-// await waits until the status of a sidecar may have changed.
-func (c *sidecars) await(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-c.news.C():
-		return ctx.Err() == nil
-	}
-}
+func isHolder(s *sidecar) bool    { return task.Holds(s.Sidecar) }
+func isDeclared(s *sidecar) bool  { return !isHolder(s) }
+func startsEarly(s *sidecar) bool { return isDeclared(s) && s.Start != api.StartAfter }
 
 // statuses returns the statuses of the declared sidecars, and why the task isn't ready because of them, or "".
 // isFailing is set unless those that keep it from being ready are only slow.
@@ -317,33 +174,41 @@ func (c *sidecars) statuses() (all []*api.SidecarStatus, unready string, isFaili
 		return nil, "", false
 	}
 	for _, s := range c.all {
-		if holds(s) {
+		if isHolder(s) {
 			continue
 		}
 		c.mu.Lock()
-		now := *s
+		snapshot := *s
 		c.mu.Unlock()
-		st, _ := c.inner.status(c.id(s, now.run))
-		is := &api.SidecarStatus{
-			Name: s.Name, Run: now.run, State: st.GetState(), Ready: st.GetReady(), Message: st.GetMessage(),
-			RuntimeId: st.GetRuntimeId(), StateSince: st.GetStateSince(),
-		}
-		if st == nil && now.before.GetRun() == now.run {
-			is = proto.CloneOf(now.before) // this agent hasn't observed it yet
-		}
-		if !is.Ready && is.Message == "" {
-			is.Message = now.ended
-		}
-		all = append(all, is)
-		if !is.Ready && now.gates(st) {
-			unready = cmp.Or(unready, strings.TrimSuffix(s.what()+" isn't ready: "+is.Message, ": "))
+		st, _ := c.inner.status(c.id(s, snapshot.run))
+		report := snapshot.report(st)
+		all = append(all, report)
+		if !report.Ready && snapshot.gatesReadiness(st) {
+			if unready == "" {
+				unready = strings.TrimSuffix(s.label()+" isn't ready: "+report.Message, ": ")
+			}
 			isFailing = isFailing || !st.GetSlow()
 		}
 	}
 	return all, unready, isFailing
 }
 
-func ended(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }
+// report returns the sidecar's entry in its task's status. st is the status of its newest run, or nil.
+func (s *sidecar) report(st *api.TaskStatus) *api.SidecarStatus {
+	report := &api.SidecarStatus{
+		Name: s.Name, Run: s.run, State: st.GetState(), Ready: st.GetReady(), Message: st.GetMessage(),
+		RuntimeId: st.GetRuntimeId(), StateSince: st.GetStateSince(),
+	}
+	if st == nil && s.before.GetRun() == s.run {
+		report = proto.CloneOf(s.before) // this agent hasn't observed it yet
+	}
+	if !report.Ready && report.Message == "" {
+		report.Message = s.lastMessage
+	}
+	return report
+}
+
+func hasEnded(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }
 
 // status returns the status of a task as this worker has observed it, or nil. known is false if it has no such task.
 func (w *Worker) status(id string) (s *api.TaskStatus, known bool) {
@@ -359,7 +224,7 @@ func (w *Worker) status(id string) (s *api.TaskStatus, known bool) {
 
 // sidecarNews lets all tasks look at their sidecars.
 func (w *Worker) sidecarNews() {
-	w.inner.Statuses() // nobody else takes them
+	w.inner.Statuses() // clears its list of changes, which no session reads
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.actors {

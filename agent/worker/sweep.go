@@ -12,18 +12,19 @@ import (
 	"orch/internal/wake"
 )
 
-// sweep removes the cluster's tasks on this node that the engine has not assigned; w.mu is held.
-func (w *Worker) sweep(listed map[string]bool) {
+// sweep starts to remove the cluster's tasks on this node that the engine has not assigned; w.mu is held. It spares
+// the tasks that have an actor, and those in assigned, which may be nil.
+func (w *Worker) sweep(assigned map[string]bool) {
 	ctx := w.ctx
-	if ctx == nil || !w.told {
+	if ctx == nil || !w.isSynced {
 		return
 	}
 	w.pruning++
 	var sweeps sync.WaitGroup
 	for _, r := range w.Runtimes { // side by side, so that one that hangs delays no other
-		done := make(chan struct{})
-		w.listed[r.Name()] = done
-		sweeps.Go(func() { w.sweepRuntime(ctx, r, listed, done) })
+		s := &runtimeSweep{w: w, runtime: r, assigned: assigned, listed: make(chan struct{})}
+		w.listed[r.Name()] = s.listed
+		sweeps.Go(func() { s.run(ctx) })
 	}
 	w.work.Go(func() {
 		sweeps.Wait()
@@ -34,63 +35,109 @@ func (w *Worker) sweep(listed map[string]bool) {
 	})
 }
 
-// sweepRuntime is the part of sweep for one runtime. It closes done once the strays are known.
-func (w *Worker) sweepRuntime(ctx context.Context, r Runtime, listed map[string]bool, done chan<- struct{}) {
-	found, err := r.List(ctx)
-	for task.HostFault(err) || errors.Is(err, context.DeadlineExceeded) { // there may be strays, so done stays open
-		w.mu.Lock()
-		// The end of an outage starts a sweep.
-		hasSuccessor := w.listed[r.Name()] != done || w.outages[r.Name()].GetError() != ""
-		w.mu.Unlock()
-		if hasSuccessor || !wake.Sleep(ctx, retry) {
+// runtimeSweep is the part of a sweep for one runtime.
+type runtimeSweep struct {
+	w        *Worker
+	runtime  Runtime
+	assigned map[string]bool // by task id
+	listed   chan struct{}   // closed once the strays are known; tasks that write to volumes wait for that
+}
+
+func (s *runtimeSweep) run(ctx context.Context) {
+	found, err := s.runtime.List(ctx)
+	// A runtime that is down or slow may have strays that still write, so s.listed stays open meanwhile.
+	for task.HostFault(err) || errors.Is(err, context.DeadlineExceeded) {
+		if s.hasSuccessor() || !wake.Sleep(ctx, retryDelay) {
 			return
 		}
-		found, err = r.List(ctx)
+		found, err = s.runtime.List(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		w.Logger.Warn("cannot list the tasks on this node", "runtime", r.Name(), "error", err)
+		s.w.Logger.Warn("cannot list the tasks on this node", "runtime", s.runtime.Name(), "error", err)
 	}
 	found = slices.DeleteFunc(found, func(o task.Observed) bool { return task.IsScratch(o.TaskID) })
-	assigned := func(id string) bool { return listed[task.MainID(id)] || w.actors[task.MainID(id)] != nil }
-	w.mu.Lock()
+	s.publish(found, err)
+	// All strays stop before any log is archived, which is slow, because other tasks may be waiting for them to stop.
+	for _, id := range s.stopStrays(ctx, found) {
+		s.archiveAndRemove(ctx, id)
+	}
 	if err == nil {
-		w.found[r.Name()] = found
+		s.forgetVanished(found)
+	}
+}
+
+// hasSuccessor reports whether a later sweep has begun, or will begin when the runtime's outage ends.
+func (s *runtimeSweep) hasSuccessor() bool {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	name := s.runtime.Name()
+	return s.w.listed[name] != s.listed || s.w.outages[name].GetError() != ""
+}
+
+// publish records the result of the listing, and wakes the tasks that wait for it.
+func (s *runtimeSweep) publish(found []task.Observed, listErr error) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	if listErr == nil {
+		s.w.found[s.runtime.Name()] = found
 	}
 	for _, o := range found {
-		if o.Phase == task.Running && !assigned(o.TaskID) {
-			w.strays[o.TaskID] = r
+		if o.Phase == task.Running && !s.isAssigned(o.TaskID) {
+			s.w.strays[o.TaskID] = s.runtime
 		}
 	}
-	close(done)
-	w.mu.Unlock()
-	isStray := func(id string) bool { // checked before each step, as the id may be assigned in the meantime
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return !assigned(id)
-	}
-	var stopped []string
+	close(s.listed)
+}
+
+// isAssigned reports whether a task, or the task of a sidecar, belongs on this node; w.mu is held.
+func (s *runtimeSweep) isAssigned(id string) bool {
+	main := task.MainID(id)
+	return s.assigned[main] || s.w.actors[main] != nil
+}
+
+// isStray is checked before each step, because the id may have been assigned during the previous one.
+func (s *runtimeSweep) isStray(id string) bool {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	return !s.isAssigned(id)
+}
+
+// stopStrays stops the strays among the tasks that were found, and returns the ids of those that have stopped.
+func (s *runtimeSweep) stopStrays(ctx context.Context, found []task.Observed) (stopped []string) {
 	for _, o := range found {
-		if isStray(o.TaskID) {
-			w.Logger.Info("removing a task that is not assigned to this node", "task", o.TaskID)
-			if !w.stopStray(ctx, r, o.TaskID) {
-				continue
+		if s.isStray(o.TaskID) {
+			s.w.Logger.Info("removing a task that is not assigned to this node", "task", o.TaskID)
+			if !s.w.stopStray(ctx, s.runtime, o.TaskID) {
+				continue // it stays in w.strays, as it may still write
 			}
 			stopped = append(stopped, o.TaskID)
 		}
-		w.mu.Lock()
-		delete(w.strays, o.TaskID)
-		w.mu.Unlock()
+		s.w.mu.Lock()
+		delete(s.w.strays, o.TaskID)
+		s.w.mu.Unlock()
 	}
-	for _, id := range stopped { // only now, because other tasks may wait until all have stopped
-		t, _ := w.Archive.Expected(id)
-		if isStray(id) && w.rescue(ctx, ctx, r, t) && isStray(id) {
-			w.removeStray(ctx, r, id, t.Key)
-		}
+	return stopped
+}
+
+func (s *runtimeSweep) archiveAndRemove(ctx context.Context, id string) {
+	t, _ := s.w.Archive.Expected(id)
+	if !s.isStray(id) {
+		return
 	}
-	for _, t := range w.Archive.AllExpected() {
-		isListed := func(o task.Observed) bool { return o.TaskID == t.ID }
-		if err == nil && t.Runtime == r.Name() && isStray(t.ID) && !slices.ContainsFunc(found, isListed) {
-			w.Archive.Forget(t.Key) // something else has removed it
+	if !s.w.salvageLog(ctx, ctx, s.runtime, t) {
+		return // the agent is shutting down
+	}
+	if s.isStray(id) {
+		s.w.removeStray(ctx, s.runtime, id, t.Key)
+	}
+}
+
+// forgetVanished stops the archive from expecting the logs of strays that something other than orch has removed.
+func (s *runtimeSweep) forgetVanished(found []task.Observed) {
+	for _, t := range s.w.Archive.AllExpected() {
+		isSameTask := func(o task.Observed) bool { return o.TaskID == t.ID }
+		if t.Runtime == s.runtime.Name() && s.isStray(t.ID) && !slices.ContainsFunc(found, isSameTask) {
+			s.w.Archive.Forget(t.Key)
 		}
 	}
 }

@@ -22,8 +22,11 @@ const (
 	longestTurn = time.Minute
 )
 
-// turns bounds the calls of one kind that are in progress. Both channels are semaphores.
-type turns struct{ usual, all chan struct{} }
+// turns bounds the calls of one kind that are in progress. A call needs a place in both semaphores.
+type turns struct {
+	usual chan struct{} // held for at most usualTurn
+	all   chan struct{} // twice as large, and held for at most longestTurn
+}
 
 func newTurns() turns {
 	n := turnsPerCore * max(runtime.NumCPU(), 2)
@@ -66,7 +69,7 @@ func (a *actor) awaitTurn(ctx context.Context) (end func(), err error) {
 	})
 	end, err = a.runtime.(*timed).starts.take(ctx)
 	if !report.Stop() {
-		<-reported
+		<-reported // or that report could overwrite the following one
 		a.update(func(s *api.TaskStatus) { s.PreparedAt, s.Message = timestamppb.Now(), "" })
 	}
 	return end, err

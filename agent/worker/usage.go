@@ -45,11 +45,11 @@ func (w *Worker) Warning(id string) health.Warning {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	said := cmp.Or(a.warnings[:]...)
-	return health.Warning{Text: a.secrets.Conceal(said.Text), Advice: a.secrets.Conceal(said.Advice)}
+	warning := cmp.Or(a.warnings[readinessCheck], a.warnings[livenessCheck])
+	return health.Warning{Text: a.secrets.Conceal(warning.Text), Advice: a.secrets.Conceal(warning.Advice)}
 }
 
-func (a *actor) warn(check int, h Health) {
+func (a *actor) setWarning(check checkKind, h Health) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.warnings[check] = h.Warning

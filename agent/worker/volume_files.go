@@ -1,9 +1,7 @@
 package worker
 
 import (
-	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -33,7 +31,7 @@ func (a *actor) syncer() (s filesSyncer) {
 }
 
 // syncFiles calls SyncFiles for t, which has its claims. A task that runs gives way to one that has started later.
-func (a *actor) syncFiles(ctx context.Context, t *task.Task, isStarting bool) error {
+func (a *actor) syncFiles(ctx context.Context, t *task.Task, at stage) error {
 	if a.syncer() == nil {
 		return nil
 	}
@@ -42,19 +40,23 @@ func (a *actor) syncFiles(ctx context.Context, t *task.Task, isStarting bool) er
 		return err
 	}
 	defer unlock()
-	isLater := func(other *actor) bool { return other.filesSince.After(a.filesSince) && !other.over() }
-	if isStarting {
+	isLater := func(other *actor) bool { return other.filesSince.After(a.filesSince) && !other.isOver() }
+	if at == beforeStart {
 		a.filesSince = time.Now()
 	} else if slices.ContainsFunc(a.sharers(), isLater) {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	stale, err := a.syncer().SyncFiles(limited, t, !isStarting)
-	if err = cmp.Or(err, ctx.Err()); err == nil {
-		a.update(func(*api.TaskStatus) { a.stale = stale })
+	stale, err := a.syncer().SyncFiles(limited, t, at == whileRunning)
+	if err != nil {
+		return err
 	}
-	return err
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	a.update(func(*api.TaskStatus) { a.stale = stale })
+	return nil
 }
 
 // keepFiles syncs the files of a running task whenever it is asked to, until ctx ends. It returns why the task has to
@@ -69,17 +71,18 @@ func (a *actor) keepFiles(ctx context.Context) (why string) {
 			cancel()
 			return
 		}
-		t, err := *a.t, error(nil)
+		t := *a.t
+		var err error
 		if a.w.Volumes != nil {
 			t.Claims, err = a.w.Volumes.Admit(ctx, &t, false)
 		}
 		if err == nil {
-			err = a.syncFiles(ctx, &t, false)
+			err = a.syncFiles(ctx, &t, whileRunning)
 		}
 		if err != nil {
 			a.w.Logger.Warn("cannot update the files in a task's volumes; retrying", "task", t.ID, "error", err)
 			a.resync.Set()
-			wake.Sleep(ctx, retry)
+			wake.Sleep(ctx, retryDelay)
 		}
 	})
 	return why
@@ -89,14 +92,18 @@ func (a *actor) keepFiles(ctx context.Context) (why string) {
 // this one isn't healthy either. A rollback would wait for the earlier one forever.
 func (a *actor) hasBroken(old *actor) bool {
 	a.mu.Lock()
-	isHealthy, since := a.healthy, a.status.PreparedAt.AsTime()
+	isHealthy := a.healthy
+	preparedAt := a.status.PreparedAt.AsTime()
 	a.mu.Unlock()
-	isSame := func(m, o *api.Mount) bool { return m.Files == o.Files }
+	if isHealthy || old.t.Service != a.t.Service {
+		return false
+	}
 	old.mu.Lock()
 	defer old.mu.Unlock()
-	return !isHealthy && !old.healthy && !old.slow && old.status.State == api.TaskState_TASK_STATE_RUNNING &&
-		old.t.Service == a.t.Service && old.status.StartedAt.AsTime().Before(since) && old.failedAt.After(since) &&
-		!slices.EqualFunc(a.t.Spec.Mounts, old.t.Spec.Mounts, isSame)
+	isFailing := old.status.State == api.TaskState_TASK_STATE_RUNNING && !old.healthy && !old.slow
+	failedAfterwards := old.status.StartedAt.AsTime().Before(preparedAt) && old.failedAt.After(preparedAt)
+	hasSameFiles := func(m, o *api.Mount) bool { return m.Files == o.Files }
+	return isFailing && failedAfterwards && !slices.EqualFunc(a.t.Spec.Mounts, old.t.Spec.Mounts, hasSameFiles)
 }
 
 // wakeSharers has keepFiles look again at this task and at those that share a project's folder with it, if any do.
@@ -114,8 +121,12 @@ func (a *actor) sharers() []*actor {
 	}
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
-	return slices.DeleteFunc(slices.Collect(maps.Values(a.w.actors)), func(other *actor) bool {
+	var sharers []*actor
+	for _, other := range a.w.actors {
 		isShared := func(m *api.Mount) bool { return other.t.ProjectVolume(m) != nil }
-		return other == a || other.t.Stack != a.t.Stack || !slices.ContainsFunc(a.t.Spec.Mounts, isShared)
-	})
+		if other != a && other.t.Stack == a.t.Stack && slices.ContainsFunc(a.t.Spec.Mounts, isShared) {
+			sharers = append(sharers, other)
+		}
+	}
+	return sharers
 }

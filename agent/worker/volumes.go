@@ -18,39 +18,54 @@ type Volumes interface {
 	Unordered() bool
 }
 
+// stage is a point in a task's life at which its volumes are checked or updated.
+type stage int
+
+const (
+	beforePrepare stage = iota
+	beforeStart
+	whileRunning
+)
+
 // admit sets the claims of t, a copy of the actor's task. If the task can't proceed, admit reports why, waits before
 // the next attempt and returns false.
-func (a *actor) admit(ctx context.Context, t *task.Task, starting bool) bool {
+func (a *actor) admit(ctx context.Context, t *task.Task, at stage) bool {
 	if a.w.Volumes == nil || len(t.Spec.Mounts) == 0 {
 		return true
 	}
 	var err error
-	switch t.Claims, err = a.w.Volumes.Admit(ctx, t, starting); {
-	case ctx.Err() != nil:
-	case task.AsBlocked(err) != "":
-		a.block(ctx, err, starting)
-	case err != nil: // the runtime can't list its volumes
-		a.update(func(s *api.TaskStatus) { s.State = api.TaskState_TASK_STATE_PREPARING })
-		a.hostFault(ctx, err)
-	default:
-		return true
+	t.Claims, err = a.w.Volumes.Admit(ctx, t, at == beforeStart)
+	if ctx.Err() != nil {
+		return false
 	}
-	return false
+	if task.AsBlocked(err) != "" {
+		a.block(ctx, err, at)
+		return false
+	}
+	if err != nil { // the runtime can't list its volumes
+		a.update(func(s *api.TaskStatus) { s.State = api.TaskState_TASK_STATE_PREPARING })
+		a.reportHostFault(ctx, err)
+		return false
+	}
+	return true
 }
 
 // block reports that a task waits for its data, and waits before the next attempt. The task counts as not prepared, so
 // no timeout of a rollout runs. It has no host fault, for which the engine would try another node.
-func (a *actor) block(ctx context.Context, err error, starting bool) {
+func (a *actor) block(ctx context.Context, err error, at stage) {
 	a.rescan()
-	a.blocked, a.blockedAtStart = true, a.blockedAtStart || starting
+	a.blocked = true
+	if at == beforeStart {
+		a.blockedAtStart = true
+	}
 	a.mu.Lock()
-	a.k.Prepared = false
+	a.knowledge.Prepared = false
 	a.mu.Unlock()
 	a.update(func(s *api.TaskStatus) {
 		s.State, s.Message = api.TaskState_TASK_STATE_PREPARING, task.AsBlocked(err).Error()
 		s.PreparedAt, s.HostFaultSince = nil, nil
 	})
-	a.rest(ctx, retry)
+	a.rest(ctx, retryDelay)
 }
 
 // rescan says that the task may have changed its volumes, or found them changed.

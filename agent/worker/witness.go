@@ -18,7 +18,7 @@ type Finder interface {
 
 // witness collects the signs of one task during an outage.
 type witness struct {
-	started   bool // otherwise there are none
+	started   bool // the task had started when the outage began; otherwise it gives no signs
 	finder    Finder
 	runtimeID string
 	pid       int // 0: none was found
@@ -26,7 +26,7 @@ type witness struct {
 	checks    sync.WaitGroup
 
 	mu      sync.Mutex
-	results [2]Health // of the readiness and the liveness check
+	results [checkKinds]Health
 }
 
 // newWitness looks for the task's process, and runs its HTTP and TCP checks until ctx ends.
@@ -38,22 +38,28 @@ func (a *actor) newWitness(ctx context.Context) *witness {
 	if !w.started {
 		return w
 	}
-	if w.finder, _ = a.runtime.(*timed).Runtime.(Finder); w.finder != nil && w.runtimeID != "" {
+	w.finder, _ = a.runtime.(*timed).Runtime.(Finder)
+	if w.finder != nil && w.runtimeID != "" {
 		w.pid = w.finder.Find(w.runtimeID, pid)
 	}
-	answered, probed := make(chan struct{}, 1), false
-	for i, check := range []*api.HealthCheck{a.t.Spec.Health, a.t.Spec.Liveness} {
-		if check.GetType() != api.HealthHTTP && check.GetType() != api.HealthTCP || status.Address == "" {
-			continue
+	answered := make(chan struct{}, 1)
+	probed := false
+	checks := [checkKinds]*api.HealthCheck{readinessCheck: a.t.Spec.Health, livenessCheck: a.t.Spec.Liveness}
+	for kind := range checkKinds {
+		check := checks[kind]
+		usesNetwork := check.GetType() == api.HealthHTTP || check.GetType() == api.HealthTCP
+		if !usesNetwork || status.Address == "" {
+			continue // a command would need the runtime
 		}
-		check, probed = afterPass(check, i == 0 && status.Ready), true
+		probed = true
+		check = afterPass(check, kind == readinessCheck && status.Ready)
 		w.checks.Go(func() {
 			a.check(ctx, sinceStart(check, status.StartedAt.AsTime()), status.Address, nil, func(h Health) {
-				if i == 0 {
-					a.readiness(h) // the actor runs no check while it waits for Inspect
+				if kind == readinessCheck {
+					a.applyReadiness(h) // the actor runs no check while it waits for Inspect
 				}
 				w.mu.Lock()
-				w.results[i] = h
+				w.results[kind] = h
 				w.mu.Unlock()
 				select {
 				case answered <- struct{}{}:
@@ -67,19 +73,23 @@ func (a *actor) newWitness(ctx context.Context) *witness {
 		select {
 		case <-answered:
 		case <-ctx.Done():
-		case <-time.After(retry):
+		case <-time.After(retryDelay):
 		}
 	}
 	return w
 }
 
-func (w *witness) signs() task.Signs {
-	w.died = w.died || w.pid != 0 && w.finder.Find(w.runtimeID, w.pid) == 0
+// collectSigns looks for the task's process again, and adds the latest results of its checks.
+func (w *witness) collectSigns() task.Signs {
+	if !w.died && w.pid != 0 {
+		w.died = w.finder.Find(w.runtimeID, w.pid) == 0
+	}
 	s := task.Signs{Alive: w.pid != 0 && !w.died, Died: w.died}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, h := range w.results {
-		s.Answers, s.Fails = s.Answers || h.Healthy, s.Fails || h.GivenUp
+		s.Answers = s.Answers || h.Healthy
+		s.Fails = s.Fails || h.GivenUp
 	}
 	return s
 }

@@ -77,20 +77,20 @@ type Worker struct {
 	localChanges wake.Signal // localTasks may have changed
 	doubts       wake.Signal // see Doubts
 
-	mu      sync.Mutex
-	ctx     context.Context // of Run; nil before
-	work    sync.WaitGroup
-	facts   []*api.RuntimeFacts          // the latest result of Facts
-	outages map[string]*api.RuntimeFacts // why runtimes are unusable, by name, as of the latest call of Facts
-	actors  map[string]*actor
-	next    map[string]*api.Assignment // waiting until an earlier task with the same id is removed
-	changed map[string]bool            // task ids with an unreported status
-	kept    map[string]bool            // stacks; see Keep
-	told    bool                       // it has had all its assignments once, so it can tell strays
-	pruning int                        // number of sweeps and prunes in progress
-	listed  map[string]chan struct{}   // by runtime; closed once the newest sweep has listed its tasks
-	found   map[string][]task.Observed // by runtime; from the last sweep that could list its tasks
-	strays  map[string]Runtime         // running tasks that aren't assigned, by id, until a sweep has stopped them
+	mu         sync.Mutex
+	ctx        context.Context // of Run; nil before
+	work       sync.WaitGroup
+	facts      []*api.RuntimeFacts          // the latest result of Facts
+	outages    map[string]*api.RuntimeFacts // why runtimes are unusable, by name, as of the latest call of Facts
+	actors     map[string]*actor
+	next       map[string]*api.Assignment // waiting until an earlier task with the same id is removed
+	changed    map[string]bool            // task ids with an unreported status
+	keptStacks map[string]bool            // see Keep
+	isSynced   bool                       // it has had all its assignments once, so it can tell strays
+	pruning    int                        // number of sweeps and prunes in progress
+	listed     map[string]chan struct{}   // by runtime; closed once the newest sweep has listed its tasks
+	found      map[string][]task.Observed // by runtime; from the last sweep that could list its tasks
+	strays     map[string]Runtime         // running tasks that aren't assigned, by id, until a sweep has stopped them
 }
 
 // New returns a worker, which Run starts.
@@ -98,17 +98,26 @@ func New(c Config) *Worker {
 	if c.Archive == nil {
 		c.Archive = logarchive.Open(logarchive.Config{})
 	}
-	w, inner := newWorker(c), c
+	w := newWorker(c)
+	inner := c
 	inner.Local = func(map[string]LocalTask) { w.sidecarNews() }
 	inner.DeadlineDir = ""
 	w.inner = newWorker(inner)
-	w.gate, w.freezer, w.archiving, w.syncing = newGate(), newFreezer(c), &locks.Set{}, &locks.Set{}
-	w.inner.gate, w.inner.archiving, w.inner.syncing = w.gate, w.archiving, w.syncing
+	w.gate = newGate()
+	w.freezer = newFreezer(c)
+	w.archiving = &locks.Set{}
+	w.syncing = &locks.Set{}
+	w.inner.gate = w.gate
+	w.inner.archiving = w.archiving
+	w.inner.syncing = w.syncing
 	for name, r := range w.inner.runtimes {
 		r.(*timed).starts = w.runtimes[name].(*timed).starts
 	}
 	return w
 }
+
+// isInner reports whether this is the worker that runs the sidecars of another worker's tasks.
+func (w *Worker) isInner() bool { return w.inner == nil }
 
 func newWorker(c Config) *Worker {
 	w := &Worker{
@@ -176,67 +185,13 @@ func (w *Worker) launch(a *actor) {
 	})
 }
 
-// Assign applies the engine's assignments: all of them if m.Full, else the changes.
-func (w *Worker) Assign(m *api.Assignments) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	listed := map[string]bool{}
-	for _, as := range m.Tasks {
-		listed[as.TaskId] = true
-		switch a := w.actors[as.TaskId]; {
-		case a != nil && a.created.Equal(as.CreatedAt.AsTime()):
-			a.assign(as)
-		case as.Spec == nil:
-			if later := w.next[as.TaskId]; later != nil {
-				later.Desired, later.Drained = max(later.Desired, as.Desired), as.Drained
-				later.Hold = later.Hold && as.Hold
-				continue
-			}
-			w.Logger.Error("the engine changed a task that this agent does not have", "task", as.TaskId)
-		case a != nil: // its slot was removed and created again
-			a.remove()
-			a.hurry()
-			w.next[as.TaskId] = as
-		default:
-			w.add(as)
-		}
-	}
-	for _, id := range m.Removed {
-		delete(w.next, id)
-		if a := w.actors[id]; a != nil {
-			a.remove()
-		}
-	}
-	if m.Full {
-		maps.DeleteFunc(w.next, func(id string, _ *api.Assignment) bool { return !listed[id] })
-		for id, a := range w.actors {
-			if !listed[id] {
-				a.remove()
-			}
-			// The engine of a new session needs every status.
-			w.changed[id] = true
-		}
-		w.reports.Set()
-		w.told = true
-		w.sweep(listed)
-	}
-	w.localChanges.Set()
-}
-
-// add creates the actor of a new task; w.mu is held.
-func (w *Worker) add(as *api.Assignment) {
-	a := w.newActor(as)
-	w.actors[as.TaskId] = a
-	w.launch(a)
-}
-
 // Keep sets the stacks whose networks stay on this node without a task. Their tasks come and go, and creating a network
 // would delay the request that wakes one. The caller must not change the map afterwards.
 func (w *Worker) Keep(stacks map[string]bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	before := w.kept
-	w.kept = stacks
+	before := w.keptStacks
+	w.keptStacks = stacks
 	for stack := range before {
 		if !stacks[stack] && w.ctx != nil {
 			w.prune(w.ctx)
@@ -248,13 +203,13 @@ func (w *Worker) Keep(stacks map[string]bool) {
 // prune makes the runtimes remove the networks and volumes of stacks that aren't kept, and that no task on this node
 // uses; w.mu is held.
 func (w *Worker) prune(ctx context.Context) {
-	if w.inner == nil {
+	if w.isInner() {
 		return // the stacks of sidecars are those of their tasks
 	}
 	keep := map[string]bool{}
-	maps.Copy(keep, w.kept)
+	maps.Copy(keep, w.keptStacks)
 	for _, a := range w.actors {
-		if !a.forgotten && !a.ended() {
+		if !a.forgotten && !a.hasEnded() {
 			for _, stack := range a.t.Stacks() {
 				keep[stack] = true
 			}
@@ -308,7 +263,8 @@ func (w *Worker) All() []*api.TaskStatus {
 func (w *Worker) Bare() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.actors) == 0 && len(w.kept) == 0 && len(w.listed) > 0 && w.pruning == 0
+	isCleanedUp := len(w.listed) > 0 && w.pruning == 0
+	return len(w.actors) == 0 && len(w.keptStacks) == 0 && isCleanedUp
 }
 
 // Facts returns the facts of all runtimes. The tasks of one that is unusable are reported without it, until a later
@@ -323,7 +279,10 @@ func (w *Worker) Facts(running context.Context) []*api.RuntimeFacts {
 	}
 	wg.Wait()
 	for _, f := range all { // for engines up to command set 10, which don't read NodeFacts.command_set
-		f.Sidecars, f.ImageHealth, f.HostSettings, f.Reloads = true, true, true, true
+		f.Sidecars = true
+		f.ImageHealth = true
+		f.HostSettings = true
+		f.Reloads = true
 	}
 	if running.Err() == nil { // an agent that ends has learned nothing about its runtimes
 		w.setOutages(all)

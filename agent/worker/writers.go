@@ -17,8 +17,11 @@ import (
 
 // checkOnlyWriter returns a task.Blocked if a task that was given up may write to the data of the actor's task.
 func (a *actor) checkOnlyWriter(ctx context.Context) error {
-	if a.w.inner == nil || !slices.ContainsFunc(a.t.Spec.Mounts, isExclusive) {
-		return nil // a sidecar only starts after its task has asked
+	if a.w.isInner() {
+		return nil // a sidecar only starts after its task has passed this check
+	}
+	if !slices.ContainsFunc(a.t.Spec.Mounts, isExclusive) {
+		return nil
 	}
 	if why := a.otherWriter(ctx); why != "" {
 		return why
@@ -37,7 +40,7 @@ func (a *actor) otherWriter(ctx context.Context) task.Blocked {
 		case <-listed:
 		case <-ctx.Done():
 			return unlisted
-		case <-time.After(retry):
+		case <-time.After(retryDelay):
 			return unlisted
 		}
 	}
@@ -72,13 +75,16 @@ func (a *actor) otherWriter(ctx context.Context) task.Blocked {
 // lingers reports whether the task is over for the engine, while it or one of its sidecars may still be running.
 func (a *actor) lingers() bool {
 	a.mu.Lock()
-	idle, over := a.idle, a.k.Removed || a.givenUp
+	idle, over := a.idle, a.knowledge.Removed || a.givenUp
 	a.mu.Unlock()
 	if !over {
 		return false
 	}
-	return !idle || a.sidecars != nil && slices.ContainsFunc(a.sidecars.all, func(s *sidecar) bool {
-		return declared(s) && !ended(a.sidecars.status(s))
+	if !idle {
+		return true
+	}
+	return a.sidecars != nil && slices.ContainsFunc(a.sidecars.all, func(s *sidecar) bool {
+		return isDeclared(s) && !hasEnded(a.sidecars.status(s))
 	})
 }
 
@@ -89,8 +95,9 @@ func isExclusive(m *api.Mount) bool { return m.Type != api.MountTmpfs && !m.Read
 func sharesData(t, other *task.Task) bool {
 	return slices.ContainsFunc(t.Spec.Mounts, func(m *api.Mount) bool {
 		return isExclusive(m) && slices.ContainsFunc(other.Spec.Mounts, func(o *api.Mount) bool {
-			return !o.ReadOnly && o.Type == m.Type && path.Clean(o.Source) == path.Clean(m.Source) &&
-				(m.Type == api.MountBind || t.Stack == other.Stack)
+			isSameSource := o.Type == m.Type && path.Clean(o.Source) == path.Clean(m.Source)
+			isSameScope := m.Type == api.MountBind || t.Stack == other.Stack // each stack names its own volumes
+			return !o.ReadOnly && isSameSource && isSameScope
 		})
 	})
 }

@@ -1,0 +1,115 @@
+package worker
+
+import (
+	"context"
+	"strings"
+	"syscall"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+// progressInterval is the minimum time between two progress reports of a task's
+// preparation, as each one is an entry of the replicated log.
+const progressInterval = 2 * time.Second
+
+// prepare makes one attempt to provide what the task and its sidecars need in order to start.
+func (a *actor) prepare(ctx context.Context) {
+	if wait := time.Until(a.notBefore); wait > 0 {
+		a.rest(ctx, wait)
+		return // so that Next is asked again: the task may have to stop
+	}
+	t := *a.t
+	if err := t.CheckSecrets(); err != nil {
+		a.giveUp(ctx, err.Error())
+		return
+	}
+	if !a.admit(ctx, &t, beforePrepare) {
+		return
+	}
+	showProgress := a.reportPreparing()
+	a.sidecars.fetch() // their images are pulled at the same time
+	err := a.runtime.Prepare(ctx, &t, showProgress)
+	if err == nil {
+		a.rescan()
+	}
+	if ctx.Err() != nil {
+		return // an interruption is no failure of the task
+	}
+	switch {
+	case task.AsBlocked(err) != "":
+		a.block(ctx, err, beforePrepare)
+	case a.isHostFault(ctx, err):
+		a.reportHostFault(ctx, err)
+	case err != nil:
+		a.giveUp(ctx, err.Error())
+	default:
+		if a.sidecars.awaitPrepared(ctx) {
+			a.markPrepared()
+		}
+	}
+}
+
+// reportPreparing reports that a preparation begins, and returns the function that reports its progress. A retry shows
+// no progress, so that the task's message keeps saying why the last attempt failed.
+func (a *actor) reportPreparing() (showProgress func(string)) {
+	isRetry := false
+	a.update(func(s *api.TaskStatus) {
+		s.State = api.TaskState_TASK_STATE_PREPARING
+		isRetry = s.HostFaultSince != nil || a.blocked
+		if !isRetry {
+			s.Message = ""
+		}
+	})
+	var lastShown time.Time
+	return func(text string) {
+		if now := time.Now(); !isRetry && now.Sub(lastShown) >= progressInterval {
+			lastShown = now
+			a.setMessage(text)
+		}
+	}
+}
+
+// markPrepared lets the task proceed to its start.
+func (a *actor) markPrepared() {
+	a.mu.Lock()
+	a.knowledge.Prepared = true
+	a.mu.Unlock()
+	// A task whose start is blocked is prepared again before each attempt. If that were reported, its status would
+	// alternate between prepared and waiting every second.
+	if a.blockedAtStart {
+		return
+	}
+	a.blocked = false
+	a.update(func(s *api.TaskStatus) {
+		s.PreparedAt = timestamppb.Now()
+		s.Message = ""
+		s.HostFaultSince = nil
+	})
+}
+
+// isHostFault is like task.HostFault. It asks the runtime about a read-only file system, which may be the task's own.
+func (a *actor) isHostFault(ctx context.Context, err error) bool {
+	if err == nil || !strings.Contains(err.Error(), syscall.EROFS.Error()) {
+		return task.HostFault(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
+	defer cancel()
+	a.w.doubts.Set()
+	return task.HostFault(err) || a.runtime.Facts(ctx).Unwritable
+}
+
+// reportHostFault reports the fault of this host that prevents a task from starting, once,
+// and waits before the next attempt. Attempts continue as long as the engine assigns
+// the task to this node.
+func (a *actor) reportHostFault(ctx context.Context, err error) {
+	a.update(func(s *api.TaskStatus) {
+		if s.HostFaultSince == nil {
+			s.HostFaultSince, s.Message = timestamppb.Now(), err.Error()
+		}
+	})
+	a.rest(ctx, retryDelay)
+}

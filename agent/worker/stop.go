@@ -1,0 +1,81 @@
+package worker
+
+import (
+	"context"
+
+	"orch/agent/task"
+	"orch/engine/api"
+)
+
+// reportEnd reports the final state of a task that no longer runs.
+func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Observed) {
+	state, message, err := a.finalState(ctx, k, seen)
+	if err != nil {
+		a.setInspectError(err)
+		a.rest(ctx, retryDelay)
+		return
+	}
+	// The report lets the task's replacement start, which may need the ports and volumes that the sidecars use.
+	if !a.sidecars.stop(ctx) {
+		return // the agent is shutting down
+	}
+	if state == api.TaskState_TASK_STATE_FAILED && seen.Phase == task.Exited {
+		a.failWithOutput(ctx, message, seen)
+		return
+	}
+	a.finish(state, message, seen)
+}
+
+// finalState returns the final state of an ended task, and its message. A server exits with code 0 when Docker or the
+// host shuts down, too. That has to count as a failure, or restart("on-failure") would never bring it back.
+func (a *actor) finalState(ctx context.Context, k task.Knowledge, seen task.Observed) (api.TaskState, string, error) {
+	state, text := task.End(k, seen)
+	if state != api.TaskState_TASK_STATE_COMPLETE || a.t.Job {
+		return state, text, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	started, err := a.runtime.Started(ctx)
+	if seen.EndedAt.Before(started) {
+		return api.TaskState_TASK_STATE_FAILED, text + " when its host or runtime shut down", err
+	}
+	return state, text, err
+}
+
+// stop makes one attempt to stop the task. Its end is reported once the runtime has observed it.
+func (a *actor) stop(ctx context.Context) {
+	a.update(func(s *api.TaskStatus) {
+		s.State = api.TaskState_TASK_STATE_STOPPING
+		s.Ready = false
+		s.Message = ""
+	})
+	if err := a.thawAndStop(ctx); err != nil && ctx.Err() == nil {
+		a.setMessage("cannot stop it: " + err.Error())
+		a.rest(ctx, retryDelay)
+	}
+}
+
+// removeFromRuntime makes one attempt to delete the ended task. Its log is deleted with it, and so is archived first.
+func (a *actor) removeFromRuntime(ctx context.Context) {
+	if !a.sidecars.stop(ctx) || !a.w.salvageLog(ctx, a.unhurried, a.runtime, a.logged) {
+		return // the agent is shutting down
+	}
+	if err := a.runtime.Remove(ctx, a.t.ID); err != nil {
+		a.w.Logger.Warn("cannot remove a task", "task", a.t.ID, "error", err)
+		a.rest(ctx, retryDelay)
+	}
+}
+
+// forget removes the sidecars of a task that the runtime no longer has, and marks the actor for deletion. It returns
+// false if ctx ends first.
+func (a *actor) forget(ctx context.Context) bool {
+	if !a.sidecars.remove(ctx) {
+		return false
+	}
+	a.w.Archive.Forget(a.logged.Key)
+	a.w.mu.Lock()
+	a.forgotten = true
+	a.w.mu.Unlock()
+	a.w.localChanges.Set()
+	return true
+}
