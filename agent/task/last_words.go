@@ -65,7 +65,11 @@ func LastWords(lines []Line) (reason string, more bool) {
 func statements(lines []string) (all []string) {
 	inHelp := false
 	for _, l := range lines {
-		inHelp = usage.MatchString(l) || inHelp && !labeled.MatchString(l)
+		if usage.MatchString(l) {
+			inHelp = true
+		} else if inHelp && labeled.MatchString(l) {
+			inHelp = false // Python's argparse, for example, prints its error after the help text
+		}
 		if !inHelp && !trace.MatchString(l) && !advice.MatchString(l) {
 			all = append(all, l)
 		}

@@ -41,7 +41,7 @@ func Next(k Knowledge) Action {
 	case k.Removed:
 		return Forget
 	case ended(k.State) && running:
-		return Stop
+		return Stop // the engine has given it up, as while its node was cut off
 	case ended(k.State):
 		return Rest
 	case k.TimedOut && running:

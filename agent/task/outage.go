@@ -45,8 +45,11 @@ type Outage struct {
 
 // Apply returns the status to report for a task whose last known one is s. It doesn't modify s.
 func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
-	if o.Reason == "" || ended(s.State) || o.Unobserved.IsZero() && s.Ready && !o.Drained {
+	if o.Reason == "" || ended(s.State) {
 		return s
+	}
+	if o.Unobserved.IsZero() && s.Ready && !o.Drained {
+		return s // it keeps serving, and needs nothing from its runtime
 	}
 	s = proto.CloneOf(s)
 	if o.Unobserved.IsZero() {
@@ -57,10 +60,15 @@ func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
 		}
 		return s
 	}
-	s.Ready, s.Message, s.UnobservedSince = false, "its state is unknown: "+o.Reason, timestamppb.New(o.Unobserved)
-	s.Roles, s.Slow = nil, s.Slow && o.Alive
+	s.Ready = false
+	s.Message = "its state is unknown: " + o.Reason
+	s.UnobservedSince = timestamppb.New(o.Unobserved)
+	s.Roles = nil
+	s.Slow = s.Slow && o.Alive
 	if s.State < api.TaskState_TASK_STATE_STARTING {
-		if s.Message = o.Reason; s.HostFaultSince == nil {
+		// As a host fault, the outage lets the engine try another node.
+		s.Message = o.Reason
+		if s.HostFaultSince == nil {
 			s.HostFaultSince = s.UnobservedSince
 		}
 	}

@@ -17,8 +17,9 @@ type Revision struct {
 // nil if they are unknown.
 func (r Revision) Signals(loaded []*api.TaskFile) (all []string) {
 	for i, f := range r.Files {
-		same := i < len(loaded) && bytes.Equal(f.Content, loaded[i].Content)
-		if !same && f.OnChange != "" && f.OnChange != api.OnChangeFile && !slices.Contains(all, f.OnChange) {
+		isUnchanged := i < len(loaded) && bytes.Equal(f.Content, loaded[i].Content)
+		wantsSignal := f.OnChange != "" && f.OnChange != api.OnChangeFile
+		if !isUnchanged && wantsSignal && !slices.Contains(all, f.OnChange) {
 			all = append(all, f.OnChange)
 		}
 	}

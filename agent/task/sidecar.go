@@ -69,16 +69,18 @@ func IsHolder(id string) bool { return id == SidecarID(MainID(id), holder, 1) }
 
 // NetworkOf returns the id of the task whose network a task or sidecar shares, or "" if it has its own.
 func NetworkOf(id string, s *api.TaskSpec) string {
-	main := MainID(id)
-	keeper := SidecarID(main, holder, 1)
-	if id == keeper || s.GetRuntime() != api.RuntimeDocker || id == main && len(s.Sidecars) == 0 {
+	if s.GetRuntime() != api.RuntimeDocker || IsHolder(id) {
 		return ""
 	}
-	return keeper
+	main := MainID(id)
+	if id == main && len(s.Sidecars) == 0 {
+		return "" // a task without sidecars has no holder
+	}
+	return SidecarID(main, holder, 1)
 }
 
 const (
-	steadyFor = 10 * time.Second // after this time of being ready, the end of a sidecar is its first
+	steadyFor = 10 * time.Second // once a sidecar has been ready for this long, its earlier failures don't count
 	maxDelay  = time.Minute
 )
 

@@ -17,7 +17,9 @@ type Tail struct {
 func (t *Tail) Write(p []byte) (int, error) {
 	n := len(p)
 	if n > MaxOutput {
-		p, t.kept, t.cut = p[n-MaxOutput:], t.kept[:0], true
+		p = p[n-MaxOutput:]
+		t.kept = t.kept[:0]
+		t.cut = true
 	}
 	t.kept = append(t.kept, p...)
 	if len(t.kept) > 2*MaxOutput {
@@ -28,7 +30,8 @@ func (t *Tail) Write(p []byte) (int, error) {
 
 func (t *Tail) shorten() {
 	if over := len(t.kept) - MaxOutput; over > 0 {
-		t.kept, t.cut = append(t.kept[:0], t.kept[over:]...), true
+		t.kept = append(t.kept[:0], t.kept[over:]...)
+		t.cut = true
 	}
 }
 
@@ -39,6 +42,7 @@ func (t *Tail) String() string {
 		return string(t.kept)
 	}
 	text := t.kept[len(Ellipsis):]
+	// The cut may have split a character. Binary output loses no more than the rest of one.
 	for i := 0; i < utf8.UTFMax-1 && !utf8.RuneStart(text[0]); i++ {
 		text = text[1:]
 	}

@@ -34,9 +34,9 @@ type Task struct {
 	// If there are Secrets, the same goes for Spec.Entrypoint and Spec.Command.
 	Secrets Secrets
 	Aliases []string // further names of the service
-	// Generations has those of its managed volumes that aren't 0, by their ids. Claims has what the rows say about its
-	// volumes now, by their names.
+	// Generations has the generation of each of its managed volumes, by volume id. Generation 0 is left out.
 	Generations map[string]uint64
+	// Claims has what the engine's records currently say about its volumes, by volume name.
 	Claims      map[string]Claim
 	ImageRights *api.ImageRights // nil: it may run any image that the node has
 }
@@ -72,11 +72,15 @@ func (t *Task) ProjectVolume(m *api.Mount) *api.VolumeSpec {
 
 // HasSource reports whether a mount's volume may have been filled from a Compose project or from the image.
 func (t *Task) HasSource(m *api.Mount) bool {
-	isPlain := func(v *api.VolumeSpec) bool {
-		return v.Name == m.Source && !v.External && v.Driver == "local" && len(v.Options)+len(v.Files) == 0
+	if m.FromImage || t.ProjectVolume(m) != nil {
+		return true
 	}
-	return m.FromImage || t.ProjectVolume(m) != nil ||
-		t.Spec.KeepImageVolumes && slices.ContainsFunc(t.Volumes, isPlain)
+	// Docker fills an empty volume with what the image has at the mount's path.
+	startsEmpty := func(v *api.VolumeSpec) bool {
+		isPlain := !v.External && v.Driver == "local" && len(v.Options) == 0
+		return v.Name == m.Source && isPlain && len(v.Files) == 0
+	}
+	return t.Spec.KeepImageVolumes && slices.ContainsFunc(t.Volumes, startsEmpty)
 }
 
 // Readiness returns the check that decides when a task with the state o is ready, or nil if it is as soon as it runs:

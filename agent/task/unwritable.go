@@ -20,7 +20,9 @@ var (
 func (t *Task) Unwritable(lines []Line) string {
 	user := t.Spec.GetUser()
 	uid, gid, err := api.Owner(user)
-	if err == nil && uid == 0 || strings.HasPrefix(user+":", "root:") {
+	isRootByID := err == nil && uid == 0
+	isRootByName := user == "root" || strings.HasPrefix(user, "root:")
+	if isRootByID || isRootByName {
 		return ""
 	}
 	owner := "UID:GID"
@@ -32,18 +34,29 @@ func (t *Task) Unwritable(lines []Line) string {
 		if !denied.MatchString(text) {
 			continue
 		}
-		for _, v := range t.Volumes {
-			for _, m := range t.Spec.Mounts {
-				if m.Type != api.MountVolume || m.Source != v.Name || m.ReadOnly || v.External || v.Owner != "" {
-					continue
-				}
-				if strings.Contains(text, m.Target) || user != "" && !absolute.MatchString(text) {
-					return fmt.Sprintf("volume %s may belong to another user: %s", v.Name, t.adviseOwner(m, owner))
-				}
-			}
+		if m := t.deniedMount(text); m != nil {
+			return fmt.Sprintf("volume %s may belong to another user: %s", m.Source, t.adviseOwner(m, owner))
 		}
 	}
 	return ""
+}
+
+// deniedMount returns the writable mount of a volume without an owner that a permission error may be about, or nil.
+func (t *Task) deniedMount(line string) *api.Mount {
+	// An error without an absolute path may be about any volume. That is only assumed if the service sets a user.
+	fitsAnyVolume := t.Spec.GetUser() != "" && !absolute.MatchString(line)
+	for _, v := range t.Volumes {
+		if v.External || v.Owner != "" {
+			continue
+		}
+		for _, m := range t.Spec.Mounts {
+			isWritable := m.Type == api.MountVolume && m.Source == v.Name && !m.ReadOnly
+			if isWritable && (fitsAnyVolume || strings.Contains(line, m.Target)) {
+				return m
+			}
+		}
+	}
+	return nil
 }
 
 func (t *Task) adviseOwner(m *api.Mount, owner string) string {

@@ -29,24 +29,30 @@ func (t *Task) Writes(name string) bool { return volumeorders.Writes(t.Spec, nam
 // MayWrite reports whether t may write to a row's present generation. A folder only counts for tasks of other stacks if
 // they mount it or a part of it: some bind the host's whole file system.
 func (t *Task) MayWrite(v *api.Volume) bool {
-	own := t.Stack == v.Stack()
-	return slices.ContainsFunc(t.Spec.GetMounts(), func(m *api.Mount) bool {
-		switch {
-		case m.ReadOnly:
-			return false
-		case v.Kind == api.VolumeFolder:
-			source := path.Clean(m.Source)
-			return m.Type == api.MountBind &&
-				(strings.HasPrefix(source+"/", v.Name()+"/") || own && strings.HasPrefix(v.Name(), source+"/"))
-		case m.Type != api.MountVolume:
-			return false
-		case v.Kind == api.VolumeExternal:
-			external := func(s *api.VolumeSpec) bool { return s.External && s.Name == m.Source }
-			return m.Source == v.Name() && slices.ContainsFunc(t.Volumes, external)
-		}
-		return own && m.Source == v.Name() && t.Generation(m.Source) == v.Generation ||
-			m.Source == api.VolumeName(v.Id, v.Generation)
-	})
+	return slices.ContainsFunc(t.Spec.GetMounts(), func(m *api.Mount) bool { return !m.ReadOnly && t.isMountOf(m, v) })
+}
+
+// isMountOf reports whether one of t's mounts gives access to a volume's present generation.
+func (t *Task) isMountOf(m *api.Mount, v *api.Volume) bool {
+	isOwnStack := t.Stack == v.Stack()
+	if v.Kind == api.VolumeFolder {
+		source := path.Clean(m.Source)
+		isWithin := strings.HasPrefix(source+"/", v.Name()+"/")
+		isParentInOwnStack := isOwnStack && strings.HasPrefix(v.Name(), source+"/")
+		return m.Type == api.MountBind && (isWithin || isParentInOwnStack)
+	}
+	if m.Type != api.MountVolume {
+		return false
+	}
+	if v.Kind == api.VolumeExternal {
+		isExternal := func(s *api.VolumeSpec) bool { return s.External && s.Name == m.Source }
+		return m.Source == v.Name() && slices.ContainsFunc(t.Volumes, isExternal)
+	}
+	if isOwnStack && m.Source == v.Name() && t.Generation(m.Source) == v.Generation {
+		return true
+	}
+	// Any stack can declare a managed volume as external, under the name that it has in its runtime.
+	return m.Source == api.VolumeName(v.Id, v.Generation)
 }
 
 // AsBlocked returns the Blocked in err's chain, or "".
