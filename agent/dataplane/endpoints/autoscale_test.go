@@ -24,7 +24,7 @@ func TestWhichRoutesCountLoad(t *testing.T) {
 		Full: true, Routing: &api.EndpointRouting{HttpPort: 80, HttpsPort: 443},
 		Services: []*api.EndpointService{web, other, {Id: "s/sso", Autoscaled: true}},
 	})
-	inside := tab.inside("n", nil, &insides{ports: map[string]uint32{insideKey(web.Id, web.Ports[0]): 20000}})
+	inside := tab.inside("n", nil, &insidePorts{ports: map[string]uint32{insideKey(web.Id, web.Ports[0]): 20000}})
 	var got []string
 	for _, r := range append(tab.routes("n", nil), inside...) {
 		a := r.Autoscaled

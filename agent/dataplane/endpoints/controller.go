@@ -3,11 +3,9 @@ package endpoints
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,7 +78,7 @@ type Controller struct {
 	local    map[string]Local
 	applied  uint64 // epoch of the table in effect
 	followed *api.Followed
-	inside   *insides
+	inside   *insidePorts
 	roleEnds roleEnds
 
 	paths       map[string]taskPath // of transparent targets, by task; only Run changes it
@@ -114,134 +112,20 @@ func (p *Controller) Run(ctx context.Context) error {
 		case <-p.dirty.C():
 		case <-again:
 		}
-		if again = nil; !p.apply(ctx) {
+		again = nil
+		if !p.apply(ctx) {
 			again = time.After(retry)
 		}
 	}
 }
 
-// apply puts the table into effect, and returns false if a part of it has failed. Until the
-// engine has sent one, everything stays as the previous agent process left it.
-func (p *Controller) apply(ctx context.Context) (complete bool) {
-	p.mu.Lock()
-	if p.table.services == nil {
-		p.mu.Unlock()
-		return true
-	}
-	epoch, published := p.table.epoch, p.table.published(p.Node, p.local)
-	p.ports().keep(p.table.services)
-	inside := p.table.inside(p.Node, p.local, p.ports())
-	internal := p.table.internal(inside)
-	published.Routes = append(published.Routes, inside...)
-	var overlay *api.Overlay
-	var namespaces []*api.Namespace
-	var shrunk map[string]bool
-	if p.Overlay != nil {
-		overlay = p.table.overlay(p.Node)
-	}
-	if p.Virtual != nil {
-		namespaces = p.table.namespaces(p.Node, p.local, p.ports())
-		shrunk = p.roleEnds.allow(p.table.allowedTargets(p.Node, p.local))
-	}
-	inbound := p.table.inbound(p.Node, inside, len(overlay.GetPeers()) > 0)
-	stacks, gateways, local := p.table.autoscaledStacks(), p.table.gateways(), p.local
-	p.mu.Unlock()
-	if p.Autoscaled != nil {
-		p.Autoscaled(stacks)
-	}
-	if p.Firewall != nil {
-		p.Firewall.Internal(internal)
-	}
-	movesDNS := p.usesSpareDNSPort(published)
-	if movesDNS {
-		admitSpareDNSPort(inbound)
-	}
-	if p.Admitter != nil {
-		p.Admitter.Admit(inbound)
-	}
-	unprepared := p.routeReplies(published, local)
-	var unmoved error
-	if movesDNS {
-		unmoved = p.moveDNS(published, gateways)
-	}
-	p.withholdDNSPort(published, unmoved)
-	complete = p.reportPorts(errors.Join(unprepared, unmoved))
-	failed := p.Proxy.Publish(published)
-	if p.Overlay != nil {
-		complete = p.resolve(ctx, overlay) && complete
-		p.Overlay.Overlay(overlay)
-	}
-	var settled map[string]bool
-	if p.Virtual != nil {
-		var again bool
-		settled, again = p.Virtual.Virtual(namespaces)
-		complete = complete && !again
-		p.presenceChanged.Set()
-	}
-	names := &api.Names{}
-	if p.Virtual != nil {
-		p.mu.Lock()
-		names = p.table.names(p.Node, p.local, settled)
-		p.roleEnds.written(namespaces, settled, shrunk)
-		p.mu.Unlock()
-		p.rolesChanged.Set()
-		p.doubtsChanged.Set()
-	}
-	if failed == nil {
-		failed = p.Proxy.Resolve(names)
-	}
-	if !p.report(failed) {
-		return false
-	}
-	p.mu.Lock()
-	p.applied = epoch
-	p.mu.Unlock()
-	p.Ended()
-	return complete
-}
-
-// reportPorts is like report, for the rules that published ports need. It keeps the error for Ports.
-func (p *Controller) reportPorts(err error) (ok bool) {
-	p.mu.Lock()
-	before := p.portsFailed
-	p.portsFailed = err
-	p.mu.Unlock()
-	if err != nil && (before == nil || before.Error() != err.Error()) {
-		cmp.Or(p.Logger, slog.Default()).Error("cannot prepare this host for published ports; retrying", "error", err)
-	}
-	return err == nil
-}
-
-// resolve replaces the names of hosts by their addresses. It returns false if some could not be resolved.
-func (p *Controller) resolve(ctx context.Context, o *api.Overlay) (ok bool) {
-	failed := strings.Join(p.hosts.resolve(ctx, o), ", ")
-	if failed != p.unknown && failed != "" {
-		cmp.Or(p.Logger, slog.Default()).Error("cannot look up other nodes' addresses; retrying", "names", failed)
-	}
-	p.unknown = failed
-	return failed == ""
-}
-
-// report logs an error unless the last one was the same. It reports whether there was none.
-func (p *Controller) report(failed error) (ok bool) {
-	text := ""
-	if failed != nil {
-		text = failed.Error()
-	}
-	if text != p.logged && text != "" {
-		cmp.Or(p.Logger, slog.Default()).Error("cannot apply the endpoint table; retrying", "error", failed)
-	}
-	p.logged = text
-	return failed == nil
-}
-
 // ports returns the ports of services inside this host; p.mu is held.
-func (p *Controller) ports() *insides {
+func (p *Controller) ports() *insidePorts {
 	if p.inside == nil {
 		var err error
 		if p.inside, err = openInsides(p.PortsFile); err != nil {
 			cmp.Or(p.Logger, slog.Default()).Error("services get new ports inside this host", "error", err)
-			p.inside = &insides{file: p.PortsFile, ports: map[string]uint32{}, seen: map[string]bool{}}
+			p.inside = &insidePorts{file: p.PortsFile, ports: map[string]uint32{}, seen: map[string]bool{}}
 		}
 	}
 	return p.inside

@@ -35,11 +35,20 @@ func (t *table) authTargets(
 		return nil
 	}
 	all := t.targets(byService[s.Id], &api.PortSpec{Target: rule.ForwardAuth.Port}, node, local)
-	preferred := slices.DeleteFunc(slices.Clone(all), func(target *api.Target) bool {
-		return s.Steered && (target.Fresh && s.NewPercent == 0 || !target.Fresh && s.NewPercent == 100)
-	})
+	preferred := slices.DeleteFunc(slices.Clone(all), func(to *api.Target) bool { return isSteeredAway(s, to) })
 	if len(preferred) == 0 {
 		return all
 	}
 	return preferred
+}
+
+// isSteeredAway reports whether a rollout gives all of a service's traffic to the version that a target doesn't have.
+func isSteeredAway(s *api.EndpointService, target *api.Target) bool {
+	if !s.Steered {
+		return false
+	}
+	if target.Fresh {
+		return s.NewPercent == 0
+	}
+	return s.NewPercent == 100
 }

@@ -15,8 +15,8 @@ import (
 // deadline, so that a resolver that hangs delays the endpoint table by no more than that.
 
 const (
-	// resolveWithin is how long one lookup of all names may take.
-	resolveWithin = time.Second
+	// resolveTimeout is how long one lookup of all names may take.
+	resolveTimeout = time.Second
 	// An answer holds for resolvedFor; a resolver that gave none is asked again after failedFor.
 	resolvedFor = time.Minute
 	failedFor   = 5 * time.Second
@@ -38,7 +38,7 @@ type resolved struct {
 // looked up; their last known addresses are used.
 func (h *hosts) resolve(ctx context.Context, o *api.Overlay) (failed []string) {
 	var names []string
-	each(o, func(host string) string {
+	replaceHosts(o, func(host string) string {
 		if _, err := netip.ParseAddr(host); err != nil && host != "" && !slices.Contains(names, host) {
 			names = append(names, host)
 		}
@@ -48,7 +48,7 @@ func (h *hosts) resolve(ctx context.Context, o *api.Overlay) (failed []string) {
 		return nil
 	}
 	failed = h.refresh(ctx, names)
-	each(o, func(host string) string {
+	replaceHosts(o, func(host string) string {
 		if slices.Contains(names, host) {
 			return h.known[host].address
 		}
@@ -60,8 +60,8 @@ func (h *hosts) resolve(ctx context.Context, o *api.Overlay) (failed []string) {
 	return failed
 }
 
-// each replaces every host in o by the result of by.
-func each(o *api.Overlay, by func(host string) string) {
+// replaceHosts replaces every host in o by the result of by.
+func replaceHosts(o *api.Overlay, by func(host string) string) {
 	o.HostAddress = by(o.HostAddress)
 	for _, n := range o.Networks {
 		for _, neighbour := range n.Neighbours {
@@ -70,7 +70,8 @@ func each(o *api.Overlay, by func(host string) string) {
 	}
 	for _, p := range o.Peers {
 		if host, port, err := net.SplitHostPort(p.Endpoint); err == nil {
-			if p.Endpoint = by(host); p.Endpoint != "" {
+			p.Endpoint = by(host)
+			if p.Endpoint != "" {
 				p.Endpoint = net.JoinHostPort(p.Endpoint, port)
 			}
 		}
@@ -83,7 +84,7 @@ func (h *hosts) refresh(ctx context.Context, names []string) (failed []string) {
 	if lookup == nil {
 		lookup = net.DefaultResolver.LookupNetIP
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	now := time.Now()
 	found := make([]resolved, len(names))

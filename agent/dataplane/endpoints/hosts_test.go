@@ -44,7 +44,7 @@ func TestHostsByName(t *testing.T) {
 			for _, p := range o.Peers {
 				got += fmt.Sprintf(" %q", p.Endpoint)
 			}
-			if got != want || !slices.Equal(failed, wantFailed) || time.Since(started) > resolveWithin {
+			if got != want || !slices.Equal(failed, wantFailed) || time.Since(started) > resolveTimeout {
 				t.Errorf("after %s: %s, without %v", time.Since(started), got, failed)
 			}
 		}

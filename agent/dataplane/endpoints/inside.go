@@ -21,14 +21,14 @@ import (
 // as the node has it in its file.
 
 const (
-	firstInside = 20000
-	manyInside  = 10000
-	loopback    = "127.0.0.1"
+	firstInsidePort = 20000
+	insidePortCount = 10000
+	loopback        = "127.0.0.1"
 )
 
-// insides holds the ports that a node has given to services, by key. It is not safe for
+// insidePorts holds the ports that a node has given to services, by key. It is not safe for
 // concurrent use.
-type insides struct {
+type insidePorts struct {
 	file  string // "": they aren't persisted
 	ports map[string]uint32
 	seen  map[string]bool // keys of services that have been in the table
@@ -45,8 +45,8 @@ func transport(p *api.PortSpec) string {
 	return "tcp"
 }
 
-func openInsides(file string) (*insides, error) {
-	all := &insides{file: file, ports: map[string]uint32{}, seen: map[string]bool{}}
+func openInsides(file string) (*insidePorts, error) {
+	all := &insidePorts{file: file, ports: map[string]uint32{}, seen: map[string]bool{}}
 	text, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(text, &all.ports)
@@ -59,7 +59,7 @@ func openInsides(file string) (*insides, error) {
 }
 
 // port returns the port of a key, and assigns one if it has none; 0 if none is free.
-func (i *insides) port(key string) uint32 {
+func (i *insidePorts) port(key string) uint32 {
 	if p := i.ports[key]; p > 0 {
 		return p
 	}
@@ -70,8 +70,8 @@ func (i *insides) port(key string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(key))
 	start := h.Sum32()
-	for n := range uint32(manyInside) {
-		p := firstInside + (start+n)%manyInside
+	for n := range uint32(insidePortCount) {
+		p := firstInsidePort + (start+n)%insidePortCount
 		if !taken[p] && p != api.SpareDNSPort && free(p) {
 			i.ports[key] = p
 			i.save()
@@ -96,7 +96,7 @@ func free(port uint32) bool {
 	return true
 }
 
-func (i *insides) save() {
+func (i *insidePorts) save() {
 	if i.file == "" {
 		return
 	}
@@ -107,13 +107,14 @@ func (i *insides) save() {
 
 // keep removes the ports of services that are gone. A port that was asked for before its
 // service was in the table stays.
-func (i *insides) keep(services map[string]*api.EndpointService) {
+func (i *insidePorts) keep(services map[string]*api.EndpointService) {
 	n := len(i.ports)
 	maps.DeleteFunc(i.ports, func(key string, _ uint32) bool {
 		service, _, _ := strings.Cut(key, " ")
-		was := i.seen[service]
-		i.seen[service] = services[service] != nil
-		return was && !i.seen[service]
+		wasInTable := i.seen[service]
+		isInTable := services[service] != nil
+		i.seen[service] = isInTable
+		return wasInTable && !isInTable
 	})
 	if len(i.ports) != n {
 		i.save()
@@ -122,12 +123,13 @@ func (i *insides) keep(services map[string]*api.EndpointService) {
 
 // inside returns the routes of the ports inside this host: on the loopback address for
 // processes, and on the host's address in each network that a task here is on for containers.
-func (t *table) inside(node string, local map[string]Local, ports *insides) []*api.Route {
+func (t *table) inside(node string, local map[string]Local, ports *insidePorts) []*api.Route {
 	subnets := map[string]string{} // by the host's address there
 	var hosts []string
-	for _, n := range t.here(node) {
+	for _, n := range t.networksOn(node) {
 		host := api.Gateway(t.networks[n].Subnet)
-		hosts, subnets[host] = append(hosts, host), t.networks[n].Subnet
+		hosts = append(hosts, host)
+		subnets[host] = t.networks[n].Subnet
 	}
 	byService := t.reached(node)
 	var all []*api.Route
@@ -135,7 +137,9 @@ func (t *table) inside(node string, local map[string]Local, ports *insides) []*a
 		s := t.services[id]
 		for _, p := range s.Ports {
 			key := insideKey(id, p)
-			if ports.ports[key] == 0 && !(s.Process && len(hosts) > 0) {
+			isAssigned := ports.ports[key] != 0 // for example by Inside, for a process that refers to the service
+			mayServeContainers := s.Process && len(hosts) > 0
+			if !isAssigned && !mayServeContainers {
 				continue
 			}
 			to := ports.port(key)
@@ -164,8 +168,8 @@ func (t *table) inside(node string, local map[string]Local, ports *insides) []*a
 	return all
 }
 
-// here returns the networks of the tasks on a node, in order.
-func (t *table) here(node string) []string {
+// networksOn returns the networks of the tasks on a node, in order.
+func (t *table) networksOn(node string) []string {
 	all := map[string]bool{}
 	for _, e := range t.byNode[node] {
 		for n := range e.Addresses {
@@ -177,9 +181,9 @@ func (t *table) here(node string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// through returns how the ports of a service whose tasks are processes lead from its virtual
+// virtualPorts returns how the ports of a service whose tasks are processes lead from its virtual
 // address in a network to the ports inside this host.
-func (t *table) through(s *api.EndpointService, network string, ports *insides) []*api.VirtualPort {
+func (t *table) virtualPorts(s *api.EndpointService, network string, ports *insidePorts) []*api.VirtualPort {
 	var all []*api.VirtualPort
 	for _, p := range s.Ports {
 		if to := ports.ports[insideKey(s.Id, p)]; to > 0 {

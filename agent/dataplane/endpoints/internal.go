@@ -25,12 +25,13 @@ func (t *table) internal(inside []*api.Route) (all []*api.InternalNetwork) {
 
 // inbound returns the traffic that arrives at a node on the bridges of its networks and through the mesh.
 func (t *table) inbound(node string, inside []*api.Route, meshed bool) *api.Inbound {
-	in, open := &api.Inbound{Meshed: meshed}, openPorts(inside)
+	in := &api.Inbound{Meshed: meshed}
+	open := openPorts(inside)
 	_, port, _ := net.SplitHostPort(t.nodes[node].GetRelay())
 	if n, err := strconv.ParseUint(port, 10, 16); err == nil {
 		in.RelayPort = uint32(n)
 	}
-	for _, id := range t.here(node) {
+	for _, id := range t.networksOn(node) {
 		n := t.networks[id]
 		gateway := api.Gateway(n.Subnet)
 		in.Networks = append(in.Networks,

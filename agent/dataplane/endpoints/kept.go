@@ -10,7 +10,8 @@ import (
 func (t *table) keep(previous *table, kept *api.KeptRows) {
 	for _, id := range kept.GetServices() {
 		if s := previous.services[id]; s != nil {
-			t.services[id], t.secrets[id] = s, previous.secrets[id]
+			t.services[id] = s
+			t.secrets[id] = previous.secrets[id]
 		}
 		for _, e := range previous.byService[id] {
 			t.putEndpoint(e)

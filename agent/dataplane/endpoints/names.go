@@ -18,7 +18,8 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 		networks := slices.Sorted(maps.Keys(e.Addresses))
 		stack, _, _ := strings.Cut(e.ServiceId, "/")
 		service, _, _ := strings.Cut(e.ServiceId, "+") // a console resolves what its service does
-		s, namespace := t.services[service], ""
+		s := t.services[service]
+		namespace := ""
 		if e.AsksDocker {
 			namespace = local[e.TaskId].Namespace
 		}
@@ -43,24 +44,29 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 			if s.Addresses[id] == "" {
 				continue
 			}
-			stack, name, _ := strings.Cut(sid, "/")
-			named := &api.NamedService{
-				Name: name, Stack: stack, Virtual: s.Addresses[id], Ports: s.Ports, Aliases: s.Aliases,
-				ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[id], Roles: roleNames(s, id),
-			}
-			serves := t.serving(t.byService[sid], node, local)
-			for _, e := range t.byService[sid] {
-				if a := e.Addresses[id]; a != "" {
-					task := &api.NamedTask{Slot: e.Slot, Address: a, Ready: serves(e)}
-					named.Tasks = append(named.Tasks, task)
-				}
-			}
-			slices.SortFunc(named.Tasks, func(a, b *api.NamedTask) int {
-				return cmp.Or(cmp.Compare(a.Slot, b.Slot), compareAddresses(a.Address, b.Address))
-			})
-			z.Services = append(z.Services, named)
+			z.Services = append(z.Services, t.namedService(sid, id, node, local))
 		}
 		all.Zones = append(all.Zones, z)
 	}
 	return all
+}
+
+// namedService returns what the DNS server needs to know of a service in one network.
+func (t *table) namedService(id, network, node string, local map[string]Local) *api.NamedService {
+	s := t.services[id]
+	stack, name, _ := strings.Cut(id, "/")
+	named := &api.NamedService{
+		Name: name, Stack: stack, Virtual: s.Addresses[network], Ports: s.Ports, Aliases: s.Aliases,
+		ComposeProject: s.ComposeProject, NamedSince: s.NamedSince[network], Roles: roleNames(s, network),
+	}
+	serves := t.serving(t.byService[id], node, local)
+	for _, e := range t.byService[id] {
+		if a := e.Addresses[network]; a != "" {
+			named.Tasks = append(named.Tasks, &api.NamedTask{Slot: e.Slot, Address: a, Ready: serves(e)})
+		}
+	}
+	slices.SortFunc(named.Tasks, func(a, b *api.NamedTask) int {
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), compareAddresses(a.Address, b.Address))
+	})
+	return named
 }

@@ -11,8 +11,9 @@ import (
 // namespaces returns those of the node's own tasks, with the virtual addresses that they
 // may use. Tasks on the same networks share one slice of these, so that a change need be
 // computed only once.
-func (t *table) namespaces(node string, local map[string]Local, ports *insides) []*api.Namespace {
-	virtuals, shared := t.virtuals(node, local, ports), map[string][]*api.Virtual{}
+func (t *table) namespaces(node string, local map[string]Local, ports *insidePorts) []*api.Namespace {
+	virtuals := t.virtuals(node, local, ports)
+	shared := map[string][]*api.Virtual{}
 	var all []*api.Namespace
 	for _, id := range slices.Sorted(maps.Keys(local)) {
 		e := t.endpoints[id]
@@ -35,12 +36,14 @@ func (t *table) namespaces(node string, local map[string]Local, ports *insides) 
 }
 
 // virtuals returns the virtual addresses of services by network.
-func (t *table) virtuals(node string, local map[string]Local, ports *insides) map[string][]*api.Virtual {
+func (t *table) virtuals(node string, local map[string]Local, ports *insidePorts) map[string][]*api.Virtual {
 	targets := map[string]map[string][]string{} // network, service, addresses
 	for id, endpoints := range t.byService {
-		serves, servesUnready := t.serving(endpoints, node, local), t.servesUnready(id, node, local)
+		serves := t.serving(endpoints, node, local)
+		servesUnready := t.servesUnready(id, node, local)
 		for _, e := range endpoints {
-			if !serves(e) && !(servesUnready && isRunning(e)) {
+			isTarget := serves(e) || (servesUnready && isRunning(e))
+			if !isTarget {
 				continue
 			}
 			for network, address := range e.Addresses {
@@ -56,7 +59,7 @@ func (t *table) virtuals(node string, local map[string]Local, ports *insides) ma
 		for network, address := range s.Addresses {
 			v := &api.Virtual{Address: address, Targets: targets[network][id]}
 			if s.Process {
-				v.Ports = t.through(s, network, ports)
+				v.Ports = t.virtualPorts(s, network, ports)
 			}
 			slices.SortFunc(v.Targets, compareAddresses)
 			all[network] = append(all[network], v)

@@ -28,7 +28,7 @@ func (t *table) overlay(node string) *api.Overlay {
 	for _, id := range t.peersOf(node).acrossNAT {
 		meshed[id] = true
 	}
-	for _, n := range t.here(node) {
+	for _, n := range t.networksOn(node) {
 		here[n] = true
 	}
 	for _, e := range t.endpoints {
@@ -74,9 +74,9 @@ func compareAddresses(a, b string) int {
 	return cmp.Or(x.Compare(y), cmp.Compare(a, b))
 }
 
-// ready reports whether a task takes new connections, as far as this node knows.
-func (t *table) ready(e *api.Endpoint, node string, local map[string]Local) bool {
-	if e.Draining || e.Starting {
+// isReady reports whether a task takes new connections, as far as this node knows.
+func (t *table) isReady(e *api.Endpoint, node string, local map[string]Local) bool {
+	if !isInRotation(e) {
 		return false
 	}
 	l, known := local[e.TaskId]
@@ -89,8 +89,8 @@ func (t *table) separated(self, other *api.EndpointNode) (all []string) {
 	if !nat.Between(self, other) {
 		return nil
 	}
-	there := t.here(other.GetId())
-	for _, id := range t.here(self.GetId()) {
+	there := t.networksOn(other.GetId())
+	for _, id := range t.networksOn(self.GetId()) {
 		if !t.networks[id].GetEncrypted() && slices.Contains(there, id) {
 			all = append(all, id)
 		}

@@ -91,7 +91,7 @@ func TestOverlay(t *testing.T) {
 
 func TestNamespaces(t *testing.T) {
 	tab := wide()
-	ports := &insides{ports: map[string]uint32{"s/db 5432/tcp": 20001}, seen: map[string]bool{}}
+	ports := &insidePorts{ports: map[string]uint32{"s/db 5432/tcp": 20001}, seen: map[string]bool{}}
 	local := map[string]Local{
 		"1":    {Ready: true, Namespace: "/proc/1/ns/net"},
 		"2":    {Ready: true},

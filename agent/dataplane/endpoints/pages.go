@@ -31,6 +31,7 @@ func pageType(name string, content []byte) string {
 	case ext == ".json":
 		return data
 	case ext == ".txt":
+		return rules.PlainText
 	case bytes.HasPrefix(bytes.TrimLeft(content, "\ufeff \t\r\n"), []byte("<")):
 		return html
 	case json.Valid(content):
@@ -49,24 +50,40 @@ func (t *table) maintenanceOf(host string) *api.Maintenance {
 	return nil
 }
 
-// redirect returns the Redirect of a rule that leads to a host name. from says whether the rule is on the HTTPS port,
-// and to whether it leads there.
-func (t *table) redirect(host string, from, to bool) string {
-	scheme, port, public, usual := t.scheme(to)
-	_, came, _, cameUsual := t.scheme(from)
-	switch {
-	case public > 0:
-		port = public
-	case port != usual && came != cameUsual: // on the usual port, a request doesn't show that it was forwarded
-		return scheme + host + rules.InnerPort(itoa(port))
-	}
-	return scheme + host + suffix(port, usual)
+// scheme is how the URLs of one of the two ports for routes start.
+type scheme string
+
+const (
+	schemeHTTP  scheme = "http://"
+	schemeHTTPS scheme = "https://"
+)
+
+// schemePorts are the ports of a scheme.
+type schemePorts struct {
+	node     uint32 // on which nodes listen
+	public   uint32 // to which clients connect; 0: it isn't set
+	standard uint32 // which URLs leave out
 }
 
-// scheme returns how URLs for HTTPS or HTTP start, and the ports: of nodes, of clients if that is set, and the default.
-func (t *table) scheme(secure bool) (scheme string, port, public, usual uint32) {
-	if secure {
-		return "https://", t.routing.HttpsPort, t.routing.PublicHttpsPort, 443
+func (t *table) portsOf(s scheme) schemePorts {
+	if s == schemeHTTPS {
+		return schemePorts{node: t.routing.HttpsPort, public: t.routing.PublicHttpsPort, standard: 443}
 	}
-	return "http://", t.routing.HttpPort, t.routing.PublicHttpPort, 80
+	return schemePorts{node: t.routing.HttpPort, public: t.routing.PublicHttpPort, standard: 80}
+}
+
+// redirect returns the Redirect of a rule on one port that leads to a host name on the same or the other port.
+func (t *table) redirect(host string, from, to scheme) string {
+	origin := string(to) + host
+	source := t.portsOf(from)
+	target := t.portsOf(to)
+	if target.public > 0 {
+		return origin + suffix(target.public, target.standard)
+	}
+	// A router may forward the standard ports to the node's, so the proxy decides for each request whether to name the
+	// port. If the request arrives on the standard port, it doesn't show whether it was forwarded.
+	if target.node != target.standard && source.node != source.standard {
+		return origin + rules.InnerPort(itoa(target.node))
+	}
+	return origin + suffix(target.node, target.standard)
 }

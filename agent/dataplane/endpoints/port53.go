@@ -46,8 +46,10 @@ func (t *table) gateways() (all []string) {
 
 // usesSpareDNSPort reports whether the DNS server has left port 53, or has to for a task or for what is published.
 func (p *Controller) usesSpareDNSPort(all *api.Published) bool {
-	return p.Redirector != nil &&
-		(p.Redirector.RedirectsDNS() || p.taskNeedsDNSPort.Load() || slices.ContainsFunc(all.Routes, isDNSRoute))
+	if p.Redirector == nil {
+		return false
+	}
+	return p.Redirector.RedirectsDNS() || p.taskNeedsDNSPort.Load() || slices.ContainsFunc(all.Routes, isDNSRoute)
 }
 
 // admitSpareDNSPort adds the redirected queries to the traffic that the host's firewall admits.
@@ -58,12 +60,13 @@ func admitSpareDNSPort(in *api.Inbound) {
 }
 
 // moveDNS moves the DNS server to the spare port, and sets that in what is about to be published. The server answers
-// throughout.
+// throughout: it first listens on both ports, and only leaves port 53 once the queries are redirected.
 func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 	hasMoved := p.Redirector.RedirectsDNS()
 	listenOn := func(ports ...uint32) error {
 		step := proto.CloneOf(all)
-		step.Routes, step.DnsPorts = slices.DeleteFunc(step.Routes, isDNSRoute), ports
+		step.Routes = slices.DeleteFunc(step.Routes, isDNSRoute)
+		step.DnsPorts = ports
 		return p.Proxy.Publish(step)
 	}
 	if !hasMoved {
@@ -136,6 +139,9 @@ func (p *Controller) FreePorts(ctx context.Context, ports []*api.HostPort) {
 	p.dirty.Set()
 	ctx, cancel := context.WithTimeout(ctx, freePortTimeout)
 	defer cancel()
-	for !p.isDNSPortFree.Load() && wake.Sleep(ctx, freePortInterval) {
+	for !p.isDNSPortFree.Load() {
+		if !wake.Sleep(ctx, freePortInterval) {
+			return
+		}
 	}
 }

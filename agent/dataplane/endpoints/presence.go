@@ -43,7 +43,8 @@ func (p Presence) Has(address string) bool {
 // Affected returns the namespaces that may have connections to absent tasks, given that those of an earlier Presence
 // had none, apart from the tasks in unsettled.
 func (p Presence) Affected(before Presence, unsettled map[string]bool) (affected []*api.Namespace) {
-	shrunk, settled := map[string]bool{}, map[string]bool{}
+	shrunk := map[string]bool{}
+	settled := map[string]bool{}
 	for address, virtual := range before.Tasks {
 		if !p.Has(address) {
 			shrunk[virtual] = true

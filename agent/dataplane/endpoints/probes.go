@@ -35,11 +35,23 @@ func (p *Controller) Probes() []Probe {
 }
 
 func (t *table) probes(node string, local map[string]Local) []Probe {
+	probes := t.chooseProbers(local)
+	t.addProbeNames(probes)
+	t.addProbeTargets(probes, node, local)
+	var all []Probe
+	for _, network := range slices.Sorted(maps.Keys(probes)) {
+		all = append(all, *probes[network])
+	}
+	return all
+}
+
+// chooseProbers returns a probe from one local task for each network, by network. It prefers a ready task.
+func (t *table) chooseProbers(local map[string]Local) map[string]*Probe {
 	probes := map[string]*Probe{}
 	for _, id := range slices.Sorted(maps.Keys(local)) {
 		for network := range t.endpoints[id].GetAddresses() {
 			old := probes[network]
-			isBetter := old == nil || local[id].Ready && !local[old.Task].Ready
+			isBetter := old == nil || (local[id].Ready && !local[old.Task].Ready)
 			if n := t.networks[network]; n != nil && local[id].Namespace != "" && isBetter {
 				probes[network] = &Probe{
 					Network: n, Task: id, Namespace: local[id].Namespace, Targets: map[string][]string{},
@@ -48,6 +60,11 @@ func (t *table) probes(node string, local map[string]Local) []Probe {
 			}
 		}
 	}
+	return probes
+}
+
+// addProbeNames gives each probe the name of the first service on its network.
+func (t *table) addProbeNames(probes map[string]*Probe) {
 	for _, id := range slices.Sorted(maps.Keys(t.services)) {
 		stack, name, _ := strings.Cut(id, "/")
 		for network, address := range t.services[id].Addresses {
@@ -56,26 +73,28 @@ func (t *table) probes(node string, local map[string]Local) []Probe {
 			}
 		}
 	}
+}
+
+// addProbeTargets gives each probe the addresses of some ready tasks on each other node.
+func (t *table) addProbeTargets(probes map[string]*Probe, node string, local map[string]Local) {
 	for _, id := range slices.Sorted(maps.Keys(t.endpoints)) {
 		e := t.endpoints[id]
-		if e.NodeId == node || t.nodes[e.NodeId] == nil || !t.ready(e, node, local) {
+		if e.NodeId == node || t.nodes[e.NodeId] == nil || !t.isReady(e, node, local) {
 			continue
 		}
 		for network, address := range e.Addresses {
 			p := probes[network]
-			if p == nil || !p.Network.Encrypted && nat.Between(t.nodes[node], t.nodes[e.NodeId]) {
+			if p == nil {
 				continue
+			}
+			if !p.Network.Encrypted && nat.Between(t.nodes[node], t.nodes[e.NodeId]) {
+				continue // only the mesh crosses a NAT
 			}
 			if len(p.Targets[e.NodeId]) < maxTargets {
 				p.Targets[e.NodeId] = append(p.Targets[e.NodeId], address)
 			}
 		}
 	}
-	var all []Probe
-	for _, network := range slices.Sorted(maps.Keys(probes)) {
-		all = append(all, *probes[network])
-	}
-	return all
 }
 
 // vxlanOverhead is how many bytes VXLAN over IPv4 adds to a packet.
@@ -86,9 +105,10 @@ const vxlanOverhead = 50
 func (p *Controller) MeshPacket(peer string, mtu int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t, largest := &p.table, 0
-	there := t.here(peer)
-	for _, id := range t.here(p.Node) {
+	t := &p.table
+	largest := 0
+	there := t.networksOn(peer)
+	for _, id := range t.networksOn(p.Node) {
 		if n := t.networks[id]; n.Encrypted && slices.Contains(there, id) {
 			largest = max(largest, int(n.Mtu)+vxlanOverhead)
 		}

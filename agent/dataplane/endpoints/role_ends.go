@@ -38,7 +38,8 @@ func (r *roleEnds) allow(allowed map[string][]string) (shrunk map[string]bool) {
 // is searched in any case, as it may have missed changes, for example while no agent was running.
 func (r *roleEnds) written(namespaces []*api.Namespace, settled, shrunk map[string]bool) {
 	before := r.watched
-	if r.watched = map[string]*api.Namespace{}; r.pending == nil {
+	r.watched = map[string]*api.Namespace{}
+	if r.pending == nil {
 		r.pending = map[string]bool{}
 	}
 	if len(r.allowed) == 0 {
@@ -110,10 +111,13 @@ func (t *table) doubted(node string, local map[string]Local, isConnected bool) m
 		from := slices.IndexFunc(t.byNode[node], func(e *api.Endpoint) bool {
 			return e.Addresses[v.network] != "" && local[e.TaskId].Namespace != ""
 		})
+		if from < 0 {
+			continue // no task here is on the network, so none has connections to the role
+		}
+		path := local[t.byNode[node][from].TaskId].Namespace
 		for _, e := range slices.Concat(v.open, v.kept) {
-			isDoubted := e.NodeId != node && (!isConnected || e.Unreachable || t.nodes[e.NodeId].GetSuspect())
-			if a := e.Addresses[v.network]; isDoubted && from >= 0 && a != "" {
-				path := local[t.byNode[node][from].TaskId].Namespace
+			isDoubted := !isConnected || e.Unreachable || t.nodes[e.NodeId].GetSuspect()
+			if a := e.Addresses[v.network]; a != "" && e.NodeId != node && isDoubted {
 				all[path] = append(all[path], a)
 			}
 		}

@@ -40,11 +40,12 @@ func claim(e *api.Endpoint, role, node string, local map[string]Local) uint64 {
 // have. Those are unreachable, which may only mean that their agent is restarting.
 func (t *table) holders(service, role, node string, local map[string]Local) (open, kept []*api.Endpoint) {
 	for _, e := range t.byService[service] {
-		switch {
-		case claim(e, role, node, local) == 0:
-		case e.Unreachable && e.NodeId != node:
+		if claim(e, role, node, local) == 0 {
+			continue
+		}
+		if e.Unreachable && e.NodeId != node {
 			kept = append(kept, e)
-		default:
+		} else {
 			open = append(open, e)
 		}
 	}
@@ -52,16 +53,21 @@ func (t *table) holders(service, role, node string, local map[string]Local) (ope
 	if len(open) == 0 || !slices.ContainsFunc(t.services[service].GetRoles(), isSingle) {
 		return open, kept
 	}
-	return []*api.Endpoint{slices.MaxFunc(open, func(a, b *api.Endpoint) int {
+	// The latest claim to a single role wins. All other holders lose their connections, so that a former primary gets
+	// no more writes.
+	latest := slices.MaxFunc(open, func(a, b *api.Endpoint) int {
 		return cmp.Compare(claim(a, role, node, local), claim(b, role, node, local))
-	})}, nil
+	})
+	return []*api.Endpoint{latest}, nil
 }
 
 // leadToRole makes the route of a published port lead to the holders of its role, as far as they are among reached.
 func (t *table) leadToRole(
 	r *api.Route, p *api.PortSpec, reached []*api.Endpoint, node string, local map[string]Local,
 ) {
-	r.ForRole, r.Steered, r.Targets = true, false, nil
+	r.ForRole = true
+	r.Steered = false
+	r.Targets = nil
 	open, kept := t.holders(r.Service, p.Role, node, local)
 	for _, e := range open {
 		if target := t.target(e, p, node, local); target != nil && slices.Contains(reached, e) {

@@ -31,7 +31,7 @@ func TestWhereARoleLeads(t *testing.T) {
 		tasks := func(addresses []string) string {
 			return strings.ReplaceAll(strings.Join(addresses, ""), "10.1.0.1", "")
 		}
-		for _, v := range tab.virtuals("n", local, &insides{})["s/a"] {
+		for _, v := range tab.virtuals("n", local, &insidePorts{})["s/a"] {
 			if v.Address == primaryAddress {
 				assert.Equal(t, open, tasks(v.Targets), why)
 			}

@@ -14,9 +14,11 @@ import (
 	"orch/internal/htpasswd"
 )
 
-// ruled returns the routes of the HTTP and HTTPS ports: one for each host name and path, with the tasks that get its
-// requests. byService has the endpoints that the node reaches.
-func (t *table) ruled(byService map[string][]*api.Endpoint, node string, local map[string]Local) (all []*api.Route) {
+// httpRoutes returns the routes of the HTTP and HTTPS ports: one for each host name and path, with the tasks that get
+// its requests. byService has the endpoints that the node reaches.
+func (t *table) httpRoutes(
+	byService map[string][]*api.Endpoint, node string, local map[string]Local,
+) (all []*api.Route) {
 	if t.routing == nil {
 		return nil
 	}
@@ -38,77 +40,112 @@ func (t *table) ruled(byService map[string][]*api.Endpoint, node string, local m
 
 // routesOf returns the routes for a RouteSpec of a service.
 func (t *table) routesOf(s *api.EndpointService, r *api.RouteSpec, targets []*api.Target) (all []*api.Route) {
-	add := func(secure bool, rule *api.Rule) {
-		row := &api.Route{Port: t.routing.HttpPort, Protocol: api.ProtocolHTTP, Rule: rule, Service: s.Id}
-		if secure {
-			row.Port, row.Protocol = t.routing.HttpsPort, api.ProtocolHTTPS
-		}
-		if rule.Redirect == "" || rule.PlainOnly {
-			row.Steered, row.NewPercent, row.Targets = s.Steered, s.NewPercent, targets
-			row.MirrorPercent, row.MirrorMethods = s.MirrorPercent, s.MirrorMethods
-		}
-		all = append(all, row)
+	add := func(on scheme, rule *api.Rule) *api.Route {
+		route := t.routeFor(s, on, rule, targets)
+		all = append(all, route)
+		return route
 	}
 	host := r.Host
 	if strings.HasPrefix(host, "*.") {
-		host = "*" // that of the request
+		host = "*" // a redirect keeps the request's host name
 	}
 	if r.Tls == api.TLSPassthrough {
-		add(true, &api.Rule{Host: r.Host, Path: "/", Passthrough: true, Allow: r.Allow, Closed: s.Idle})
-		all[0].ProxyProtocol = slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool {
+		route := add(schemeHTTPS, &api.Rule{Host: r.Host, Path: "/", Passthrough: true, Allow: r.Allow, Closed: s.Idle})
+		route.ProxyProtocol = slices.ContainsFunc(s.Ports, func(p *api.PortSpec) bool {
 			return p.Target == r.Port && p.ProxyProtocol
 		})
-		add(false, &api.Rule{Host: r.Host, Path: "/", Redirect: t.redirect(host, false, true)})
+		add(schemeHTTP, &api.Rule{Host: r.Host, Path: "/", Redirect: t.redirect(host, schemeHTTP, schemeHTTPS)})
 		return all
 	}
+	served := []scheme{schemeHTTP}
+	canonical := schemeHTTP
+	if r.Tls != api.TLSOff {
+		served = append(served, schemeHTTPS)
+		canonical = schemeHTTPS
+	}
+	for _, name := range r.RedirectFrom {
+		for _, on := range served {
+			add(on, &api.Rule{Host: name, Path: "/", Redirect: t.redirect(host, on, canonical), AccessLog: r.AccessLog})
+		}
+	}
+	rule := t.ruleOf(s, r)
+	if r.Tls == api.TLSOff {
+		add(schemeHTTP, rule)
+		return all
+	}
+	secure := withHSTS(rule, r)
+	add(schemeHTTPS, secure)
+	if r.Plain {
+		add(schemeHTTP, rule)
+		return all
+	}
+	// The redirect has all settings of the HTTPS rule, because it serves the requests whose TLS a trusted proxy has
+	// terminated. Redirecting those would be an endless loop.
+	redirect := proto.CloneOf(secure)
+	redirect.Redirect = t.redirect(host, schemeHTTP, schemeHTTPS)
+	redirect.PlainOnly = true
+	add(schemeHTTP, redirect)
+	return all
+}
+
+// routeFor returns the route for a rule on the HTTP or HTTPS port. A rule that always redirects gets no targets.
+func (t *table) routeFor(s *api.EndpointService, on scheme, rule *api.Rule, targets []*api.Target) *api.Route {
+	route := &api.Route{Port: t.routing.HttpPort, Protocol: api.ProtocolHTTP, Rule: rule, Service: s.Id}
+	if on == schemeHTTPS {
+		route.Port = t.routing.HttpsPort
+		route.Protocol = api.ProtocolHTTPS
+	}
+	if rule.Redirect == "" || rule.PlainOnly {
+		route.Targets = targets
+		route.Steered = s.Steered
+		route.NewPercent = s.NewPercent
+		route.MirrorPercent = s.MirrorPercent
+		route.MirrorMethods = s.MirrorMethods
+	}
+	return route
+}
+
+// ruleOf returns the settings of a route, with the contents of the secrets and configs that they name.
+func (t *table) ruleOf(s *api.EndpointService, r *api.RouteSpec) *api.Rule {
 	rule := &api.Rule{
 		Host: r.Host, Path: r.Path, StripPath: r.StripPath, Headers: r.Headers, RequestHeaders: r.RequestHeaders,
 		Allow: r.Allow, MaxBody: r.MaxBody, Timeout: r.Timeout, Closed: s.Idle, Prefix: r.Prefix,
 		AccessLog: r.AccessLog, Tracing: t.routing.Tracing,
 	}
-	rule.ErrorPages, rule.Maintenance = errorPages(s, r), t.maintenanceOf(r.Host)
+	rule.ErrorPages = errorPages(s, r)
+	rule.Maintenance = t.maintenanceOf(r.Host)
 	if r.Auth != "" {
 		for _, u := range htpasswd.Parse(s.Secrets[r.Auth]) {
 			rule.Users = append(rule.Users, strings.ToValidUTF8(u.Name+":"+u.Hash, "?"))
 		}
 		if len(rule.Users) == 0 {
-			rule.Users = []string{""} // nobody may send requests
+			rule.Users = []string{""} // matches nobody, whereas a rule without users would admit everybody
 		}
 	}
-	rule.ForwardAuth, rule.Cors, rule.RateLimit = t.forwardAuth(s, r), r.Cors, r.RateLimit
+	rule.ForwardAuth = t.forwardAuth(s, r)
+	rule.Cors = r.Cors
+	rule.RateLimit = r.RateLimit
 	if r.ClientCa != "" {
-		rule.Certified, rule.ClientCas = true, blocks(s.Secrets[r.ClientCa])
+		rule.Certified = true
+		rule.ClientCas = pemBlocks(s.Secrets[r.ClientCa])
 	}
-	rule.Compress, rule.Sticky, rule.TaskTls = r.Compress, r.Sticky, r.TaskTls
-	rule.TaskCas = blocks(s.Secrets[r.TaskTls.GetCa()])
-	encrypted := r.Tls != api.TLSOff
-	for _, name := range r.RedirectFrom {
-		redirect := func(secure bool) *api.Rule {
-			to := t.redirect(host, secure, encrypted)
-			return &api.Rule{Host: name, Path: "/", Redirect: to, AccessLog: r.AccessLog}
+	rule.Compress = r.Compress
+	rule.Sticky = r.Sticky
+	rule.TaskTls = r.TaskTls
+	rule.TaskCas = pemBlocks(s.Secrets[r.TaskTls.GetCa()])
+	return rule
+}
+
+// withHSTS returns a copy of a rule for the HTTPS port, with the header for HSTS if the route asks for it.
+func withHSTS(rule *api.Rule, r *api.RouteSpec) *api.Rule {
+	secure := proto.CloneOf(rule)
+	if r.Hsts != nil {
+		if secure.Headers == nil {
+			secure.Headers = map[string]string{}
 		}
-		add(false, redirect(false))
-		if encrypted {
-			add(true, redirect(true))
-		}
+		secure.Headers["Strict-Transport-Security"] = fmt.Sprintf("max-age=%d", r.Hsts.Seconds)
 	}
-	if encrypted {
-		secure := proto.CloneOf(rule)
-		if r.Hsts != nil {
-			secure.Headers = maps.Clone(secure.Headers)
-			if secure.Headers == nil {
-				secure.Headers = map[string]string{}
-			}
-			secure.Headers["Strict-Transport-Security"] = fmt.Sprintf("max-age=%d", r.Hsts.Seconds)
-		}
-		add(true, secure)
-		if !r.Plain {
-			rule = proto.CloneOf(secure)
-			rule.Redirect, rule.PlainOnly = t.redirect(host, false, true), true
-		}
-	}
-	add(false, rule)
-	return all
+	return secure
 }
 
 // suffix returns ":port", or "" if that is the scheme's own.
@@ -125,7 +162,7 @@ func fromSecrets(s *api.EndpointService) (all []*api.NameCertificate) {
 		if r.Tls != api.TLSSecret {
 			continue
 		}
-		chain, key := blocks(s.Secrets[r.Certificate]), blocks(s.Secrets[r.Key])
+		chain, key := pemBlocks(s.Secrets[r.Certificate]), pemBlocks(s.Secrets[r.Key])
 		for _, name := range append([]string{r.Host}, r.RedirectFrom...) {
 			c := &api.NameCertificate{Name: name, Chain: chain}
 			if len(key) > 0 {
@@ -137,11 +174,12 @@ func fromSecrets(s *api.EndpointService) (all []*api.NameCertificate) {
 	return all
 }
 
-// blocks returns the contents of a PEM file, except for parameters of curves.
-func blocks(text []byte) (all [][]byte) {
+// pemBlocks returns the contents of a PEM file, except for parameters of curves.
+func pemBlocks(text []byte) (all [][]byte) {
 	for {
 		var b *pem.Block
-		if b, text = pem.Decode(text); b == nil {
+		b, text = pem.Decode(text)
+		if b == nil {
 			return all
 		}
 		if b.Type != "EC PARAMETERS" {

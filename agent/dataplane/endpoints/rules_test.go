@@ -77,7 +77,7 @@ func TestRules(t *testing.T) {
 		m.Routing = &api.EndpointRouting{HttpPort: 80, HttpsPort: 443}
 		tab.follow(m)
 		var got []string
-		for _, r := range tab.ruled(tab.reached("n"), "n", nil) {
+		for _, r := range tab.httpRoutes(tab.reached("n"), "n", nil) {
 			text := fmt.Sprint(r.Port, " ", r.Rule.Host, r.Rule.Path, " -> ", r.Rule.Redirect)
 			for _, target := range r.Targets {
 				text += target.TaskId

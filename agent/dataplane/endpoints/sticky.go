@@ -18,6 +18,7 @@ func separateCookies(rows []*api.Route) {
 			isWhole[row.Rule.Host] = true
 		}
 	}
+	// A wildcard serves the paths that a host name's own rules leave out, so its cookie arrives under that name.
 	fills := func(wildcard, r *api.Rule) bool { return strings.HasPrefix(wildcard.Host, "*") && !isWhole[r.Host] }
 	type place struct{ cookie, domain string }
 	named := map[place][]*api.Route{} // by domain, so that a wildcard meets the names that it covers
@@ -28,9 +29,11 @@ func separateCookies(rows []*api.Route) {
 		}
 		_, domain, _ := strings.Cut(r.Host, ".")
 		at := place{r.Sticky.Cookie, domain}
-		if slices.ContainsFunc(named[at], func(o *api.Route) bool {
-			return o.Service != row.Service && (o.Rule.Host == r.Host || fills(o.Rule, r) || fills(r, o.Rule))
-		}) {
+		conflicts := func(o *api.Route) bool {
+			sharesHost := o.Rule.Host == r.Host || fills(o.Rule, r) || fills(r, o.Rule)
+			return sharesHost && o.Service != row.Service
+		}
+		if slices.ContainsFunc(named[at], conflicts) {
 			r.Sticky = proto.CloneOf(r.Sticky)
 			r.Sticky.Cookie = ""
 		} else {

@@ -1,6 +1,11 @@
 // Package endpoints applies the endpoint table on a node: which tasks serve which services,
 // as sent by the engine and combined with the newer state of the node's own tasks.
-// Controller puts it into effect and reports which epoch of it is.
+// Controller puts it into effect, and reports the epoch (the table's version) that is in effect.
+//
+// An endpoint is a task's entry in the table, and a target is one port of it. A route is a port of this node, or one
+// rule on its HTTP or HTTPS port, with its targets. A virtual is the virtual address of a service or a role. A service
+// is steered while a rollout divides its traffic between two versions, and the targets of the new one are fresh. A node
+// is suspect while the engine misses its heartbeats.
 package endpoints
 
 import (
@@ -46,10 +51,12 @@ type table struct {
 func (t *table) follow(m *api.Endpoints) {
 	if m.Full || t.services == nil {
 		previous := *t
-		t.services, t.endpoints = map[string]*api.EndpointService{}, map[string]*api.Endpoint{}
+		t.services = map[string]*api.EndpointService{}
+		t.endpoints = map[string]*api.Endpoint{}
 		t.byService, t.byNode = index{}, index{}
 		t.networks = map[string]*api.EndpointNetwork{}
-		t.routing, t.certificates = nil, map[string]*api.NameCertificate{}
+		t.routing = nil
+		t.certificates = map[string]*api.NameCertificate{}
 		t.secrets = map[string][]*api.NameCertificate{}
 		t.keep(&previous, m.Kept)
 	}
@@ -62,7 +69,8 @@ func (t *table) follow(m *api.Endpoints) {
 		delete(t.certificates, name)
 	}
 	for _, s := range m.Services {
-		t.services[s.Id], t.secrets[s.Id] = withRolePorts(s), fromSecrets(s)
+		t.services[s.Id] = withRolePorts(s)
+		t.secrets[s.Id] = fromSecrets(s)
 	}
 	for _, n := range m.Networks {
 		t.networks[n.Id] = n
@@ -88,7 +96,8 @@ func (t *table) follow(m *api.Endpoints) {
 		for _, n := range m.Nodes {
 			all[n.Id] = n
 		}
-		t.nodes, t.peers = all, nil
+		t.nodes = all
+		t.peers = nil
 	}
 }
 
@@ -111,7 +120,7 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 	for _, id := range slices.Sorted(maps.Keys(t.services)) {
 		s := t.services[id]
 		for _, p := range s.Ports {
-			if p.Publish == 0 || p.Mode == api.PortHost || occupied(p, node, byService[id]) {
+			if p.Publish == 0 || p.Mode == api.PortHost || isBoundByTask(p, node, byService[id]) {
 				continue
 			}
 			r := &api.Route{
@@ -132,15 +141,26 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 			all = append(all, r)
 		}
 	}
-	all = append(all, t.ruled(byService, node, local)...)
+	all = append(all, t.httpRoutes(byService, node, local)...)
 	slices.SortStableFunc(all, func(a, b *api.Route) int {
 		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(a.HostIp, b.HostIp), cmp.Compare(a.Protocol, b.Protocol))
 	})
-	// While one service takes over a port from another, both have it: it leads to the tasks of both.
-	var merged []*api.Route
-	for _, r := range all {
-		if last := len(merged) - 1; last >= 0 && merged[last].Port == r.Port && merged[last].HostIp == r.HostIp &&
-			merged[last].Protocol == r.Protocol && merged[last].Rule == nil && r.Rule == nil {
+	return t.mergeSharedPorts(all)
+}
+
+// isSamePublishedPort reports whether two routes are for the same port as a whole, and not for rules on it.
+func isSamePublishedPort(a, b *api.Route) bool {
+	if a.Rule != nil || b.Rule != nil {
+		return false
+	}
+	return a.Port == b.Port && a.HostIp == b.HostIp && a.Protocol == b.Protocol
+}
+
+// mergeSharedPorts combines the routes for the same port. While one service takes over a port from another, both have
+// it, and it leads to the tasks of both.
+func (t *table) mergeSharedPorts(sorted []*api.Route) (merged []*api.Route) {
+	for _, r := range sorted {
+		if last := len(merged) - 1; last >= 0 && isSamePublishedPort(merged[last], r) {
 			t.mergeRoles(merged[last], r)
 			merged[last].Targets = append(merged[last].Targets, r.Targets...)
 			merged[last].Autoscaled = cmp.Or(merged[last].Autoscaled, r.Autoscaled)
@@ -153,7 +173,8 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 
 // reached returns the endpoints that a node can reach, by service: its own, and those of nodes whose relay it reaches.
 func (t *table) reached(node string) map[string][]*api.Endpoint {
-	relays, all := t.peersOf(node).relays, maps.Clone(t.byService)
+	relays := t.peersOf(node).relays
+	all := maps.Clone(t.byService)
 	unreachable := func(e *api.Endpoint) bool { return e.NodeId != node && relays[e.NodeId] == "" }
 	for service, endpoints := range all {
 		if slices.ContainsFunc(endpoints, unreachable) {
@@ -189,7 +210,10 @@ func (t *table) target(e *api.Endpoint, p *api.PortSpec, node string, local map[
 	}
 	if e.NodeId != node {
 		target.Node = e.NodeId
-	} else if target.Address = t.address(e, p.Target, local); target.Address == "" {
+		return target // the relay of that node knows the address
+	}
+	target.Address = t.address(e, p.Target, local)
+	if target.Address == "" {
 		return nil
 	}
 	return target
@@ -212,7 +236,8 @@ func (t *table) address(e *api.Endpoint, port uint32, local map[string]Local) st
 func (t *table) published(node string, local map[string]Local) *api.Published {
 	peers := t.peersOf(node)
 	all := &api.Published{Routes: t.routes(node, local), Nodes: peers.sorted, Forwarded: peers.forwarded}
-	all.TrustedProxies, all.TicketKeys = t.routing.GetTrustedProxies(), t.routing.GetTicketKeys()
+	all.TrustedProxies = t.routing.GetTrustedProxies()
+	all.TicketKeys = t.routing.GetTicketKeys()
 	all.Draining = t.routing.GetDraining()
 	certificates := maps.Clone(t.certificates)
 	for _, of := range t.secrets {
@@ -241,8 +266,8 @@ func (t *table) published(node string, local map[string]Local) *api.Published {
 	return all
 }
 
-// occupied reports whether a task on the node listens on the published port itself.
-func occupied(p *api.PortSpec, node string, endpoints []*api.Endpoint) bool {
+// isBoundByTask reports whether a task on the node listens on the published port itself.
+func isBoundByTask(p *api.PortSpec, node string, endpoints []*api.Endpoint) bool {
 	return slices.ContainsFunc(endpoints, func(e *api.Endpoint) bool {
 		is := func(h *api.HostPort) bool { return h.Port == p.Publish }
 		return e.NodeId == node && slices.ContainsFunc(e.HostPorts, is)

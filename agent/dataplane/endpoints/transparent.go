@@ -53,7 +53,8 @@ type taskPath struct {
 // points those at the right addresses. After an error they stay transparent: a connection that fails is better than one
 // that the task trusts by mistake.
 func (p *Controller) routeReplies(all *api.Published, local map[string]Local) (err error) {
-	paths, needed := map[string]taskPath{}, false
+	paths := map[string]taskPath{}
+	needed := false
 	for _, t := range transparentTargets(all) {
 		at, _ := netip.ParseAddrPort(t.Address)
 		if p.Replies == nil || !at.Addr().Is4() || at.Addr().IsLoopback() {
@@ -67,19 +68,19 @@ func (p *Controller) routeReplies(all *api.Published, local map[string]Local) (e
 		}
 		path, known := paths[t.TaskId]
 		if !known {
-			if path = p.paths[t.TaskId]; path.namespace != namespace {
-				found, failed := p.Replies.FindPath(namespace, at.Addr().String())
-				if failed != nil {
-					if !errors.Is(failed, os.ErrNotExist) {
-						err = fmt.Errorf("task %s: %w", t.TaskId, failed)
-					}
-					continue
-				}
-				path = taskPath{namespace, found}
+			var findErr error
+			path, findErr = p.pathTo(t.TaskId, namespace, at.Addr())
+			if errors.Is(findErr, os.ErrNotExist) {
+				continue // the task has ended
+			}
+			if findErr != nil {
+				err = fmt.Errorf("task %s: %w", t.TaskId, findErr)
+				continue
 			}
 			paths[t.TaskId] = path
 		}
-		t.Address, t.Unrouted = net.JoinHostPort(path.Address, itoa(t.Port)), path.Unrouted
+		t.Address = net.JoinHostPort(path.Address, itoa(t.Port))
+		t.Unrouted = path.Unrouted
 	}
 	if needed {
 		err = errors.Join(p.Replies.Route(), err)
@@ -91,6 +92,15 @@ func (p *Controller) routeReplies(all *api.Published, local map[string]Local) (e
 		return fmt.Errorf("ports that keep their clients' addresses can't reach tasks here: %w", err)
 	}
 	return nil
+}
+
+// pathTo returns the path to a task. The one from the previous table holds for as long as the task has its namespace.
+func (p *Controller) pathTo(task, namespace string, address netip.Addr) (taskPath, error) {
+	if previous := p.paths[task]; previous.namespace == namespace {
+		return previous, nil
+	}
+	path, err := p.Replies.FindPath(namespace, address.String())
+	return taskPath{namespace, path}, err
 }
 
 // Ports returns the ids of the tasks here that see all clients as transparent.StandIn, and what keeps published ports

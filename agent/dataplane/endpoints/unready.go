@@ -9,15 +9,19 @@ import (
 // serving returns the test for which of a service's endpoints take new connections: the ready ones or, if there is
 // none, the slow ones.
 func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string]Local) func(*api.Endpoint) bool {
-	hasReady := slices.ContainsFunc(endpoints, func(e *api.Endpoint) bool { return t.ready(e, node, local) })
+	hasReady := slices.ContainsFunc(endpoints, func(e *api.Endpoint) bool { return t.isReady(e, node, local) })
 	return func(e *api.Endpoint) bool {
 		if hasReady {
-			return t.ready(e, node, local)
+			return t.isReady(e, node, local)
 		}
-		if l, known := local[e.TaskId]; known && e.NodeId == node { // the table lags behind, in both directions
-			return (l.Slow || l.Ready) && (e.Slow || !e.Starting && !e.Draining)
+		// The table lags behind the node's own tasks. One that has just turned slow is still ready there, and one that
+		// has just recovered is still slow. Neither may leave the service without a task.
+		if l, known := local[e.TaskId]; known && e.NodeId == node {
+			servesInTable := e.Slow || isInRotation(e)
+			return servesInTable && (l.Slow || l.Ready)
 		}
-		return e.Slow && !(e.Unreachable && t.nodes[e.NodeId].GetSuspect())
+		isCutOff := e.Unreachable && t.nodes[e.NodeId].GetSuspect()
+		return e.Slow && !isCutOff
 	}
 }
 
@@ -26,11 +30,14 @@ func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string
 func (t *table) servesUnready(service, node string, local map[string]Local) bool {
 	s := t.services[service]
 	return s.GetServeUnready() && !s.Autoscaled &&
-		!slices.ContainsFunc(t.byService[service], func(e *api.Endpoint) bool { return t.ready(e, node, local) })
+		!slices.ContainsFunc(t.byService[service], func(e *api.Endpoint) bool { return t.isReady(e, node, local) })
 }
 
 // isRunning reports whether a task of a service with serve_unready runs and isn't being stopped.
-func isRunning(e *api.Endpoint) bool { return e.Unready || e.Slow || !e.Starting && !e.Draining }
+func isRunning(e *api.Endpoint) bool { return e.Unready || e.Slow || isInRotation(e) }
+
+// isInRotation reports whether the engine wants a task to get new connections.
+func isInRotation(e *api.Endpoint) bool { return !e.Starting && !e.Draining }
 
 // publishedTargets is like targets, for a published port.
 func (t *table) publishedTargets(

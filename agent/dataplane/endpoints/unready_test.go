@@ -15,7 +15,7 @@ func TestRunningTasksServeWhileNoneIsReady(t *testing.T) {
 	local := map[string]Local{"1": {Address: "10.1.0.11"}, "2": {}} // 1 has just failed its check; 2 hasn't started
 	check := func(addresses, tasks []string, why string) {
 		t.Helper()
-		for _, v := range tab.virtuals("n", local, &insides{})["s/a"] {
+		for _, v := range tab.virtuals("n", local, &insidePorts{})["s/a"] {
 			if v.Address == "10.1.0.2" {
 				assert.Equal(t, addresses, v.Targets, why)
 			}
@@ -47,7 +47,7 @@ func TestSlowTasksServeWhileNoneIsReady(t *testing.T) {
 		for _, id := range tasks {
 			addresses = append(addresses, "10.1.0.1"+id)
 		}
-		for _, v := range tab.virtuals("n", local, &insides{})["s/a"] {
+		for _, v := range tab.virtuals("n", local, &insidePorts{})["s/a"] {
 			if v.Address == "10.1.0.2" {
 				assert.Equal(t, addresses, v.Targets, why)
 			}
