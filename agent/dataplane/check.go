@@ -1,6 +1,7 @@
 package dataplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,10 @@ import (
 )
 
 const (
-	// checkWithin is how long a peer has to answer.
-	checkWithin = 2 * time.Second
-	// clockWithin is how far two clocks may differ: certificates and deadlines depend on them.
-	clockWithin = 2 * time.Second
+	// checkTimeout is how long a peer has to answer.
+	checkTimeout = 2 * time.Second
+	// maxClockSkew is how far two clocks may differ: certificates and deadlines depend on them.
+	maxClockSkew = 2 * time.Second
 )
 
 // report records the result of one check: good if err is nil.
@@ -40,13 +41,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		}
 		all = append(all, f)
 	}
-	ahead := time.Since(q.Now.AsTime())
-	var apart error
-	if ahead.Abs() > clockWithin {
-		apart = fmt.Errorf("its clock is %s off the leader's: "+
-			"run a time service (chrony, systemd-timesyncd) on both", ahead.Round(time.Millisecond))
-	}
-	found("", "clock", apart, "within "+clockWithin.String()+" of the leader's")
+	found("", "clock", checkClock(q.Now.AsTime()), "within "+maxClockSkew.String()+" of the leader's")
 	connecting := p.connecting()
 	var work sync.WaitGroup
 	var refused []string
@@ -73,6 +68,27 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		}
 	}
 	work.Wait()
+	all = append(all, p.explainFailures(ctx, failed, refused, connecting)...)
+	slices.SortStableFunc(all, func(a, b *api.Finding) int {
+		return cmp.Or(cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.What, b.What))
+	})
+	return all
+}
+
+func checkClock(leaderTime time.Time) error {
+	ahead := time.Since(leaderTime)
+	if ahead.Abs() <= maxClockSkew {
+		return nil
+	}
+	return fmt.Errorf("its clock is %s off the leader's: "+
+		"run a time service (chrony, systemd-timesyncd) on both", ahead.Round(time.Millisecond))
+}
+
+// explainFailures sets the texts of the failed findings, and returns further ones if this host's firewall may be the
+// cause. It runs after all checks, because one may explain another. refused and connecting have the ids of nodes.
+func (p *Plane) explainFailures(
+	ctx context.Context, failed map[*api.Finding]error, refused []string, connecting map[string]bool,
+) (causes []*api.Finding) {
 	peers := map[string]*api.EndpointNode{}
 	for _, n := range p.Nodes() {
 		peers[n.Name] = n
@@ -85,37 +101,27 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 			disruption: p.recentDisruption(), connecting: connecting[peer.GetId()],
 		}
 		f.Text = c.explain(err)
-		if (f.What == api.CheckDNS || f.What == api.CheckOverlay) && c.transient() == "" && !peer.GetSuspect() {
+		isTaskTraffic := f.What == api.CheckDNS || f.What == api.CheckOverlay
+		hasKnownCause := c.transient() != "" || peer.GetSuspect()
+		if isTaskTraffic && !hasKnownCause {
 			suspectsFirewall = true
 		}
 	}
-	if suspectsFirewall {
-		ctx, cancel := context.WithTimeout(ctx, checkWithin)
-		defer cancel()
-		for _, cause := range p.networks.admission.Explain(ctx) {
-			all = append(all, &api.Finding{Node: p.cfg.Name, What: api.CheckFirewall, Text: cause.Error()})
-		}
+	if !suspectsFirewall {
+		return nil
 	}
-	slices.SortStableFunc(all, func(a, b *api.Finding) int { return compare(a.Peer, b.Peer, a.What, b.What) })
-	return all
-}
-
-func compare(pairs ...string) int {
-	for i := 0; i < len(pairs); i += 2 {
-		switch {
-		case pairs[i] < pairs[i+1]:
-			return -1
-		case pairs[i] > pairs[i+1]:
-			return 1
-		}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for _, cause := range p.networks.admission.Explain(ctx) {
+		causes = append(causes, &api.Finding{Node: p.cfg.Name, What: api.CheckFirewall, Text: cause.Error()})
 	}
-	return 0
+	return causes
 }
 
 // checkDockerNAT reports if Docker's NAT rules are gone. The rule for its default bridge stands for all, because only
 // the daemon's settings say whether there must be any.
 func (p *Plane) checkDockerNAT(ctx context.Context, found report) {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if bridge := p.NATBridge(); bridge != "" && p.networks.admission.LacksDockerNAT(ctx, bridge) {
 		//lint:ignore ST1005 Docker is a name
@@ -127,7 +133,7 @@ func (p *Plane) checkDockerNAT(ctx context.Context, found report) {
 // inspect asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
 // the ids of those that refuse this node, or that it refuses.
 func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var ids []string
 	for _, peer := range p.Nodes() {
@@ -164,33 +170,38 @@ func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
 		found("", "nat", errors.New(seen.ForwardError), "")
 	}
 	for _, peer := range p.Nodes() {
-		var err error
-		path, separated := p.Path(peer.Id)
-		switch why := seen.Unreached[peer.Id]; {
-		case peer.Id == p.cfg.NodeID:
-			continue
-		case peer.Relay == "" || p.cfg.Peers == nil:
-			err = errors.New("its address is unknown: the node doesn't advertise one")
-		case path.Blocked != "":
-			err = errors.New(path.Blocked)
-		case why != "" && path.Relay != peer.Relay:
-			err = silence{why,
-				fmt.Sprintf("it is behind NAT (%s) and reached through the mesh, at %s", peer.Behind, path.Relay)}
-		case why != "":
-			err = relaySilence(why, peer.Relay)
+		if peer.Id != p.cfg.NodeID {
+			p.reportRelay(peer, seen.Unreached[peer.Id], found)
 		}
-		for _, n := range separated {
-			found(peer.Name, "network", fmt.Errorf(
-				"%s isn't encrypted and can't cross the NAT between the nodes: remove encrypted = False", n), "")
-		}
-		found(peer.Name, "relay", err, "reachable at "+path.Relay)
 	}
 	return seen.Refused
 }
 
+// reportRelay reports whether the proxy reaches the relay of another node. why is its error, or "".
+func (p *Plane) reportRelay(peer *api.EndpointNode, why string, found report) {
+	var err error
+	path, separated := p.Path(peer.Id)
+	switch {
+	case peer.Relay == "" || p.cfg.Peers == nil:
+		err = errors.New("its address is unknown: the node doesn't advertise one")
+	case path.Blocked != "":
+		err = errors.New(path.Blocked)
+	case why != "" && path.Relay != peer.Relay:
+		err = silence{why,
+			fmt.Sprintf("it is behind NAT (%s) and reached through the mesh, at %s", peer.Behind, path.Relay)}
+	case why != "":
+		err = relaySilence(why, peer.Relay)
+	}
+	for _, n := range separated {
+		found(peer.Name, "network", fmt.Errorf(
+			"%s isn't encrypted and can't cross the NAT between the nodes: remove encrypted = False", n), "")
+	}
+	found(peer.Name, "relay", err, "reachable at "+path.Relay)
+}
+
 // tryMesh pings another node through the mesh, with a small packet and one of the full size.
 func (p *Plane) tryMesh(ctx context.Context, peer *api.EndpointNode, found report) {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	path, _ := p.Path(peer.Id)
 	if !p.networks.overlay.Meshes(peer.MeshAddress) {
@@ -226,14 +237,14 @@ func (p *Plane) handshake(key string) string {
 	if err != nil {
 		return err.Error()
 	}
-	for _, p := range all {
-		switch {
-		case p.Key != key:
-		case p.Handshake.IsZero():
-			return noHandshake
-		default:
-			return "last handshake " + time.Since(p.Handshake).Round(time.Second).String() + " ago"
+	for _, peer := range all {
+		if peer.Key != key {
+			continue
 		}
+		if peer.Handshake.IsZero() {
+			return noHandshake
+		}
+		return "last handshake " + time.Since(peer.Handshake).Round(time.Second).String() + " ago"
 	}
 	return "it isn't a peer in the mesh"
 }

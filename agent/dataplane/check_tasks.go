@@ -37,11 +37,12 @@ func probe(ctx context.Context, p endpoints.Probe) probed {
 	work.Go(func() { r.names = sockets.InNamespace(p.Namespace, func() error { return resolve(ctx, p) }) })
 	r.err = sockets.InNamespace(p.Namespace, func() (err error) {
 		send := func(targets map[string][]string, size int) (map[string][]string, error) {
-			ctx, cancel := context.WithTimeout(ctx, checkWithin)
+			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 			defer cancel()
 			return unreached(ctx, targets, size)
 		}
-		if r.large, err = send(p.Targets, int(p.Network.Mtu)); err == nil {
+		r.large, err = send(p.Targets, int(p.Network.Mtu))
+		if err == nil {
 			r.silent, err = send(r.large, 0)
 		}
 		return err
@@ -92,7 +93,8 @@ func stillValid(results []probed, now []endpoints.Probe) (valid []probed) {
 		if i < 0 || errors.Is(r.err, os.ErrNotExist) || errors.Is(r.names, os.ErrNotExist) {
 			continue
 		}
-		if now[i].Task != r.Task && (r.names != nil || r.err != nil || len(r.large) > 0) {
+		hasFailed := r.names != nil || r.err != nil || len(r.large) > 0
+		if hasFailed && now[i].Task != r.Task {
 			continue
 		}
 		if now[i].Virtual != r.Virtual {
@@ -145,7 +147,8 @@ func reportProbes(results []probed, nodes []*api.EndpointNode, found report) {
 
 // failure returns why frames didn't reach the tasks of a peer, or nil.
 func (r probed) failure(peer *api.EndpointNode) error {
-	n, to := r.Network, strings.Join(r.Targets[peer.Id], ", ")
+	n := r.Network
+	to := strings.Join(r.Targets[peer.Id], ", ")
 	switch {
 	case r.large[peer.Id] == nil:
 		return nil
@@ -154,7 +157,8 @@ func (r probed) failure(peer *api.EndpointNode) error {
 			"a link between the nodes has a smaller MTU; set that MTU on the hosts' links, then remove the stack " +
 				"and run it again"}
 	}
-	seen, bridge := fmt.Sprintf("on %s, task %s gets no reply from %s", n.Id, r.Task, to), overlay.Bridge(n.Vni)
+	seen := fmt.Sprintf("on %s, task %s gets no reply from %s", n.Id, r.Task, to)
+	bridge := overlay.Bridge(n.Vni)
 	if n.Encrypted {
 		return silence{seen, fmt.Sprintf("the mesh must work, and both nodes' firewalls must admit UDP %d on orchw* "+
 			"and forward within %s", overlay.EncryptedPort, bridge)}

@@ -105,7 +105,8 @@ func New(cfg Config) *Plane {
 		Node: cfg.NodeID, Proxy: p.proxy, PortsFile: filepath.Join(cfg.Dir, portsFile), Logger: cfg.Logger,
 		WithheldChanged: cfg.Changed,
 	}
-	if p.networks, p.none = openNetworks(cfg); p.none == nil {
+	p.networks, p.none = openNetworks(cfg)
+	if p.none == nil {
 		p.networks.connect(p.Controller)
 	}
 	return p
@@ -175,8 +176,8 @@ func (p *Plane) AccessLog(ctx context.Context, of string, opt task.LogOptions, e
 	return p.proxy.AccessLog(ctx, p.cfg.Name, of, opt, emit)
 }
 
-// reachEvery is the interval between attempts to connect to a port that is about to open.
-const reachEvery = 20 * time.Millisecond
+// reachInterval is the interval between attempts to connect to a port that is about to open.
+const reachInterval = 20 * time.Millisecond
 
 // Reach returns the address at which processes of this host reach a port of a service, once it takes connections.
 func (p *Plane) Reach(ctx context.Context, service string, port uint32) (address string, err error) {
@@ -190,7 +191,7 @@ func (p *Plane) Reach(ctx context.Context, service string, port uint32) (address
 			c.Close()
 			return address, nil
 		}
-		if !wake.Sleep(ctx, reachEvery) {
+		if !wake.Sleep(ctx, reachInterval) {
 			return "", err
 		}
 	}
@@ -211,8 +212,10 @@ func (p *Plane) Describe(f *api.NodeFacts) {
 	p.mu.Lock()
 	f.Plane.Behind = p.behind
 	p.mu.Unlock()
-	f.Plane.OwnAddresses, f.Plane.AddressLost = address.Own, address.Lost
-	f.Plane.Closed, f.Plane.Disruption = slices.Concat(p.proxy.ClosedPorts(), p.WithheldPorts()), p.recentDisruption()
+	f.Plane.OwnAddresses = address.Own
+	f.Plane.AddressLost = address.Lost
+	f.Plane.Closed = slices.Concat(p.proxy.ClosedPorts(), p.WithheldPorts())
+	f.Plane.Disruption = p.recentDisruption()
 }
 
 // End stops the proxy process, which closes all forwarded connections, and removes orch's rules from the host's own

@@ -69,7 +69,8 @@ func (s *searcher) search(namespaces []*api.Namespace, reset func(*api.Namespace
 			if errors.Is(err, os.ErrNotExist) { // the task has ended
 				return nil
 			}
-			if waits || err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			isRetryable := err != nil && !errors.Is(err, errors.ErrUnsupported)
+			if waits || isRetryable {
 				mu.Lock()
 				defer mu.Unlock()
 				s.unsettled[n.Task] = true
@@ -95,13 +96,14 @@ func (p *Plane) resetLostIn(ctx context.Context, n *api.Namespace, known endpoin
 	for _, c := range all {
 		absent[c.Target] = []string{c.Target}
 	}
-	probing, cancel := context.WithTimeout(ctx, checkWithin)
+	probing, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	silent, err := unreached(probing, absent, 0)
 	if err != nil || ctx.Err() != nil || len(silent) == 0 {
 		return true, err
 	}
-	count, known := len(all), p.Presence() // a task may have come back meanwhile
+	count := len(all)
+	known = p.Presence() // a task may have come back during the probe
 	all = slices.DeleteFunc(all, func(c vip.Connection) bool { return silent[c.Target] == nil || known.Has(c.Target) })
 	if len(all) > 0 {
 		p.cfg.Logger.Info("resetting connections to lost tasks", "task", n.Task, "connections", len(all))

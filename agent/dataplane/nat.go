@@ -12,8 +12,8 @@ import (
 	"orch/internal/wake"
 )
 
-// lookWithin is how long looking up this host's own name may take.
-const lookWithin = time.Second
+// lookupTimeout is how long looking up this host's own name may take.
+const lookupTimeout = time.Second
 
 // Observed takes the address from which an engine sees this host. If that is neither an
 // address of this host nor the one it advertises, the host is behind NAT, and others
@@ -30,7 +30,7 @@ func (p *Plane) Observed(address string) {
 	}
 	behind := nat.Address(address, nil, own)
 	if behind != "" { // the lookup delays the session, so only now
-		ctx, cancel := context.WithTimeout(context.Background(), lookWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 		defer cancel()
 		advertised, _ := net.DefaultResolver.LookupHost(ctx, host)
 		behind = nat.Address(address, advertised, own)
@@ -50,12 +50,12 @@ func (p *Plane) Observed(address string) {
 }
 
 const (
-	// askPeersEvery is how often a host behind NAT pings its peers in the mesh.
-	askPeersEvery = 2 * time.Second
-	// peerWithin is how long a peer has to answer.
-	peerWithin = time.Second
-	// mostSilent is after how many unanswered pings in a row the mesh reconnects to a peer.
-	mostSilent = 2
+	// pingInterval is how often a host behind NAT pings its peers in the mesh.
+	pingInterval = 2 * time.Second
+	// pingTimeout is how long a peer has to answer.
+	pingTimeout = time.Second
+	// maxMissedPings is after how many unanswered pings in a row the mesh reconnects to a peer.
+	maxMissedPings = 2
 )
 
 // keepPaths pings the other nodes through the mesh if this host is behind NAT, and
@@ -64,11 +64,12 @@ const (
 // between, has restarted.
 func (p *Plane) keepPaths(ctx context.Context) {
 	silent := map[string]int{} // unanswered pings in a row, by key
-	for wake.Sleep(ctx, wake.Aligned(askPeersEvery)) {
+	for wake.Sleep(ctx, wake.Aligned(pingInterval)) {
 		keys := p.unanswering(ctx)
 		maps.DeleteFunc(silent, func(key string, _ int) bool { return !slices.Contains(keys, key) })
 		for _, key := range keys {
-			if silent[key]++; silent[key]%mostSilent > 0 {
+			silent[key]++
+			if silent[key]%maxMissedPings > 0 {
 				continue
 			}
 			if err := p.networks.mesh.Again(key); err != nil {
@@ -87,12 +88,15 @@ func (p *Plane) unanswering(ctx context.Context) (keys []string) {
 	if behind == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerWithin)
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	for _, n := range p.Nodes() {
-		if n.Id == p.cfg.NodeID || n.Suspect || n.Behind == behind || !p.networks.overlay.Meshes(n.MeshAddress) {
+		if n.Id == p.cfg.NodeID || n.Behind == behind {
+			continue // there is no NAT in between
+		}
+		if n.Suspect || !p.networks.overlay.Meshes(n.MeshAddress) {
 			continue
 		}
 		work.Go(func() {

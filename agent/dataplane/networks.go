@@ -53,7 +53,7 @@ func openNetworks(cfg Config) (*Networks, error) {
 	if cfg.Peers == nil {
 		return p, nil // there are no other hosts
 	}
-	lock, err := alone(cfg.Cluster)
+	lock, err := lockHost(cfg.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,9 @@ func openNetworks(cfg Config) (*Networks, error) {
 		lock.Close()
 		return nil, err
 	}
-	p.lock, p.mesh, p.overlay = lock, m, &overlay.Overlay{Mesh: m, Firewall: p.firewall, Logger: cfg.Logger}
+	p.lock = lock
+	p.mesh = m
+	p.overlay = &overlay.Overlay{Mesh: m, Firewall: p.firewall, Logger: cfg.Logger}
 	return p, nil
 }
 
@@ -75,7 +77,9 @@ func (n *Networks) release() {
 
 // connect makes a controller apply the endpoint table here, too.
 func (n *Networks) connect(c *endpoints.Controller) {
-	c.Virtual, c.Firewall, c.Admitter = n.virtual, n.firewall, n.admission
+	c.Virtual = n.virtual
+	c.Firewall = n.firewall
+	c.Admitter = n.admission
 	c.Redirector = n.firewall
 	c.Replies = &endpoints.Replies{Route: n.firewall.RouteReplies, FindPath: transparent.FindPath}
 	if n.overlay != nil {
@@ -144,14 +148,16 @@ func (n *Networks) errors() map[string]string {
 func (n *Networks) facts(address string, own []string, log *slog.Logger) *api.PlaneFacts {
 	f := &api.PlaneFacts{}
 	if n.mesh != nil {
-		f.MeshKey, f.MeshPort, f.MeshKind = n.mesh.Key(), uint32(n.mesh.Port()), n.mesh.Kind()
+		f.MeshKey = n.mesh.Key()
+		f.MeshPort = uint32(n.mesh.Port())
+		f.MeshKind = n.mesh.Kind()
 	}
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		log.Warn("cannot list this host's routes", "error", err)
 	}
 	f.Routes, f.GatewayRoutes = destinations(slices.DeleteFunc(routes, func(r netlink.Route) bool {
-		return slices.Contains(own, r.Dst.String()) || n.ours(r.LinkIndex)
+		return slices.Contains(own, r.Dst.String()) || n.isOwnLink(r.LinkIndex)
 	}))
 	f.Mtu = mtu(address)
 	return f
@@ -163,20 +169,22 @@ func destinations(routes []netlink.Route) (all, viaGateway []string) {
 	isOnLink := map[string]bool{}
 	for _, r := range routes {
 		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && to.Bits() > 1 && !to.Addr().IsUnspecified() {
-			isOnLink[to.String()] = isOnLink[to.String()] || r.Gw == nil && r.Via == nil && r.MultiPath == nil
+			hasGateway := r.Gw != nil || r.Via != nil || r.MultiPath != nil
+			isOnLink[to.String()] = isOnLink[to.String()] || !hasGateway
 		}
 	}
 	all = slices.Sorted(maps.Keys(isOnLink))
 	return all, slices.DeleteFunc(slices.Clone(all), func(to string) bool { return isOnLink[to] })
 }
 
-// ours reports whether a link is the mesh's, or the bridge of one of this cluster's networks.
-func (n *Networks) ours(index int) bool {
+// isOwnLink reports whether a link is the mesh's, or the bridge of one of this cluster's networks.
+func (n *Networks) isOwnLink(index int) bool {
 	l, err := netlink.LinkByIndex(index)
 	if err != nil {
 		return false
 	}
-	return l.Attrs().Alias == n.mark || n.mesh != nil && l.Attrs().Name == n.mesh.Device()
+	isMesh := n.mesh != nil && l.Attrs().Name == n.mesh.Device()
+	return isMesh || l.Attrs().Alias == n.mark
 }
 
 // mtu returns the MTU of the link that has an address of this host, or 0 if none has.

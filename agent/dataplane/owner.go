@@ -80,7 +80,7 @@ func (o Owner) Remove(ctx context.Context, dir string) error {
 
 // disconnect disconnects the bridges of the owner's cluster from other hosts, and returns their names.
 func (o Owner) disconnect() (bridges []string, err error) {
-	lock, err := alone(o.Cluster)
+	lock, err := lockHost(o.Cluster)
 	if errors.Is(err, errNotAlone) {
 		return nil, nil // the bridges are that other node's
 	}

@@ -41,8 +41,10 @@ func unreached(ctx context.Context, targets map[string][]string, size int) (map[
 	if err := forbidFragments(probes); err != nil {
 		return nil, err
 	}
-	left, payload := maps.Clone(targets), make([]byte, max(size-ipHeader-udpHeader, 0))
-	port, buffer := probes.LocalAddr().(*net.UDPAddr).Port, make([]byte, 1<<10)
+	left := maps.Clone(targets)
+	payload := make([]byte, max(size-ipHeader-udpHeader, 0))
+	port := probes.LocalAddr().(*net.UDPAddr).Port
+	buffer := make([]byte, 1<<10)
 	if size == 0 {
 		port = anyPort // probes that run at the same time share the one reply a second
 	}

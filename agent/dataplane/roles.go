@@ -43,7 +43,8 @@ func (p *Plane) resetAfterRoles(ctx context.Context) {
 // have to wait for an election or for reschedule_after, nor hang on a node that is cut off.
 func (p *Plane) probeHolders(ctx context.Context) {
 	for ctx.Err() == nil {
-		doubted, silent := p.Doubted(), map[string]bool{}
+		doubted := p.Doubted()
+		silent := map[string]bool{}
 		var mu sync.Mutex
 		var probes sync.WaitGroup
 		for path, addresses := range doubted {
@@ -56,10 +57,12 @@ func (p *Plane) probeHolders(ctx context.Context) {
 				}
 			})
 		}
-		if probes.Wait(); ctx.Err() != nil {
+		probes.Wait()
+		if ctx.Err() != nil {
 			return
 		}
-		if p.SetSilent(silent); len(doubted) > 0 {
+		p.SetSilent(silent)
+		if len(doubted) > 0 {
 			wake.Sleep(ctx, resetPause)
 			continue
 		}
@@ -72,7 +75,7 @@ func (p *Plane) probeHolders(ctx context.Context) {
 
 // silentFrom returns the addresses that don't answer a probe from a namespace, as keys.
 func (p *Plane) silentFrom(ctx context.Context, path string, addresses []string) (silent map[string][]string) {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	targets := map[string][]string{}
 	for _, a := range addresses {

@@ -18,7 +18,8 @@ func Resolve(ctx context.Context, transport, gateway, name string) ([]string, er
 	}
 	defer c.Close()
 	deadline, _ := ctx.Deadline()
-	client, query := dns.Client{Timeout: time.Until(deadline)}, new(dns.Msg).SetQuestion(dns.Fqdn(name), dns.TypeA)
+	client := dns.Client{Timeout: time.Until(deadline)}
+	query := new(dns.Msg).SetQuestion(dns.Fqdn(name), dns.TypeA)
 	response, _, err := client.ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: c})
 	if err != nil {
 		return nil, err

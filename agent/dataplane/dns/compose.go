@@ -30,7 +30,8 @@ func newComposeNames(services []*api.NamedService) composeNames {
 			if s.NamedSince == 0 || strings.Contains(name, ".") {
 				continue
 			}
-			dashed, scored := s.ComposeProject+"-"+name, s.ComposeProject+"_"+name
+			dashed := s.ComposeProject + "-" + name
+			scored := s.ComposeProject + "_" + name
 			all.swarm[scored] = append(all.swarm[scored], s)
 			all.numbered[dashed+"-"] = append(all.numbered[dashed+"-"], s)
 			all.numbered[scored+"_"] = append(all.numbered[scored+"_"], s)
@@ -91,7 +92,8 @@ func lookupCompose(zones []*zone, c *api.NameClient, name string) *found {
 		return m.service.NamedSince
 	}
 	best := slices.MinFunc(all, func(a, b match) int { return cmp.Compare(rank(a), rank(b)) })
-	f, seen := answer(best.service, best.which), map[string]bool{best.service.Name: true}
+	f := answer(best.service, best.which)
+	seen := map[string]bool{best.service.Name: true}
 	for _, m := range all { // as in Docker, a name that services of one project share resolves to all of them
 		if m.service.Stack == best.service.Stack && m.which == best.which && !seen[m.service.Name] {
 			seen[m.service.Name] = true

@@ -24,7 +24,7 @@ const (
 // It returns nil for a container on a network of the cluster: there, only the cluster decides who has a name.
 func (s *Server) askDocker(ctx context.Context, q *dns.Msg, namespace string, zones []*zone) *dns.Msg {
 	defer s.upstream.asking.Add(-1)
-	if s.upstream.asking.Add(1) > mostAsking {
+	if s.upstream.asking.Add(1) > maxPending {
 		return failure(q, dns.RcodeServerFailure)
 	}
 	exchange := s.exchangeInside
@@ -37,10 +37,11 @@ func (s *Server) askDocker(ctx context.Context, q *dns.Msg, namespace string, zo
 	}
 	isInCluster := func(record dns.RR) bool {
 		address, ok := record.(*dns.A)
-		return ok && slices.ContainsFunc(zones, func(z *zone) bool { return within(address.A.String(), z.Subnet) })
+		return ok && slices.ContainsFunc(zones, func(z *zone) bool { return isInSubnet(address.A.String(), z.Subnet) })
 	}
 	if slices.ContainsFunc(a.Answer, isInCluster) {
-		if a.Answer = slices.DeleteFunc(a.Answer, isInCluster); len(a.Answer) == 0 {
+		a.Answer = slices.DeleteFunc(a.Answer, isInCluster)
+		if len(a.Answer) == 0 {
 			return nil
 		}
 	}

@@ -10,9 +10,9 @@ import (
 // (DNS Flag Day 2020).
 const largest = 1232
 
-// extended gives response a the OPT record that question q asks for (RFC 6891). One from
+// withEDNS gives response a the OPT record that question q asks for (RFC 6891). One from
 // an upstream server is dropped, as it describes the hop to that server.
-func extended(q, a *dns.Msg) *dns.Msg {
+func withEDNS(q, a *dns.Msg) *dns.Msg {
 	a.Extra = slices.DeleteFunc(a.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
 	asked := q.IsEdns0()
 	if asked == nil {
@@ -25,8 +25,8 @@ func extended(q, a *dns.Msg) *dns.Msg {
 	return a
 }
 
-// room returns how many bytes fit into a UDP response to q.
-func room(q *dns.Msg) int {
+// maxResponseSize returns how many bytes fit into a UDP response to q.
+func maxResponseSize(q *dns.Msg) int {
 	if opt := q.IsEdns0(); opt != nil && opt.UDPSize() > dns.MinMsgSize {
 		return min(int(opt.UDPSize()), largest)
 	}

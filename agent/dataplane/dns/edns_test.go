@@ -37,7 +37,7 @@ func TestExtended(t *testing.T) {
 		if c.from != nil {
 			c.from(a)
 		}
-		wire, err := extended(q, a).Pack()
+		wire, err := withEDNS(q, a).Pack()
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue

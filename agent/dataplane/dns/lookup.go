@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strings"
@@ -35,7 +36,8 @@ type member struct {
 
 func newZone(z *api.Zone) *zone {
 	all := make(map[string][]*api.NamedService, 2*len(z.Services))
-	aliases, members := map[string][]*api.NamedService{}, map[string]member{}
+	aliases := map[string][]*api.NamedService{}
+	members := map[string]member{}
 	for _, s := range z.Services {
 		for _, t := range s.Tasks {
 			members[t.Address] = member{s, t}
@@ -44,17 +46,20 @@ func newZone(z *api.Zone) *zone {
 			aliases[name] = append(aliases[name], s)
 		}
 		full := s.Name + "." + s.Stack
-		all[s.Name], all[full] = append(all[s.Name], s), append(all[full], s)
+		all[s.Name] = append(all[s.Name], s)
+		all[full] = append(all[full], s)
 	}
 	return &zone{z, all, aliases, members, newComposeNames(z.Services)}
 }
 
-// of returns the services that a client means by "NAME.STACK", or by "NAME" alone: that of its own
+// servicesNamed returns the services that a client means by "NAME.STACK", or by "NAME" alone: that of its own
 // stack, as services of several stacks may share a network. A client whose stack isn't known yet means
 // the only service of that name.
-func (z *zone) of(stack, name string) []*api.NamedService {
+func (z *zone) servicesNamed(stack, name string) []*api.NamedService {
 	all := z.services[name]
-	if strings.Contains(name, ".") || stack == "" && len(all) == 1 {
+	isQualified := strings.Contains(name, ".")
+	isOnlyCandidate := stack == "" && len(all) == 1
+	if isQualified || isOnlyCandidate {
 		return all
 	}
 	for _, s := range all {
@@ -77,35 +82,56 @@ func (z *zone) aliased(stack, name string) []*api.NamedService {
 // lookup returns the result of a name for a client, from the first zone that has its service, or nil. The client is nil
 // if it isn't known yet.
 func lookup(zones []*zone, c *api.NameClient, name string) *found {
-	stack, port := c.GetStack(), ""
-	labels := strings.SplitN(name, ".", 3)
-	if len(labels) == 3 && strings.HasPrefix(labels[0], "_") && (labels[1] == "_tcp" || labels[1] == "_udp") {
-		port, name = labels[0][1:], labels[2]
-	}
-	if f := lookupRole(zones, stack, name); f != nil {
+	port, name := cutPortName(name)
+	f := lookupRole(zones, c.GetStack(), name)
+	if f != nil {
 		return f
 	}
+	// A service's own name wins over the alias of another, in whichever network it is.
+	f = lookupService(zones, c.GetStack(), name)
+	if f == nil {
+		f = lookupAlias(zones, c, name)
+	}
+	if f != nil {
+		f.port = port
+	}
+	return f
+}
+
+// cutPortName splits the name of an SRV query, "_http._tcp.web", into "http" and "web". Other names have no port.
+func cutPortName(name string) (port, rest string) {
+	labels := strings.SplitN(name, ".", 3)
+	if len(labels) < 3 || !strings.HasPrefix(labels[0], "_") {
+		return "", name
+	}
+	if labels[1] != "_tcp" && labels[1] != "_udp" {
+		return "", name
+	}
+	return labels[0][1:], labels[2]
+}
+
+// lookupService returns the result of "NAME", "tasks.NAME" or "SLOT.NAME", each with an optional ".STACK", or nil.
+func lookupService(zones []*zone, stack, name string) *found {
 	for _, z := range zones {
 		for _, r := range readings(name) {
-			for _, s := range z.of(stack, r.service) {
+			for _, s := range z.servicesNamed(stack, r.service) {
 				if f := answer(s, r.which); f != nil {
-					f.port = port
 					return f
 				}
 			}
 		}
 	}
-	if c.GetCompose() { // those names include the aliases
-		f := lookupCompose(zones, c, name)
-		if f != nil {
-			f.port = port
-		}
-		return f
+	return nil
+}
+
+// lookupAlias returns the result of a further name, which several services may share, or nil.
+func lookupAlias(zones []*zone, c *api.NameClient, name string) *found {
+	if c.GetCompose() {
+		return lookupCompose(zones, c, name) // those names include the aliases
 	}
-	for _, z := range zones { // a service's own name wins, in whichever network it is
-		if all := z.aliased(stack, name); len(all) > 0 {
+	for _, z := range zones {
+		if all := z.aliased(c.GetStack(), name); len(all) > 0 {
 			f := answer(all[0], "")
-			f.port = port
 			for _, s := range all[1:] {
 				f.addresses = append(f.addresses, s.Virtual)
 			}
@@ -120,7 +146,7 @@ func lookup(zones []*zone, c *api.NameClient, name string) *found {
 func lookupRole(zones []*zone, stack, name string) *found {
 	role, service, _ := strings.Cut(name, ".")
 	for _, z := range zones {
-		for _, s := range z.of(stack, service) {
+		for _, s := range z.servicesNamed(stack, service) {
 			if a := s.Roles[role]; a != "" {
 				return &found{addresses: []string{a}, virtual: true}
 			}
@@ -163,7 +189,8 @@ func readings(name string) (all []reading) {
 
 // answer returns the addresses of a service that which selects, or nil if the service has no such slot.
 func answer(s *api.NamedService, which string) *found {
-	switch f := (&found{service: s}); which {
+	f := &found{service: s}
+	switch which {
 	case "":
 		f.addresses, f.virtual = []string{s.Virtual}, true
 		return f
@@ -211,12 +238,14 @@ func (f *found) reply(q *dns.Msg) *dns.Msg {
 		}
 	case dns.TypeSRV:
 		for _, t := range f.service.GetTasks() {
-			if !t.Ready || !f.virtual && !slices.Contains(f.addresses, t.Address) {
+			isSelected := f.virtual || slices.Contains(f.addresses, t.Address)
+			if !t.Ready || !isSelected {
 				continue
 			}
 			host := dns.Fqdn(t.Slot + "." + f.service.Name + "." + f.service.Stack)
 			for _, p := range f.service.Ports {
-				if f.port != "" && f.port != p.Name && !(p.Name == "" && f.port == p.Protocol) {
+				portName := cmp.Or(p.Name, p.Protocol) // a port without a name goes by its protocol
+				if f.port != "" && f.port != portName {
 					continue
 				}
 				srv := &dns.SRV{

@@ -34,10 +34,12 @@ const (
 	port = "53"
 	// ttl is that of answers, in seconds: tasks come and go.
 	ttl = 1
-	// holdFor is how long at most an answer is held until a new task can use the virtual address in it.
-	holdFor = 2 * time.Second
-	// again is the pause before retrying a listener.
-	again = 2 * time.Second
+	// holdTimeout is how long at most an answer is held until a new task can use the virtual address in it.
+	holdTimeout = 2 * time.Second
+	// listenRetryDelay is the pause before retrying a listener.
+	listenRetryDelay = 2 * time.Second
+	// checkName is what Check asks for. It is answered at once, so that the check needs no other resolver.
+	checkName = "orch-check."
 )
 
 // Server answers the tasks on this host. Names may be called at any time; all methods are
@@ -104,9 +106,12 @@ func (s *Server) Names(n *api.Names) {
 func (s *Server) replace(n *api.Names) (tried []chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.zones, s.gateways, s.clients = map[string]*zone{}, map[string]string{}, map[string]*api.NameClient{}
+	s.zones = map[string]*zone{}
+	s.gateways = map[string]string{}
+	s.clients = map[string]*api.NameClient{}
 	for _, z := range n.Zones {
-		s.zones[z.Network], s.gateways[z.Gateway] = newZone(z), z.Network
+		s.zones[z.Network] = newZone(z)
+		s.gateways[z.Gateway] = z.Network
 	}
 	own := map[string]*upstream{}
 	for _, c := range n.Clients {
@@ -218,11 +223,12 @@ func (s *Server) serve(ctx context.Context, address, gateway string, tried func(
 				logged = true
 				s.Logger.Error("cannot answer DNS queries of tasks; retrying", "address", address, "error", err)
 			}
-			wake.Sleep(ctx, again)
+			wake.Sleep(ctx, listenRetryDelay)
 		}
 	}
 }
 
+// answerOn is one attempt of serve. It calls up once both sockets are open.
 func (s *Server) answerOn(ctx context.Context, address, gateway string, up func()) error {
 	packets, err := s.Sockets.ListenPacket(ctx, "udp4", address, true)
 	if err != nil {
@@ -240,9 +246,9 @@ func (s *Server) answerOn(ctx context.Context, address, gateway string, up func(
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		host, _, _ := net.SplitHostPort(w.RemoteAddr().String())
 		_, udp := w.RemoteAddr().(*net.UDPAddr)
-		a := extended(q, s.answer(asked, q, host, gateway))
+		a := withEDNS(q, s.answer(asked, q, host, gateway))
 		if udp {
-			a.Truncate(room(q))
+			a.Truncate(maxResponseSize(q))
 		}
 		_ = w.WriteMsg(a)
 	})
@@ -254,21 +260,21 @@ func (s *Server) answerOn(ctx context.Context, address, gateway string, up func(
 	for _, server := range servers {
 		go func() { failed <- server.ActivateAndServe() }()
 	}
-	ended := len(servers)
+	running := len(servers)
 	select {
 	case <-ctx.Done():
 		err = nil
 	case err = <-failed:
-		ended--
+		running--
 	}
-	late, over := context.WithTimeout(asked, askFor)
-	defer over()
+	grace, endGrace := context.WithTimeout(asked, queryTimeout)
+	defer endGrace()
 	for _, server := range servers {
-		_ = server.ShutdownContext(late) // an error means that it never started, or has failed
+		_ = server.ShutdownContext(grace) // an error means that it never started, or has failed
 	}
 	packets.Close()
 	streams.Close()
-	for range ended {
+	for range running {
 		<-failed
 	}
 	return err
@@ -276,7 +282,7 @@ func (s *Server) answerOn(ctx context.Context, address, gateway string, up func(
 
 // answer returns the response to a question that the client at from sent to the address gateway.
 func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *dns.Msg {
-	if len(q.Question) == 1 && q.Question[0].Name == "orch-check." {
+	if len(q.Question) == 1 && q.Question[0].Name == checkName {
 		return failure(q, dns.RcodeNameError)
 	}
 	if len(q.Question) != 1 || q.Opcode != dns.OpcodeQuery || q.Question[0].Qclass != dns.ClassINET {
@@ -284,12 +290,13 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 	}
 	ask := q.Question[0]
 	name := strings.ToLower(strings.TrimSuffix(ask.Name, "."))
-	hold := time.NewTimer(holdFor)
+	hold := time.NewTimer(holdTimeout)
 	defer hold.Stop()
 	for {
 		s.mu.Lock()
 		zones, held, news := s.zonesOf(from, gateway)
-		client, resolvers := s.clients[from], cmp.Or(s.own[resolversOf(s.clients[from])], &s.upstream)
+		client := s.clients[from]
+		resolvers := cmp.Or(s.own[resolversOf(client)], &s.upstream)
 		s.mu.Unlock()
 		found := lookup(zones, client, name)
 		if found == nil && client.GetAsksDocker() {
@@ -307,11 +314,12 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg, from, gateway string) *
 			if len(zones) == 0 { // the client is on none of this node's networks
 				return failure(q, dns.RcodeRefused)
 			}
-			if internal(zones) {
+			if areAllInternal(zones) {
 				return failure(q, dns.RcodeNameError)
 			}
 			return resolvers.ask(ctx, q, s.Resolvers)
 		}
+		// A task may ask before its namespace has the rules for virtual addresses. Its first connection would fail.
 		if held && found.virtual && awaitNews(ctx, news, hold) {
 			continue
 		}
@@ -337,7 +345,8 @@ func awaitNews(ctx context.Context, news <-chan struct{}, hold *time.Timer) bool
 func (s *Server) zonesOf(from, gateway string) (zones []*zone, held bool, news chan struct{}) {
 	here := s.gateways[gateway]
 	z, c := s.zones[here], s.clients[from]
-	if z != nil && (within(from, z.Subnet) || c != nil && slices.Contains(c.Networks, here)) {
+	// The address of a client that isn't in the table yet shows which network it is on.
+	if z != nil && (isInSubnet(from, z.Subnet) || slices.Contains(c.GetNetworks(), here)) {
 		zones = append(zones, z)
 	}
 	if c != nil {
@@ -372,9 +381,9 @@ func (s *Server) Check(ctx context.Context) (n int, err error) {
 		if !isAssigned(g) { // the network's first task is still waiting, for example for its volume
 			continue
 		}
-		q := new(dns.Msg).SetQuestion("orch-check.", dns.TypeSOA)
-		ctx, cancel := context.WithTimeout(ctx, askFor)
-		c := dns.Client{Timeout: askFor}
+		q := new(dns.Msg).SetQuestion(checkName, dns.TypeSOA)
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		c := dns.Client{Timeout: queryTimeout}
 		if _, _, err := c.ExchangeContext(ctx, q, g); err != nil {
 			cancel()
 			return n, fmt.Errorf("no answer on %s: %w", g, err)
@@ -395,15 +404,15 @@ func isAssigned(address string) bool {
 	return !errors.Is(err, syscall.EADDRNOTAVAIL)
 }
 
-// within reports whether an address is in a subnet.
-func within(address, subnet string) bool {
+// isInSubnet reports whether an address is in a subnet.
+func isInSubnet(address, subnet string) bool {
 	a, err1 := netip.ParseAddr(address)
 	p, err2 := netip.ParsePrefix(subnet)
 	return err1 == nil && err2 == nil && p.Contains(a.Unmap())
 }
 
-// internal reports whether all zones are those of internal networks.
-func internal(zones []*zone) bool {
+// areAllInternal reports whether all zones are those of internal networks.
+func areAllInternal(zones []*zone) bool {
 	return !slices.ContainsFunc(zones, func(z *zone) bool { return !z.Internal })
 }
 

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// askFor is how long a resolver has to answer.
-	askFor = 2 * time.Second
-	// keepFor is how long at most an answer is cached, and mostKept how many are.
-	keepFor  = time.Minute
-	mostKept = 4096
-	// keepFailure is how long a failure is cached (RFC 9520).
-	keepFailure = time.Second
+	// queryTimeout is how long a resolver has to answer.
+	queryTimeout = 2 * time.Second
+	// maxCacheTime is how long at most an answer is cached, and maxCached how many are.
+	maxCacheTime = time.Minute
+	maxCached    = 4096
+	// failureCacheTime is how long a failure is cached (RFC 9520).
+	failureCacheTime = time.Second
 	// avoidFor is how long a resolver that did not answer is tried last.
 	avoidFor = 10 * time.Second
-	// mostAsking is how many questions may wait for resolvers; others fail at once.
-	mostAsking = 4096
+	// maxPending is how many questions may wait for resolvers; others fail at once.
+	maxPending = 4096
 )
 
 // upstream forwards questions to resolvers and caches their answers. Clients
@@ -56,14 +56,15 @@ func (u *upstream) ask(ctx context.Context, q *dns.Msg, file string) *dns.Msg {
 	a := u.known(key)
 	if a == nil {
 		defer u.asking.Add(-1)
-		if u.asking.Add(1) > mostAsking {
+		if u.asking.Add(1) > maxPending {
 			return failure(q, dns.RcodeServerFailure)
 		}
 		found, _, _ := u.asked.Do(key.String(), func() (any, error) { return u.find(ctx, key, q, file), nil })
 		a = found.(*dns.Msg)
 	}
 	a = a.Copy()
-	a.Id, a.Question = q.Id, q.Question
+	a.Id = q.Id
+	a.Question = q.Question
 	return a
 }
 
@@ -101,7 +102,7 @@ func (u *upstream) find(ctx context.Context, key dns.Question, q *dns.Msg, file 
 	}
 	a := failure(q, dns.RcodeServerFailure)
 	if ctx.Err() == nil {
-		u.put(key, a, keepFailure)
+		u.put(key, a, failureCacheTime)
 	}
 	return a
 }
@@ -125,8 +126,8 @@ func (u *upstream) ordered(file string) []string {
 // exchange returns a resolver's answer, or nil. It asks by TCP if UDP truncates the answer.
 func exchange(ctx context.Context, q *dns.Msg, server string) *dns.Msg {
 	for _, network := range []string{"udp", "tcp"} {
-		ctx, cancel := context.WithTimeout(ctx, askFor)
-		c := dns.Client{Net: network, UDPSize: dns.DefaultMsgSize, Timeout: askFor}
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		c := dns.Client{Net: network, UDPSize: dns.DefaultMsgSize, Timeout: queryTimeout}
 		a, _, err := c.ExchangeContext(ctx, q.Copy(), server)
 		cancel()
 		if err != nil {
@@ -141,11 +142,13 @@ func exchange(ctx context.Context, q *dns.Msg, server string) *dns.Msg {
 
 // keep caches an answer for the shortest TTL of its records.
 func (u *upstream) keep(key dns.Question, a *dns.Msg) {
-	least := keepFor
+	least := maxCacheTime
 	for _, rr := range slices.Concat(a.Answer, a.Ns) {
 		least = min(least, time.Duration(rr.Header().Ttl)*time.Second)
 	}
-	if a.Rcode != dns.RcodeSuccess && a.Rcode != dns.RcodeNameError || len(a.Answer)+len(a.Ns) == 0 || least <= 0 {
+	isDefinite := a.Rcode == dns.RcodeSuccess || a.Rcode == dns.RcodeNameError
+	hasTTL := len(a.Answer)+len(a.Ns) > 0 && least > 0
+	if !isDefinite || !hasTTL {
 		return
 	}
 	u.put(key, a, least)
@@ -154,7 +157,7 @@ func (u *upstream) keep(key dns.Question, a *dns.Msg) {
 func (u *upstream) put(key dns.Question, a *dns.Msg, keep time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.kept == nil || len(u.kept) >= mostKept {
+	if u.kept == nil || len(u.kept) >= maxCached {
 		u.kept = map[dns.Question]answered{}
 	}
 	u.kept[key] = answered{a, time.Now().Add(keep)}
@@ -174,7 +177,8 @@ func (u *upstream) read(file string) []string {
 	if err != nil {
 		return u.servers
 	}
-	u.file, u.servers = info.ModTime(), withPort(config.Servers, config.Port)
+	u.file = info.ModTime()
+	u.servers = withPort(config.Servers, config.Port)
 	return u.servers
 }
 

@@ -26,7 +26,7 @@ func (a *asked) exchange(_ context.Context, q *dns.Msg, server string) *dns.Msg 
 	a.mu.Lock()
 	a.all = append(a.all, host+" "+q.Question[0].Name)
 	a.mu.Unlock()
-	<-time.After(askFor)
+	<-time.After(queryTimeout)
 	if host == "10.0.0.1" {
 		return nil
 	}
@@ -88,7 +88,7 @@ func TestSlowResolvers(t *testing.T) {
 		if got := a.take(); got != "10.0.0.1 d." {
 			t.Errorf("without a resolver that answers: %s", got)
 		}
-		<-time.After(keepFailure)
+		<-time.After(failureCacheTime)
 		many("d.", dns.RcodeServerFailure)
 		if got := a.take(); got != "10.0.0.1 d." {
 			t.Errorf("a while later: %s", got)

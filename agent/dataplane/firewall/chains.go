@@ -53,7 +53,8 @@ func transport(p *api.OpenPort) string {
 // changes returns the commands for iptables-restore that turn the listed table, the output of `iptables -S`, into one
 // with these chains. It returns none if the table is up to date.
 func changes(listed string, want []chain) (commands []string) {
-	rules, exists := map[string][]string{}, map[string]bool{}
+	rules := map[string][]string{}
+	exists := map[string]bool{}
 	for line := range strings.Lines(listed) {
 		command, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, rule, _ := strings.Cut(rest, " ")
@@ -82,7 +83,7 @@ func changes(listed string, want []chain) (commands []string) {
 		}
 		if !slices.Contains(rules[c.from], c.jump()) {
 			// It comes first, as a ruleset may end with REJECT. Only the operator's rules for containers precede it.
-			position := slices.Index(rules[c.from], "-j DOCKER-USER") + 2
+			position := slices.Index(rules[c.from], "-j DOCKER-USER") + 2 // rules count from 1; a missing one gives 1
 			commands = append(commands, fmt.Sprintf("-I %s %d %s", c.from, position, c.jump()))
 		}
 	}

@@ -16,7 +16,8 @@ import (
 func (f *Firewall) RedirectDNS(gateways []string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	before, all := f.gateways, elements{}
+	before := f.gateways
+	all := elements{}
 	for _, g := range gateways {
 		all[key(address(g))] = true
 	}

@@ -67,13 +67,15 @@ func (a *Admission) droppingChains() (causes []error) {
 	}
 	for _, chain := range chains {
 		table := chain.Table
-		if chain.Hooknum == nil || remedies[*chain.Hooknum] == "" || families[table.Family] == "" ||
-			table.Name == a.Firewall.Table || table.Name == "firewalld" {
-			continue
+		if chain.Hooknum == nil || remedies[*chain.Hooknum] == "" || families[table.Family] == "" {
+			continue // it doesn't filter the IPv4 packets that arrive or are forwarded
+		}
+		if table.Name == a.Firewall.Table || table.Name == "firewalld" {
+			continue // orch admits its traffic there itself
 		}
 		rules, _ := c.GetRules(table, chain) // if they can't be read, the policy decides
-		drops := chain.Policy != nil && *chain.Policy == nftables.ChainPolicyDrop ||
-			slices.ContainsFunc(rules, dropsEverything)
+		hasDropPolicy := chain.Policy != nil && *chain.Policy == nftables.ChainPolicyDrop
+		drops := hasDropPolicy || slices.ContainsFunc(rules, dropsEverything)
 		if drops && !slices.ContainsFunc(rules, mentionsOrch) {
 			causes = append(causes, fmt.Errorf("chain %s of the nftables table %s %s drops by default, and orch "+
 				"doesn't change it: add %s at its top",
@@ -88,6 +90,7 @@ func dropsEverything(r *nftables.Rule) bool {
 	for _, e := range r.Exprs {
 		switch e := e.(type) {
 		case *expr.Counter, *expr.Log:
+			continue // neither is a condition
 		case *expr.Reject:
 			return true
 		case *expr.Verdict:

@@ -51,10 +51,10 @@ func (f *Firewall) Only(port uint16, device string) error {
 	if f.port == port && f.device == device {
 		return nil
 	}
-	before, was := f.device, f.port
+	oldDevice, oldPort := f.device, f.port
 	f.device, f.port = device, port
 	if err := f.sync(); err != nil {
-		f.device, f.port = before, was
+		f.device, f.port = oldDevice, oldPort
 		return fmt.Errorf("cannot restrict encrypted networks to the mesh: %w", err)
 	}
 	return nil
@@ -95,7 +95,8 @@ func (f *Firewall) confine(device string, ports []*api.OpenPort) error {
 	defer f.mu.Unlock()
 	f.limits = map[string]elements{}
 	if device != "" {
-		f.limits[confined], f.limits[exposed] = elements{key(name(device)): true}, elements{}
+		f.limits[confined] = elements{key(name(device)): true}
+		f.limits[exposed] = elements{}
 		for _, p := range ports {
 			f.limits[exposed][key(name(device), protocol(p.Udp), port(uint16(p.Port)))] = true
 		}
@@ -152,7 +153,9 @@ func (f *Firewall) ResetPorts() error {
 }
 
 func (f *Firewall) resetPorts() error {
-	f.adopted, f.routesReplies, f.gateways = true, false, nil
+	f.adopted = true
+	f.routesReplies = false
+	f.gateways = nil
 	return errors.Join(f.sync(), f.removeRoutingRules())
 }
 
@@ -160,23 +163,36 @@ func (f *Firewall) resetPorts() error {
 func (f *Firewall) Remove() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.networks, f.attached, f.device, f.port = map[uint32]*api.InternalNetwork{}, nil, "", 0
+	f.networks = map[uint32]*api.InternalNetwork{}
+	f.attached = nil
+	f.device = ""
+	f.port = 0
 	f.limits = map[string]elements{}
 	return f.resetPorts()
+}
+
+// isUndecided reports whether this agent process has yet to learn what belongs in a set; f.mu is held.
+func (f *Firewall) isUndecided(set string) bool {
+	if f.networks == nil {
+		return true // no endpoint table has arrived
+	}
+	isLimit := set == confined || set == exposed
+	return isLimit && f.limits == nil
 }
 
 // sync writes the table unless it is up to date; f.mu is held.
 func (f *Firewall) sync() error {
 	there, err := read(f.Table)
 	if err == nil && !f.adopted {
-		f.adopted, f.routesReplies = true, f.routesReplies || len(there[marked]) > 0
+		f.adopted = true
+		f.routesReplies = f.routesReplies || len(there[marked]) > 0
 		if f.gateways == nil {
 			f.gateways = maps.Clone(there[redirected])
 		}
 	}
 	want := f.contents()
 	for set, keys := range there { // keep what the previous agent process wrote until this one knows better
-		if f.networks == nil || f.limits == nil && (set == confined || set == exposed) {
+		if f.isUndecided(set) {
 			if want[set] == nil {
 				want[set] = elements{}
 			}
@@ -212,7 +228,8 @@ func (f *Firewall) contents() map[string]elements {
 	}
 	dns := names
 	if len(f.gateways) > 0 {
-		all[redirected], dns = maps.Clone(f.gateways), slices.Concat(names, api.SpareDNSPorts())
+		all[redirected] = maps.Clone(f.gateways)
+		dns = slices.Concat(names, api.SpareDNSPorts())
 	}
 	if f.port > 0 {
 		all[guarded] = elements{key(port(f.port)): true}
@@ -221,7 +238,9 @@ func (f *Firewall) contents() map[string]elements {
 	for _, networks := range []map[uint32]*api.InternalNetwork{f.networks, f.attached} {
 		for vni, n := range networks {
 			if all[internal] == nil {
-				all[internal], all[within], all[open] = elements{}, elements{}, elements{}
+				all[internal] = elements{}
+				all[within] = elements{}
+				all[open] = elements{}
 			}
 			bridge := name(f.Bridge(vni))
 			all[internal][key(bridge)] = true

@@ -124,7 +124,12 @@ func (f *firewalld) trust(ctx context.Context, devices []string, mesh string) er
 		return fmt.Errorf("cannot read firewalld's zone %q: %w", trustedZone, err)
 	}
 	for _, b := range there {
-		if slices.Contains(want, b) || b != binding(mesh) && !slices.Contains(f.bound, b) && !isOrphan(b) {
+		if slices.Contains(want, b) {
+			continue
+		}
+		// The zone may also have devices of the operator, or of another cluster.
+		isOurs := b == binding(mesh) || slices.Contains(f.bound, b) || isOrphan(b)
+		if !isOurs {
 			continue
 		}
 		if err := callZone(ctx, f.bus, "removeInterface", trustedZone, b).Err; err != nil {

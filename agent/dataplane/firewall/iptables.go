@@ -35,23 +35,32 @@ func (t *iptables) sync(want []chain) error {
 	ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 	defer cancel()
 	if !slices.EqualFunc(t.want, want, func(a, b chain) bool { return slices.Equal(a.rules, b.rules) }) {
-		t.want, t.verified = want, map[string]string{}
+		t.want = want
+		t.verified = map[string]string{}
 	}
 	var all []error
 	for _, b := range backends {
-		revision, err := b.revision()
-		if err == nil && revision != "" && revision != t.verified[b.program] {
-			var written bool
-			// What was written is verified the next time, as another program may write at the same moment.
-			if written, err = b.write(ctx, want); err == nil && !written {
-				t.verified[b.program] = revision
-			}
-		}
-		if err != nil {
+		if err := t.syncBackend(ctx, b, want); err != nil {
 			all = append(all, fmt.Errorf("cannot add orch's rules with %s: %w", b.program, err))
 		}
 	}
 	return errors.Join(all...)
+}
+
+func (t *iptables) syncBackend(ctx context.Context, b backend, want []chain) error {
+	revision, err := b.revision()
+	if err != nil {
+		return err
+	}
+	if revision == "" || revision == t.verified[b.program] {
+		return nil // the backend isn't in use, or its rules haven't changed
+	}
+	written, err := b.write(ctx, want)
+	// What was written is verified the next time, as another program may write at the same moment.
+	if err == nil && !written {
+		t.verified[b.program] = revision
+	}
+	return err
 }
 
 // write changes the chains in one step, and reports whether they differed.

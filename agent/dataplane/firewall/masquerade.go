@@ -27,18 +27,27 @@ func (a *Admission) LacksDockerNAT(ctx context.Context, bridge string) bool {
 func lacksNftablesNAT(bridge string) bool {
 	c := new(nftables.Conn)
 	chains, err := c.ListChainsOfTableFamily(nftables.TableFamilyIPv4)
+	if err != nil {
+		return false
+	}
 	namesBridge := func(e expr.Any) bool {
 		cmp, ok := e.(*expr.Cmp)
 		return ok && cmp.Op == expr.CmpOpNeq && string(bytes.TrimRight(cmp.Data, "\x00")) == bridge
 	}
-	return err == nil && !slices.ContainsFunc(chains, func(chain *nftables.Chain) bool {
+	isNATRule := func(r *nftables.Rule) bool { return slices.ContainsFunc(r.Exprs, namesBridge) }
+	for _, chain := range chains {
+		if chain.Table.Name == "docker-bridges" {
+			return false
+		}
 		if chain.Table.Name != "nat" || chain.Name != "POSTROUTING" {
-			return chain.Table.Name == "docker-bridges"
+			continue
 		}
 		rules, err := c.GetRules(chain.Table, chain)
-		return err != nil ||
-			slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return slices.ContainsFunc(r.Exprs, namesBridge) })
-	})
+		if err != nil || slices.ContainsFunc(rules, isNATRule) {
+			return false // rules that can't be read may include it
+		}
+	}
+	return true
 }
 
 func lacksLegacyNAT(ctx context.Context, bridge string) bool {

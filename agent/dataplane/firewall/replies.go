@@ -76,7 +76,11 @@ func (f *Firewall) routing() ([]*netlink.Rule, *netlink.Route) {
 	}
 	rule := func(priority int, from string, table int) *netlink.Rule {
 		r := netlink.NewRule()
-		r.Family, r.Priority, r.Mark, r.IifName, r.Table = unix.AF_INET, priority, transparent.Mark, from, table
+		r.Family = unix.AF_INET
+		r.Priority = priority
+		r.Mark = transparent.Mark
+		r.IifName = from
+		r.Table = table
 		r.Protocol = unix.RTPROT_KERNEL // systemd-networkd removes all other rules that aren't its own
 		return r
 	}
@@ -93,7 +97,8 @@ func (f *Firewall) addRoutingRules() error {
 			err = unless(netlink.RuleAdd(r), unix.EEXIST)
 		}
 	}
-	if f.hasRoutingRules = err == nil; err != nil {
+	f.hasRoutingRules = err == nil
+	if err != nil {
 		return fmt.Errorf("cannot add routing rules, which need a kernel with CONFIG_IP_MULTIPLE_TABLES: %w", err)
 	}
 	return nil
@@ -106,7 +111,8 @@ func (f *Firewall) removeRoutingRules() (err error) {
 	for _, r := range slices.Backward(rules) {
 		err = errors.Join(err, unless(netlink.RuleDel(r), unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT))
 	}
-	if err = errors.Join(err, unless(netlink.RouteDel(local), unix.ESRCH)); err != nil {
+	err = errors.Join(err, unless(netlink.RouteDel(local), unix.ESRCH))
+	if err != nil {
 		return fmt.Errorf("cannot remove routing rules: %w", err)
 	}
 	return nil

@@ -54,7 +54,8 @@ func key(fields ...[]byte) string {
 	var all []byte
 	for _, f := range fields {
 		all = append(all, f...)
-		all = append(all, make([]byte, -len(f)&3)...)
+		padding := (4 - len(f)%4) % 4
+		all = append(all, make([]byte, padding)...)
 	}
 	return string(all)
 }
@@ -133,7 +134,8 @@ func write(table string, all map[string]elements) error {
 			s.KeyByteOrder = binaryutil.NativeEndian // else nft doesn't show them properly
 		}
 		if len(types[n]) > 1 {
-			s.KeyType, s.Concatenation = nftables.MustConcatSetType(types[n]...), true
+			s.KeyType = nftables.MustConcatSetType(types[n]...)
+			s.Concatenation = true
 		}
 		if err := c.AddSet(s, nil); err != nil {
 			return err
@@ -173,8 +175,11 @@ func write(table string, all map[string]elements) error {
 
 // chains returns the rules by hook. Accepting a packet only ends its way through this table.
 func chains(sets map[string]*nftables.Set) map[string][][][]expr.Any {
-	in := func(name string, is bool) []expr.Any {
-		return []expr.Any{&expr.Lookup{SourceRegister: field, SetName: name, SetID: sets[name].ID, Invert: !is}}
+	in := func(name string) []expr.Any {
+		return []expr.Any{&expr.Lookup{SourceRegister: field, SetName: name, SetID: sets[name].ID}}
+	}
+	notIn := func(name string) []expr.Any {
+		return []expr.Any{&expr.Lookup{SourceRegister: field, SetName: name, SetID: sets[name].ID, Invert: true}}
 	}
 	accept := []expr.Any{&expr.Verdict{Kind: expr.VerdictAccept}}
 	drop := []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
@@ -193,21 +198,25 @@ func chains(sets map[string]*nftables.Set) map[string][][][]expr.Any {
 	daddr := load(field+4, expr.PayloadBaseNetworkHeader, 16, 4)
 	proto := func(at uint32) []expr.Any { return []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: at}} }
 	portAt := func(at uint32) []expr.Any { return load(at, expr.PayloadBaseTransportHeader, 2, 2) }
+	// A rule loads parts of the packet into consecutive registers, and looks them up in a set as one key.
 	return map[string][][][]expr.Any{
 		"input": {
-			{udp, portAt(field), in(guarded, true), from(field), portAt(field + 4), in(admitted, false), drop},
-			{from(field), in(internal, false), in(confined, false), accept},
+			// Frames of encrypted networks must come from the mesh.
+			{udp, portAt(field), in(guarded), from(field), portAt(field + 4), notIn(admitted), drop},
+			// The remaining rules only concern internal networks and a confined mesh.
+			{from(field), notIn(internal), notIn(confined), accept},
 			{answer, accept}, // to connections of the host: health checks, and those that it forwards to tasks
-			{from(field), in(confined, true), icmp, accept},
-			{from(field), proto(field + 4), portAt(field + 5), in(exposed, true), accept},
-			{ipv4, from(field), daddr, proto(field + 5), portAt(field + 6), in(open, true), accept},
+			{from(field), in(confined), icmp, accept},
+			{from(field), proto(field + 4), portAt(field + 5), in(exposed), accept},
+			{ipv4, from(field), daddr, proto(field + 5), portAt(field + 6), in(open), accept},
 			{drop},
 		},
 		"forward": {
-			{from(field), to(field + 4), in(within, true), accept},
-			{from(field), in(internal, true), drop},
-			{to(field), in(internal, true), drop},
-			{from(field), in(confined, true), drop},
+			// Nothing enters or leaves an internal network, and a confined mesh leads no further than this host.
+			{from(field), to(field + 4), in(within), accept},
+			{from(field), in(internal), drop},
+			{to(field), in(internal), drop},
+			{from(field), in(confined), drop},
 		},
 	}
 }

@@ -72,7 +72,7 @@ func (r *Relay) forward(b []byte, from netip.AddrPort, at netip.Addr) (all []hop
 	if len(to) == 0 && !r.table.knows(from) {
 		return nil
 	}
-	if len(r.asked) >= mostFlows {
+	if len(r.asked) >= maxFlows {
 		clear(r.asked) // active nodes send again within seconds
 	}
 	r.asked[from] = at
@@ -128,7 +128,7 @@ func (r *Relay) Learn(text []byte) error {
 		r.table.flows[i] = &flow{at: f.At, with: f.With, confirmed: true, used: f.Used}
 	}
 	for _, n := range k.At {
-		r.table.know(n.Key, n.At)
+		r.table.setAddress(n.Key, n.At)
 	}
 	maps.Copy(r.asked, k.Asked)
 	return nil

@@ -19,7 +19,7 @@ const (
 	initiation, initiationSize = 1, 148 // sender's index at 4
 	response, responseSize     = 2, 92  // sender's at 4, receiver's at 8
 	cookie, cookieSize         = 3, 64  // receiver's at 4
-	data, dataLeast            = 4, 32  // receiver's at 4
+	data, minDataSize          = 4, 32  // receiver's at 4
 	macSize                    = 16     // mac1 is before mac2, which ends the message
 )
 
@@ -29,9 +29,9 @@ const (
 	// flowFor is how long an index is kept without a packet for it: WireGuard gives up a
 	// session after three minutes.
 	flowFor = 4 * time.Minute
-	// mostStrangers and mostFlows limit how many are kept.
-	mostStrangers = 256
-	mostFlows     = 1 << 16
+	// maxStrangers and maxFlows limit how many are kept.
+	maxStrangers = 256
+	maxFlows     = 1 << 16
 )
 
 // flow is one side of a session, identified by the index that this side chose.
@@ -68,8 +68,10 @@ func (t *table) serve(keys []Key) {
 	t.macs = macs
 	served := func(k Key) bool { _, is := macs[k]; return is }
 	maps.DeleteFunc(t.flows, func(_ uint32, f *flow) bool {
-		side, known := t.who[f.at]
-		return !served(f.with) || known && !served(side)
+		if side, known := t.who[f.at]; known && !served(side) {
+			return true
+		}
+		return !served(f.with)
 	})
 	for k, at := range t.at {
 		if !served(k) {
@@ -85,7 +87,7 @@ func (t *table) serve(keys []Key) {
 // for other nodes.
 func (t *table) forward(b []byte, from netip.AddrPort, now time.Time) []netip.AddrPort {
 	t.sweep(now)
-	if len(b) < dataLeast || b[1]|b[2]|b[3] != 0 {
+	if len(b) < minDataSize || b[1]|b[2]|b[3] != 0 {
 		return nil
 	}
 	index := binary.LittleEndian.Uint32(b[4:])
@@ -103,9 +105,10 @@ func (t *table) forward(b []byte, from netip.AddrPort, now time.Time) []netip.Ad
 	return nil
 }
 
+// begin records a handshake's initiation, and returns all addresses at which its recipient may be.
 func (t *table) begin(b []byte, index uint32, from netip.AddrPort, now time.Time) (to []netip.AddrPort) {
 	with, ok := t.receiver(b)
-	if !ok || !t.free(index, from) {
+	if !ok || !t.isIndexFree(index, from) {
 		return nil
 	}
 	t.flows[index] = &flow{at: from, with: with, used: now}
@@ -117,31 +120,34 @@ func (t *table) begin(b []byte, index uint32, from netip.AddrPort, now time.Time
 			to = append(to, at)
 		}
 	}
-	if _, known := t.who[from]; !known && len(t.strangers) < mostStrangers {
+	if _, known := t.who[from]; !known && len(t.strangers) < maxStrangers {
 		t.strangers[from] = now
 	}
 	return to
 }
 
+// answer records a handshake's response, and returns the initiator's address. Each of the two messages names its
+// recipient, so together they show which node is at which address.
 func (t *table) answer(b []byte, index uint32, from netip.AddrPort, now time.Time) []netip.AddrPort {
 	initiated := t.flows[binary.LittleEndian.Uint32(b[8:])]
 	with, ok := t.receiver(b)
-	if initiated == nil || !ok || !t.free(index, from) {
+	if initiated == nil || !ok || !t.isIndexFree(index, from) {
 		return nil
 	}
-	initiated.confirmed, initiated.used = true, now
+	initiated.confirmed = true
+	initiated.used = now
 	t.flows[index] = &flow{at: from, with: with, confirmed: true, used: now}
-	t.know(initiated.with, from)
-	t.know(with, initiated.at)
+	t.setAddress(initiated.with, from)
+	t.setAddress(with, initiated.at)
 	return []netip.AddrPort{initiated.at}
 }
 
-// free reports whether the side at from may use an index: there is room for it, and no other
+// isIndexFree reports whether the side at from may use an index: there is room for it, and no other
 // side has a session with it.
-func (t *table) free(index uint32, from netip.AddrPort) bool {
+func (t *table) isIndexFree(index uint32, from netip.AddrPort) bool {
 	old := t.flows[index]
 	if old == nil {
-		return len(t.flows) < mostFlows
+		return len(t.flows) < maxFlows
 	}
 	return !old.confirmed || old.at == from
 }
@@ -153,13 +159,14 @@ func (t *table) knows(at netip.AddrPort) bool {
 	return stranger || node
 }
 
-// know records a node's address.
-func (t *table) know(k Key, at netip.AddrPort) {
+// setAddress records a node's address.
+func (t *table) setAddress(k Key, at netip.AddrPort) {
 	delete(t.who, t.at[k])
 	if before, other := t.who[at]; other {
 		delete(t.at, before)
 	}
-	t.at[k], t.who[at] = at, k
+	t.at[k] = at
+	t.who[at] = k
 	delete(t.strangers, at)
 }
 

@@ -63,7 +63,7 @@ func TestForward(t *testing.T) {
 	answer := func(index, receiver uint32, to Key) []byte {
 		return message(response, responseSize, index, receiver, to)
 	}
-	packet := func(receiver uint32) []byte { return message(data, dataLeast, 0, receiver, Key{}) }
+	packet := func(receiver uint32) []byte { return message(data, minDataSize, 0, receiver, Key{}) }
 
 	step("no address is known yet", begin(1, b), 1001)
 	step("for a node that isn't served", begin(1, stranger), 1009)
@@ -80,7 +80,7 @@ func TestForward(t *testing.T) {
 	step("a response with an index in use elsewhere", answer(2, 4, a), 1009)
 	step("no session", packet(77), 1002)
 	step("a cookie", message(cookie, cookieSize, 0, 11, Key{}), 1002, 1001)
-	step("too short", packet(11)[:dataLeast-1], 1002)
+	step("too short", packet(11)[:minDataSize-1], 1002)
 	step("not a WireGuard message", []byte(strings.Repeat("x", 40)), 1002)
 	step("c answers", answer(13, 5, b), 1003, 1002)
 
@@ -107,7 +107,7 @@ func TestMostFlows(t *testing.T) {
 	tab := newTable()
 	tab.serve([]Key{a, b})
 	tab.forward(message(initiation, initiationSize, 1, 0, b), at(1001), now)
-	for i := uint32(100); len(tab.flows) < mostFlows; i++ {
+	for i := uint32(100); len(tab.flows) < maxFlows; i++ {
 		tab.flows[i] = &flow{at: at(1003), with: a, used: now}
 	}
 	if to := tab.forward(message(initiation, initiationSize, 2, 0, b), at(1001), now); to != nil {
@@ -116,8 +116,8 @@ func TestMostFlows(t *testing.T) {
 	if to := tab.forward(message(response, responseSize, 3, 1, a), at(1002), now); to != nil {
 		t.Errorf("a response was forwarded to %v", to)
 	}
-	if len(tab.flows) != mostFlows {
-		t.Errorf("%d flows, at most %d are allowed", len(tab.flows), mostFlows)
+	if len(tab.flows) != maxFlows {
+		t.Errorf("%d flows, at most %d are allowed", len(tab.flows), maxFlows)
 	}
 	if to := tab.forward(message(response, responseSize, 100, 1, a), at(1002), now); len(to) != 1 {
 		t.Errorf("a response with a known index was forwarded to %v", to)

@@ -45,11 +45,14 @@ func (all Nodes) meshRelay(a, b *api.EndpointNode) (best *api.EndpointNode) {
 		h.Write([]byte(pair + n.Id))
 		return h.Sum64()
 	}
-	for _, n := range all {
-		if !forwards(n) {
-			continue
+	isBetter := func(n, than *api.EndpointNode) bool {
+		if n.Suspect != than.Suspect {
+			return !n.Suspect // a relay whose heartbeats are missing is the last resort
 		}
-		if best == nil || best.Suspect && !n.Suspect || best.Suspect == n.Suspect && weight(n) > weight(best) {
+		return weight(n) > weight(than)
+	}
+	for _, n := range all {
+		if forwards(n) && (best == nil || isBetter(n, best)) {
 			best = n
 		}
 	}
@@ -90,9 +93,13 @@ func (all Nodes) relay(self, other *api.EndpointNode) string {
 	if other.GetRelay() == "" || other.GetBehind() == "" || !Between(self, other) {
 		return other.GetRelay()
 	}
+	// The other node is behind a NAT, so its relay can only be reached through the mesh.
+	if !Meshed(self) || !Meshed(other) {
+		return ""
+	}
 	_, ok := all.Endpoint(self, other)
 	_, port, err := net.SplitHostPort(other.Relay)
-	if !ok || err != nil || !Meshed(self) || !Meshed(other) {
+	if !ok || err != nil {
 		return ""
 	}
 	return net.JoinHostPort(other.MeshAddress, port)

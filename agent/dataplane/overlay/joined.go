@@ -35,27 +35,37 @@ func ensure(k *netlink.Handle, n *api.OverlayNetwork, bridge netlink.Link, sourc
 		port = EncryptedPort
 	}
 	name := device(n.Vni)
-	link, err := k.LinkByName(name)
-	v, is := link.(*netlink.Vxlan)
-	if err == nil && (!is || v.VxlanId != int(n.Vni) || v.Port != port || !v.SrcAddr.Equal(source)) {
+	if link, err := k.LinkByName(name); err == nil {
+		if hasSettings(link, n.Vni, port, source) {
+			return link, plug(k, link, bridge)
+		}
 		if err := k.LinkDel(link); err != nil {
 			return nil, err
 		}
-		link = nil
 	}
-	if link == nil || err != nil {
-		attrs := netlink.NewLinkAttrs()
-		attrs.Name, attrs.MTU = name, int(n.Mtu)
-		if err := k.LinkAdd(&netlink.Vxlan{
-			LinkAttrs: attrs, VxlanId: int(n.Vni), SrcAddr: source, Port: port, Learning: false, UDPCSum: true,
-		}); err != nil {
-			return nil, err
-		}
-		if link, err = k.LinkByName(name); err != nil {
-			return nil, err
-		}
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name = name
+	attrs.MTU = int(n.Mtu)
+	err := k.LinkAdd(&netlink.Vxlan{
+		LinkAttrs: attrs, VxlanId: int(n.Vni), SrcAddr: source, Port: port, Learning: false, UDPCSum: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	link, err := k.LinkByName(name)
+	if err != nil {
+		return nil, err
 	}
 	return link, plug(k, link, bridge)
+}
+
+// hasSettings reports whether a link is a vxlan device with this VNI, UDP port and source address.
+func hasSettings(link netlink.Link, vni uint32, port int, source net.IP) bool {
+	v, isVxlan := link.(*netlink.Vxlan)
+	if !isVxlan {
+		return false
+	}
+	return v.VxlanId == int(vni) && v.Port == port && v.SrcAddr.Equal(source)
 }
 
 // plug makes a vxlan device a port of the bridge that neither floods nor learns.
@@ -87,9 +97,9 @@ func plug(k *netlink.Handle, vxlan, bridge netlink.Link) error {
 	return errors.Join(all...)
 }
 
-// seen returns a device with the neighbours that the kernel already has, which a previous
+// readJoined returns a device with the neighbours that the kernel already has, which a previous
 // agent process may have added.
-func seen(k *netlink.Handle, bridge, vxlan netlink.Link) (*joined, error) {
+func readJoined(k *netlink.Handle, bridge, vxlan netlink.Link) (*joined, error) {
 	j := &joined{kernel: k, bridge: bridge.Attrs().Index, vxlan: vxlan.Attrs().Index, entries: map[string]string{}}
 	arp, err := k.NeighList(j.bridge, netlink.FAMILY_V4)
 	if err != nil {
@@ -145,7 +155,8 @@ func (j *joined) put(n *api.Neighbour) error {
 
 // neighbour returns the kernel's entries for a task on another host.
 func (j *joined) neighbour(ip, host net.IP) []*netlink.Neigh {
-	mac, bridged, permanent := api.HardwareAddress(ip), unix.AF_BRIDGE, unix.NUD_PERMANENT
+	const bridged, permanent = unix.AF_BRIDGE, unix.NUD_PERMANENT
+	mac := api.HardwareAddress(ip)
 	return []*netlink.Neigh{
 		// Frames for the task leave the bridge through the vxlan device, which sends them to its host.
 		{LinkIndex: j.vxlan, Family: bridged, State: unix.NUD_NOARP, Flags: unix.NTF_MASTER, HardwareAddr: mac},

@@ -139,8 +139,10 @@ func (o *Overlay) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// watch applies everything again whenever one of orch's links changes, until ctx or the subscription ends.
 func (o *Overlay) watch(ctx context.Context) error {
-	links, done := make(chan netlink.LinkUpdate, 64), make(chan struct{})
+	links := make(chan netlink.LinkUpdate, 64)
+	done := make(chan struct{})
 	defer close(done)
 	var failed error
 	err := netlink.LinkSubscribeWithOptions(links, done, netlink.LinkSubscribeOptions{
@@ -149,7 +151,7 @@ func (o *Overlay) watch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.resync()
+	o.resync() // after subscribing, so that no change is missed
 	for {
 		select {
 		case <-ctx.Done():
@@ -160,30 +162,30 @@ func (o *Overlay) watch(ctx context.Context) error {
 			return ctx.Err()
 		case l, ok := <-links:
 			if !ok {
-				return cmpError(failed, "the kernel ended the subscription")
+				if failed != nil {
+					return failed
+				}
+				return errors.New("the kernel ended the subscription")
 			}
 			if !o.concerns(l.Attrs().Name) {
 				continue
 			}
 			wake.Sleep(ctx, settle)
-			for empty := false; !empty; {
-				select {
-				case <-links:
-				default:
-					empty = true
-				}
-			}
+			discardPending(links) // one resync covers them all
 			o.resync()
 		}
 	}
 }
 
-// cmpError returns err, or an error with this text if it is nil.
-func cmpError(err error, text string) error {
-	if err != nil {
-		return err
+// discardPending receives the updates that are waiting.
+func discardPending(links <-chan netlink.LinkUpdate) {
+	for {
+		select {
+		case <-links:
+		default:
+			return
+		}
 	}
-	return errors.New(text)
 }
 
 func (o *Overlay) concerns(link string) bool {
@@ -217,7 +219,8 @@ func (o *Overlay) sweep() {
 	}
 	for _, l := range links {
 		v, ok := l.(*netlink.Vxlan)
-		if ok && v.MasterIndex == 0 && v.Name == device(uint32(v.VxlanId)) && !wanted[v.Name] {
+		isOurs := ok && v.Name == device(uint32(v.VxlanId))
+		if isOurs && v.MasterIndex == 0 && !wanted[v.Name] {
 			_ = o.kernel.LinkDel(l)
 		}
 	}
@@ -232,9 +235,11 @@ func (o *Overlay) sync(differs func(*api.OverlayNetwork) bool) {
 		o.made = map[uint32]*joined{}
 	}
 	ok := o.report("mesh", o.mesh())
-	wanted, current := map[uint32]bool{}, map[string]bool{"mesh": true}
+	wanted := map[uint32]bool{}
+	current := map[string]bool{"mesh": true}
 	for _, n := range o.want.Networks {
-		wanted[n.Vni], current[n.Id] = true, true
+		wanted[n.Vni] = true
+		current[n.Id] = true
 		if differs(n) {
 			ok = o.report(n.Id, o.join(n)) && ok
 		}
@@ -292,8 +297,13 @@ func (o *Overlay) PeeredAt(address string) time.Time {
 // mesh sets up the mesh once it has peers; o.mu is released meanwhile.
 func (o *Overlay) mesh() error {
 	want := &api.Overlay{MeshAddress: o.want.MeshAddress, MeshKey: o.want.MeshKey, Peers: o.want.Peers}
-	unneeded := want.MeshAddress == "" || len(want.Peers) == 0 && o.meshed == nil
-	if unneeded || o.meshed != nil && proto.Equal(want, o.meshed) {
+	if want.MeshAddress == "" {
+		return nil // the engine hasn't sent it yet
+	}
+	if o.meshed == nil && len(want.Peers) == 0 {
+		return nil
+	}
+	if o.meshed != nil && proto.Equal(want, o.meshed) {
 		return nil
 	}
 	o.mu.Unlock()
@@ -306,7 +316,8 @@ func (o *Overlay) mesh() error {
 	for _, p := range want.Peers {
 		peered[p.Address] = cmp.Or(o.peered[p.Address], time.Now())
 	}
-	o.meshed, o.peered = want, peered
+	o.meshed = want
+	o.peered = peered
 	return nil
 }
 
@@ -317,8 +328,10 @@ func (o *Overlay) join(n *api.OverlayNetwork) error {
 	if n.Encrypted {
 		local = o.want.MeshAddress
 	}
+	hasNoBridge := errors.As(err, &netlink.LinkNotFoundError{})
+	isOnlyLocal := err == nil && len(n.Neighbours) == 0 && o.made[n.Vni] == nil
 	switch {
-	case errors.As(err, &netlink.LinkNotFoundError{}), err == nil && (len(n.Neighbours) == 0 && o.made[n.Vni] == nil):
+	case hasNoBridge, isOnlyLocal:
 		delete(o.made, n.Vni)
 		return remove(o.kernel, device(n.Vni))
 	case err != nil:
@@ -330,6 +343,7 @@ func (o *Overlay) join(n *api.OverlayNetwork) error {
 	if err != nil {
 		return err
 	}
+	// This comes before the device opens its port, or anyone could inject frames in between.
 	if err := o.Firewall.Only(EncryptedPort, o.Mesh.Device()); err != nil {
 		return err
 	}
@@ -343,7 +357,7 @@ func (o *Overlay) join(n *api.OverlayNetwork) error {
 	}
 	j := o.made[n.Vni]
 	if j == nil || j.bridge != bridge.Attrs().Index || j.vxlan != vxlan.Attrs().Index {
-		if j, err = seen(o.kernel, bridge, vxlan); err != nil {
+		if j, err = readJoined(o.kernel, bridge, vxlan); err != nil {
 			return err
 		}
 		if o.made == nil {

@@ -19,7 +19,8 @@ type bound struct {
 }
 
 func newBound(udp bool, ip netip.Addr, port uint16) bound {
-	if ip = ip.Unmap(); ip.IsUnspecified() {
+	ip = ip.Unmap()
+	if ip.IsUnspecified() {
 		ip = netip.Addr{}
 	}
 	return bound{udp, netip.AddrPortFrom(ip, port)}

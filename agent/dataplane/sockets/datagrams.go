@@ -39,13 +39,13 @@ func (d Datagrams) ReadFrom(b []byte) (n int, from netip.AddrPort, at netip.Addr
 	if err != nil {
 		return n, from, at, err
 	}
-	return n, from, asked(info[:m]), nil
+	return n, from, destinationOf(info[:m]), nil
 }
 
-// asked returns the destination address from the control messages of a datagram. Datagrams of
+// destinationOf returns the destination address from the control messages of a datagram. Datagrams of
 // IPv4 have an IP_PKTINFO message on sockets of both families. Of its two addresses the first
 // is this host's own even for a broadcast, but missing if the datagram came before Answering.
-func asked(info []byte) (at netip.Addr) {
+func destinationOf(info []byte) (at netip.Addr) {
 	for len(info) > 0 {
 		header, data, rest, err := unix.ParseOneSocketControlMessage(info)
 		if err != nil {
@@ -54,7 +54,8 @@ func asked(info []byte) (at netip.Addr) {
 		info = rest
 		switch {
 		case header.Level == unix.IPPROTO_IP && header.Type == unix.IP_PKTINFO:
-			own, destination := netip.AddrFrom4([4]byte(data[4:])), netip.AddrFrom4([4]byte(data[8:]))
+			own := netip.AddrFrom4([4]byte(data[4:]))
+			destination := netip.AddrFrom4([4]byte(data[8:]))
 			if own.IsUnspecified() {
 				return destination
 			}
@@ -71,6 +72,7 @@ func (d Datagrams) WriteTo(b []byte, to netip.AddrPort, from netip.Addr) error {
 	var info []byte
 	switch {
 	case !from.IsValid() || from.IsMulticast():
+		info = nil // the kernel chooses the source
 	case from.Unmap().Is4():
 		info = unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.Unmap().As4()})
 	default:

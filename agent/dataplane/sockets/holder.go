@@ -25,7 +25,11 @@ func Holder(network, hostIP string, port uint32) string {
 		for lines := bufio.NewScanner(f); lines.Scan(); {
 			// 0: 0100007F:1F90 00000000:0000 0A … the local address is the second field, the inode the tenth.
 			fields := strings.Fields(lines.Text())
-			if len(fields) <= 9 || fields[3] != "0A" && network != "udp" {
+			const stateListen = "0A" // UDP has no such state: any socket holds its port
+			if len(fields) <= 9 {
+				continue
+			}
+			if network != "udp" && fields[3] != stateListen {
 				continue
 			}
 			if ip, has := strings.CutSuffix(fields[1], fmt.Sprintf(":%04X", port)); has && overlap(own, procAddr(ip)) {
@@ -62,7 +66,8 @@ func procAddr(text string) netip.Addr {
 
 // overlap reports whether two sockets can't have the same port on these addresses.
 func overlap(a, b netip.Addr) bool {
-	return !a.IsValid() || a.IsUnspecified() || b.IsUnspecified() || a.Unmap() == b
+	eitherIsWildcard := !a.IsValid() || a.IsUnspecified() || b.IsUnspecified()
+	return eitherIsWildcard || a.Unmap() == b
 }
 
 // programName returns what operators call a process. The kernel's name for it is cut after 15 bytes, and is "exe" for

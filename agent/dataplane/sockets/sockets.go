@@ -43,7 +43,7 @@ func (s *Set) Listen(ctx context.Context, network, address string, early bool) (
 	if err != nil {
 		return nil, err
 	}
-	s.note(network, address, l.Addr(), l.(*net.TCPListener))
+	s.register(network, address, l.Addr(), l.(*net.TCPListener))
 	return l, nil
 }
 
@@ -61,7 +61,7 @@ func (s *Set) ListenPacket(ctx context.Context, network, address string, early b
 		return nil, err
 	}
 	u := c.(*net.UDPConn)
-	s.note(network, address, u.LocalAddr(), u)
+	s.register(network, address, u.LocalAddr(), u)
 	return u, nil
 }
 
@@ -99,7 +99,7 @@ func (s *Set) take(network, address string) *os.File {
 	return f
 }
 
-func (s *Set) note(network, address string, bound net.Addr, c syscall.Conn) {
+func (s *Set) register(network, address string, bound net.Addr, c syscall.Conn) {
 	if s == nil {
 		return
 	}
@@ -129,11 +129,11 @@ func (s *Set) Settle() {
 	s.inherited, s.copied = nil, nil
 }
 
-// atOnce is how many sockets are sent in one message: the kernel takes 253.
-const atOnce = 100
+// socketsPerMessage is how many sockets are sent in one message: the kernel takes 253.
+const socketsPerMessage = 100
 
-// mostText is the maximum size of a message in bytes: the keys of its sockets, in JSON.
-const mostText = 64 << 10
+// maxMessageSize is the maximum size of a message in bytes: the keys of its sockets, in JSON.
+const maxMessageSize = 64 << 10
 
 // Give sends the open sockets to another process. They stay open here.
 func (s *Set) Give(to *net.UnixConn) error {
@@ -141,43 +141,49 @@ func (s *Set) Give(to *net.UnixConn) error {
 	defer s.mu.Unlock()
 	var keys []string
 	var fds []int
-	send := func() error {
-		if len(keys) == 0 {
-			return nil
-		}
-		text, err := json.Marshal(keys)
-		if err == nil {
-			_, _, err = to.WriteMsgUnix(text, unix.UnixRights(fds...), nil)
-		}
-		for _, fd := range fds {
-			unix.Close(fd)
-		}
-		keys, fds = nil, nil
-		return err
-	}
 	for _, k := range slices.Sorted(maps.Keys(s.open)) {
-		raw, err := s.open[k].SyscallConn()
-		var copied error
-		if err == nil {
-			// Not File().Fd(), which would put the socket in blocking mode for all processes that share it.
-			err = raw.Control(func(fd uintptr) {
-				var n int
-				if n, copied = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0); copied == nil {
-					keys, fds = append(keys, k), append(fds, n)
-				}
-			})
-		}
-		if err = errors.Join(err, copied); err != nil { // it is closed
+		fd, err := duplicate(s.open[k])
+		if err != nil { // it is closed
 			delete(s.open, k)
 			continue
 		}
-		if len(keys) == atOnce {
-			if err := send(); err != nil {
+		keys = append(keys, k)
+		fds = append(fds, fd)
+		if len(keys) == socketsPerMessage {
+			if err := sendAndClose(to, keys, fds); err != nil {
 				return err
 			}
+			keys, fds = nil, nil
 		}
 	}
-	return send()
+	if len(keys) == 0 {
+		return nil
+	}
+	return sendAndClose(to, keys, fds)
+}
+
+// duplicate returns a new descriptor for a socket. File().Fd() would put the socket in blocking mode for all processes
+// that share it.
+func duplicate(c syscall.Conn) (fd int, err error) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return -1, err
+	}
+	var dupErr error
+	err = raw.Control(func(original uintptr) { fd, dupErr = unix.FcntlInt(original, unix.F_DUPFD_CLOEXEC, 0) })
+	return fd, errors.Join(err, dupErr)
+}
+
+// sendAndClose sends descriptors with their keys in one message, and closes them in this process.
+func sendAndClose(to *net.UnixConn, keys []string, fds []int) error {
+	text, err := json.Marshal(keys)
+	if err == nil {
+		_, _, err = to.WriteMsgUnix(text, unix.UnixRights(fds...), nil)
+	}
+	for _, fd := range fds {
+		unix.Close(fd)
+	}
+	return err
 }
 
 // Take receives the sockets that another process gives, until that process closes from.
@@ -187,7 +193,8 @@ func (s *Set) Take(from *net.UnixConn) error {
 	if s.inherited == nil {
 		s.inherited = map[string]*os.File{}
 	}
-	text, rights := make([]byte, mostText), make([]byte, unix.CmsgSpace(4*atOnce))
+	text := make([]byte, maxMessageSize)
+	rights := make([]byte, unix.CmsgSpace(4*socketsPerMessage))
 	for {
 		n, m, _, _, err := from.ReadMsgUnix(text, rights)
 		if n == 0 {

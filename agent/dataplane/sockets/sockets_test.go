@@ -72,7 +72,7 @@ func TestHandover(t *testing.T) {
 func TestManySockets(t *testing.T) {
 	var one, two Set
 	var addresses []string
-	for i := range 2*atOnce + 10 {
+	for i := range 2*socketsPerMessage + 10 {
 		c, err := one.ListenPacket(t.Context(), "udp", "127.0.0.1:0", i%2 == 0)
 		if err != nil {
 			t.Fatal(err)

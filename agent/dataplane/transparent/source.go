@@ -42,10 +42,13 @@ func choose(client netip.Addr, t *api.Target, relayed bool, subnets []netip.Pref
 	task, _ := netip.ParseAddrPort(t.Address)
 	// A container's address can't be kept: Docker drops the replies to it, unless the task sends them directly.
 	i := slices.IndexFunc(subnets, func(p netip.Prefix) bool { return p.Contains(client) })
-	switch {
-	case !relayed && (client.IsLoopback() || i >= 0 && subnets[i].Contains(task.Addr())):
+	isContainer := i >= 0
+	isOnTaskSubnet := isContainer && subnets[i].Contains(task.Addr())
+	if !relayed && (client.IsLoopback() || isOnTaskSubnet) {
 		return netip.Addr{} // the client is on the task's subnet, as the host is; Docker shows the gateway, too
-	case i >= 0, t.Unrouted, !client.Is4(), !client.IsGlobalUnicast() && !client.IsLinkLocalUnicast():
+	}
+	isUnicastIPv4 := client.Is4() && (client.IsGlobalUnicast() || client.IsLinkLocalUnicast())
+	if isContainer || t.Unrouted || !isUnicastIPv4 {
 		return StandIn
 	}
 	return client
@@ -72,7 +75,8 @@ func (s *Sources) containerSubnets(now time.Time) []netip.Prefix {
 		s.readAt = time.Time{} // a link has changed meanwhile
 		return s.subnets
 	}
-	s.addresses, s.subnets = addresses, nil
+	s.addresses = addresses
+	s.subnets = nil
 	bridges := containerBridges(links)
 	for _, a := range addresses {
 		if p, err := netip.ParsePrefix(a.IPNet.String()); err == nil && bridges[a.LinkIndex] {

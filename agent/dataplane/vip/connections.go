@@ -51,11 +51,14 @@ func Connections(virtuals []*api.Virtual) (all []Connection, err error) {
 	defer socket.Close()
 	conntrack := &nl.SocketHandle{Socket: socket}
 	for _, c := range sockets {
-		if c.Target, err = c.lookUpTarget(conntrack); err == nil {
-			all = append(all, c)
-		} else if !errors.Is(err, unix.ENOENT) {
+		c.Target, err = c.lookUpTarget(conntrack)
+		if errors.Is(err, unix.ENOENT) {
+			continue // the kernel no longer tracks the connection
+		}
+		if err != nil {
 			return nil, fmt.Errorf("cannot look up the task of a connection: %w", err)
 		}
+		all = append(all, c)
 	}
 	return all, nil
 }
@@ -78,8 +81,9 @@ func socketsTo(virtuals []*api.Virtual) (all []Connection, err error) {
 			return nil, fmt.Errorf("cannot list connections: %w", err)
 		}
 		for _, m := range found { // each is an inet_diag_msg
-			copy(c.id[:], m.Data[4:])
-			isOpen := binary.NativeEndian.Uint32(m.Data[68:]) != 0 // it has an inode
+			const idOffset, inodeOffset = 4, 68
+			copy(c.id[:], m.Data[idOffset:])
+			isOpen := binary.NativeEndian.Uint32(m.Data[inodeOffset:]) != 0
 			if _, to := c.addresses(); isOpen && wanted[to.String()] {
 				all = append(all, c)
 			}
@@ -97,8 +101,10 @@ func Reset(all []Connection) error {
 	}
 	defer diag.Close()
 	for _, c := range all {
-		switch _, err := diag.Execute(c.request(unix.SOCK_DESTROY, netlink.Acknowledge)); {
-		case err == nil, errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE): // it may have been closed
+		_, err := diag.Execute(c.request(unix.SOCK_DESTROY, netlink.Acknowledge))
+		switch {
+		case err == nil, errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE):
+			continue // it is reset, or was closed in the meantime
 		case errors.Is(err, unix.EOPNOTSUPP):
 			return fmt.Errorf("the kernel lacks CONFIG_INET_DIAG_DESTROY: %w", errors.ErrUnsupported)
 		default:
@@ -142,8 +148,11 @@ func (c Connection) lookUpTarget(conntrack *nl.SocketHandle) (string, error) {
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_INET})
 	request.AddData(tuple)
 	flows, err := request.Execute(unix.NETLINK_NETFILTER, 0)
-	if err != nil || len(flows) == 0 {
-		return "", cmp.Or[error](err, unix.ENOENT)
+	if err != nil {
+		return "", err
+	}
+	if len(flows) == 0 {
+		return "", unix.ENOENT
 	}
 	value := flows[0][nl.SizeofNfgenmsg:]
 	for _, kind := range []uint16{nl.CTA_TUPLE_REPLY, nl.CTA_TUPLE_IP, nl.CTA_IP_V4_SRC} {

@@ -8,21 +8,21 @@ import (
 
 // difference holds the virtual addresses to remove and to add. One whose targets changed is
 // in both.
-type difference struct{ gone, come []*api.Virtual }
+type difference struct{ removed, added []*api.Virtual }
 
-func (d *difference) none() bool { return d.size() == 0 }
+func (d *difference) isEmpty() bool { return d.size() == 0 }
 
-func (d *difference) size() int { return len(d.gone) + len(d.come) }
+func (d *difference) size() int { return len(d.removed) + len(d.added) }
 
-// left returns the targets that are removed and not added again.
-func (d *difference) left() map[string]bool {
+// lostTargets returns the targets that are removed and not added again.
+func (d *difference) lostTargets() map[string]bool {
 	left := map[string]bool{}
-	for _, v := range d.gone {
+	for _, v := range d.removed {
 		for _, t := range v.Targets {
 			left[t] = true
 		}
 	}
-	for _, v := range d.come {
+	for _, v := range d.added {
 		for _, t := range v.Targets {
 			delete(left, t)
 		}
@@ -67,19 +67,19 @@ func compare(old, now []*api.Virtual) *difference {
 		before[v.Address] = v
 	}
 	for _, v := range now {
-		was := before[v.Address]
+		previous := before[v.Address]
 		delete(before, v.Address)
-		if was != nil && proto.Equal(was, v) {
+		if previous != nil && proto.Equal(previous, v) {
 			continue
 		}
-		if was != nil {
-			d.gone = append(d.gone, was)
+		if previous != nil {
+			d.removed = append(d.removed, previous)
 		}
-		d.come = append(d.come, v)
+		d.added = append(d.added, v)
 	}
 	for _, v := range old {
 		if before[v.Address] != nil {
-			d.gone = append(d.gone, v)
+			d.removed = append(d.removed, v)
 		}
 	}
 	return d

@@ -61,7 +61,9 @@ func begin(namespace, services int) (*rules, error) {
 		asked:   {KeyType: address, Dynamic: true, Size: 1 << 16},
 	}
 	for i, n := range slices.Sorted(maps.Keys(r.sets)) {
-		r.sets[n].Table, r.sets[n].Name, r.sets[n].ID = r.table, n, uint32(i+1)
+		r.sets[n].Table = r.table
+		r.sets[n].Name = n
+		r.sets[n].ID = uint32(i + 1)
 	}
 	return r, nil
 }
@@ -77,10 +79,12 @@ func (r *rules) replace() error {
 			return err
 		}
 	}
+	// The first chain translates a virtual address to one of its targets.
 	verdict := &expr.Lookup{SourceRegister: 1, SetName: many, SetID: r.sets[many].ID, IsDestRegSet: true}
 	lead := r.hook("lead", nftables.ChainTypeNAT, nftables.ChainPriorityNATDest)
 	r.add(lead, daddr(), verdict)
 	r.add(lead, daddr(), r.lookup(one), nat())
+	// The second sees the result. It refuses the addresses without targets, and records the targets of new UDP flows.
 	led := r.hook("led", nftables.ChainTypeFilter, nftables.ChainPriorityFilter)
 	r.add(led, daddr(), &expr.Lookup{SourceRegister: 1, SetName: none, SetID: r.sets[none].ID},
 		&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpPort})
@@ -103,7 +107,7 @@ const translated = 1 << 5
 
 // change removes and adds virtual addresses.
 func (r *rules) change(d *difference) error {
-	gone := r.elements(d.gone)
+	gone := r.elements(d.removed)
 	for _, n := range slices.Sorted(maps.Keys(gone)) {
 		for some := range slices.Chunk(gone[n], perMessage) {
 			if err := r.conn.SetDeleteElements(r.sets[n], some); err != nil {
@@ -111,20 +115,20 @@ func (r *rules) change(d *difference) error {
 			}
 		}
 	}
-	for _, v := range d.gone {
-		if place(v) == many {
+	for _, v := range d.removed {
+		if setOf(v) == many {
 			r.conn.FlushChain(r.chain(v))
 			r.conn.DelChain(r.chain(v))
 		}
 	}
-	for _, v := range d.come {
-		if place(v) == many {
+	for _, v := range d.added {
+		if setOf(v) == many {
 			r.lead(r.conn.AddChain(r.chain(v)), v)
 		}
 	}
-	come := r.elements(d.come)
-	for _, n := range slices.Sorted(maps.Keys(come)) {
-		for some := range slices.Chunk(come[n], perMessage) {
+	added := r.elements(d.added)
+	for _, n := range slices.Sorted(maps.Keys(added)) {
+		for some := range slices.Chunk(added[n], perMessage) {
 			if err := r.conn.SetAddElements(r.sets[n], some); err != nil {
 				return err
 			}
@@ -136,8 +140,8 @@ func (r *rules) change(d *difference) error {
 // perMessage is how many elements fit into one message.
 const perMessage = 500
 
-// place returns the name of the set that holds a virtual address.
-func place(v *api.Virtual) string {
+// setOf returns the name of the set that holds a virtual address.
+func setOf(v *api.Virtual) string {
 	switch {
 	case len(v.Ports) > 0 || len(v.Targets) > 1:
 		return many
@@ -152,7 +156,7 @@ func (r *rules) elements(virtuals []*api.Virtual) map[string][]nftables.SetEleme
 	all := map[string][]nftables.SetElement{}
 	for _, v := range virtuals {
 		e := nftables.SetElement{Key: ip(v.Address)}
-		switch place(v) {
+		switch setOf(v) {
 		case one:
 			e.Val = ip(v.Targets[0])
 		case many:
@@ -162,7 +166,7 @@ func (r *rules) elements(virtuals []*api.Virtual) map[string][]nftables.SetEleme
 				all[targets] = append(all[targets], nftables.SetElement{Key: key, Val: ip(t)})
 			}
 		}
-		all[place(v)] = append(all[place(v)], e)
+		all[setOf(v)] = append(all[setOf(v)], e)
 	}
 	return all
 }

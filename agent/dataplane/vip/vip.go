@@ -34,12 +34,13 @@ func (a *Addresses) Virtual(all []*api.Namespace) (settled map[string]bool, agai
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.done == nil {
-		a.done, a.logged = map[string]*api.Namespace{}, map[string]string{}
+		a.done = map[string]*api.Namespace{}
+		a.logged = map[string]string{}
 	}
 	settled = map[string]bool{}
 	there := map[string]bool{}
 	differences := differences{}
-	var mu sync.Mutex
+	var mu sync.Mutex // guards a's maps and the results among the goroutines of this call
 	var work sync.WaitGroup
 	slots := make(chan struct{}, atOnce)
 	for _, n := range all {
@@ -50,8 +51,9 @@ func (a *Addresses) Virtual(all []*api.Namespace) (settled map[string]bool, agai
 			old = nil // the task has a new namespace
 		}
 		d := differences.between(old.GetVirtuals(), n.Virtuals)
-		if old != nil && d.none() {
-			a.done[n.Task], settled[n.Task] = n, true
+		if old != nil && d.isEmpty() {
+			a.done[n.Task] = n
+			settled[n.Task] = true
 			mu.Unlock()
 			continue
 		}
@@ -74,8 +76,9 @@ func (a *Addresses) Virtual(all []*api.Namespace) (settled map[string]bool, agai
 				return
 			}
 			delete(a.logged, n.Task)
-			a.forgetLater(n.Path, d.left())
-			a.done[n.Task], settled[n.Task] = n, true
+			a.forgetLater(n.Path, d.lostTargets())
+			a.done[n.Task] = n
+			settled[n.Task] = true
 		})
 	}
 	work.Wait()
@@ -112,7 +115,7 @@ func write(old, n *api.Namespace, d *difference) error {
 		}
 	}
 	// There are no rules yet, or they aren't those of old.
-	all := &difference{come: n.Virtuals}
+	all := &difference{added: n.Virtuals}
 	r, err := begin(int(ns), all.size())
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func TestMovedPeersSurviveBatching(t *testing.T) {
 			key := wgtypes.Key{byte(i)}
 			peer := peerOf(key, []net.IPNet{{IP: net.IP{10, 192, 0, byte(i)}, Mask: net.CIDRMask(32, 32)}})
 			peer.Endpoint = &net.UDPAddr{IP: net.IP{192, 0, 2, byte(i)}, Port: 4749}
-			cfg.Peers = append(cfg.Peers, without(key), peer)
+			cfg.Peers = append(cfg.Peers, removalOf(key), peer)
 		}
 		last, removed, hasPort := map[wgtypes.Key]wgtypes.PeerConfig{}, 0, false
 		for _, part := range split(cfg) {

@@ -10,8 +10,8 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 )
 
-// answerWithin is how long the device has to answer.
-const answerWithin = 2 * time.Second
+// requestTimeout is how long the device has to answer.
+const requestTimeout = 2 * time.Second
 
 var errHangs = errors.New("the mesh's process does not respond")
 
@@ -22,13 +22,13 @@ type control struct {
 	hangs atomic.Bool   // a request has timed out and isn't answered yet
 }
 
-// request calls do with a client, and returns its result or, after answerWithin, errHangs.
+// request calls do with a client, and returns its result or, after requestTimeout, errHangs.
 func request[T any](c *control, do func(*wgctrl.Client) (T, error)) (T, error) {
 	type answer struct {
 		what T
 		err  error
 	}
-	late := time.NewTimer(answerWithin)
+	late := time.NewTimer(requestTimeout)
 	defer late.Stop()
 	var none T
 	if c.hangs.Load() {

@@ -73,10 +73,10 @@ func TestRemoveWhileItHangs(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	started := time.Now()
-	if err := Remove(ctx, m.name); err != nil || time.Since(started) >= endWithin {
+	if err := Remove(ctx, m.name); err != nil || time.Since(started) >= stopTimeout {
 		t.Errorf("after %s: %v", time.Since(started), err)
 	}
-	for deadline := time.Now().Add(time.Minute); ours(pid, m.Device()); runtime.Gosched() {
+	for deadline := time.Now().Add(time.Minute); isDeviceProcess(pid, m.Device()); runtime.Gosched() {
 		if time.Now().After(deadline) {
 			t.Fatal("the process is still there")
 		}

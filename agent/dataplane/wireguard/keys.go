@@ -13,9 +13,9 @@ import (
 	"orch/internal/atomicfile"
 )
 
-// keyFor is how long a key is used. It identifies the node; WireGuard itself negotiates new
+// keyLifetime is how long a key is used. It identifies the node; WireGuard itself negotiates new
 // session keys every two minutes.
-const keyFor = 30 * 24 * time.Hour
+const keyLifetime = 30 * 24 * time.Hour
 
 // keyFile is the file of the used key in the data folder. That of an offered key has nextSuffix.
 const keyFile, nextSuffix = "mesh.key", ".next"
@@ -81,7 +81,7 @@ func (k *keys) renew(now time.Time) (changed bool, err error) {
 		return false, nil
 	}
 	info, err := os.Stat(k.file)
-	if err != nil || now.Sub(info.ModTime()) < keyFor {
+	if err != nil || now.Sub(info.ModTime()) < keyLifetime {
 		return false, err
 	}
 	next, err := makeKey(k.nextFile())
@@ -100,6 +100,7 @@ func (k *keys) known(public string) error {
 	if err := os.Rename(k.nextFile(), k.file); err != nil {
 		return fmt.Errorf("cannot replace the mesh's key: %w", err)
 	}
-	k.used, k.next = k.next, wgtypes.Key{}
+	k.used = k.next
+	k.next = wgtypes.Key{}
 	return nil
 }

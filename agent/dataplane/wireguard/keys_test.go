@@ -23,10 +23,10 @@ func TestKeys(t *testing.T) {
 	k := read()
 	first := k.used
 	now := time.Now()
-	if changed, err := k.renew(now.Add(keyFor / 2)); changed || err != nil || k.offered() != first {
+	if changed, err := k.renew(now.Add(keyLifetime / 2)); changed || err != nil || k.offered() != first {
 		t.Errorf("renewed early: %t, %v", changed, err)
 	}
-	if changed, err := k.renew(now.Add(keyFor + time.Hour)); !changed || err != nil {
+	if changed, err := k.renew(now.Add(keyLifetime + time.Hour)); !changed || err != nil {
 		t.Fatalf("not renewed: %v", err)
 	}
 	second := k.offered()
@@ -34,7 +34,8 @@ func TestKeys(t *testing.T) {
 		t.Errorf("the old key is offered, or the new one used")
 	}
 	k = read()
-	if changed, err := k.renew(now.Add(2 * keyFor)); changed || err != nil || k.offered() != second || k.used != first {
+	if changed, err := k.renew(now.Add(2 * keyLifetime)); changed || err != nil ||
+		k.offered() != second || k.used != first {
 		t.Errorf("after a restart: %t, %v", changed, err)
 	}
 	for _, known := range []string{"", first.PublicKey().String(), "nonsense"} {

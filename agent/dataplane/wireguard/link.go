@@ -47,7 +47,8 @@ func (m *Mesh) route(link netlink.Link, self net.IP, peers []*api.MeshPeer) erro
 	if err != nil {
 		return err
 	}
-	routed, wanted := map[string]bool{}, map[string]bool{}
+	routed := map[string]bool{}
+	wanted := map[string]bool{}
 	for _, r := range there {
 		if r.Dst != nil && r.Src.Equal(self) {
 			routed[r.Dst.String()] = true

@@ -45,7 +45,7 @@ type Mesh struct {
 	kind    string
 	control *control
 
-	setting   sync.Mutex             // held while the device is changed, which may take up to answerWithin
+	setting   sync.Mutex             // held while the device is changed, which may take up to requestTimeout
 	endpoints map[wgtypes.Key]string // as passed to Set; guarded by setting
 
 	mu   sync.Mutex // never held during a request to the device
@@ -123,7 +123,7 @@ func (m *Mesh) Key() string {
 	return m.keys.offered().PublicKey().String()
 }
 
-// Renew offers a new key if the current one is older than keyFor. The new one is used once the
+// Renew offers a new key if the current one is older than keyLifetime. The new one is used once the
 // peers know it. changed reports whether the result of Key changed.
 func (m *Mesh) Renew(now time.Time) (changed bool, err error) {
 	m.mu.Lock()
@@ -217,7 +217,8 @@ func (m *Mesh) configure(private wgtypes.Key, peers []*api.MeshPeer) (rekeyed bo
 	if now.ListenPort != m.port {
 		cfg.ListenPort = &m.port
 	}
-	known, wanted := map[wgtypes.Key]wgtypes.Peer{}, map[wgtypes.Key]bool{}
+	known := map[wgtypes.Key]wgtypes.Peer{}
+	wanted := map[wgtypes.Key]bool{}
 	for _, p := range now.Peers {
 		known[p.PublicKey] = p
 	}
@@ -230,27 +231,32 @@ func (m *Mesh) configure(private wgtypes.Key, peers []*api.MeshPeer) (rekeyed bo
 		}
 		wanted[key] = true
 		peer := peerOf(key, []net.IPNet{{IP: ip, Mask: net.CIDRMask(32, 32)}})
-		old, there := known[key]
-		if at := m.endpoints[key]; there && at != "" && p.Endpoint != "" && at != p.Endpoint {
+		old, exists := known[key]
+		previous := m.endpoints[key]
+		hasMoved := previous != "" && p.Endpoint != "" && previous != p.Endpoint
+		if exists && hasMoved {
 			// A relay at the new endpoint doesn't know the old session: both sides need a new handshake.
-			cfg.Peers = append(cfg.Peers, without(key))
-			there = false
+			cfg.Peers = append(cfg.Peers, removalOf(key))
 		}
 		// An unchanged endpoint isn't written: the peer may have moved, and WireGuard knows its newest address.
-		if p.Endpoint != "" && (!there || m.endpoints[key] != p.Endpoint) {
-			if peer.Endpoint, err = parse(p.Endpoint); err != nil {
+		needsEndpoint := p.Endpoint != "" && (!exists || previous != p.Endpoint)
+		hasAddress := exists && len(old.AllowedIPs) == 1 && old.AllowedIPs[0].IP.Equal(ip)
+		if hasAddress && !needsEndpoint {
+			continue
+		}
+		if needsEndpoint {
+			peer.Endpoint, err = parse(p.Endpoint)
+			if err != nil {
 				invalid = append(invalid, err)
 			} else {
 				endpoints[key] = p.Endpoint
 			}
-		} else if there && len(old.AllowedIPs) == 1 && old.AllowedIPs[0].IP.Equal(ip) {
-			continue
 		}
 		cfg.Peers = append(cfg.Peers, peer)
 	}
 	for key := range known {
 		if !wanted[key] {
-			cfg.Peers = append(cfg.Peers, without(key))
+			cfg.Peers = append(cfg.Peers, removalOf(key))
 			delete(endpoints, key)
 		}
 	}
@@ -282,7 +288,7 @@ func (m *Mesh) Again(public string) error {
 	if peer.Endpoint, err = parse(m.endpoints[key]); err != nil {
 		return err
 	}
-	return m.change(wgtypes.Config{Peers: []wgtypes.PeerConfig{without(key), peer}})
+	return m.change(wgtypes.Config{Peers: []wgtypes.PeerConfig{removalOf(key), peer}})
 }
 
 // peerOf returns the configuration of a peer to which these addresses are routed.
@@ -299,8 +305,8 @@ func parse(endpoint string) (*net.UDPAddr, error) {
 	return net.UDPAddrFromAddrPort(a), err
 }
 
-// without returns the configuration that removes a peer.
-func without(key wgtypes.Key) wgtypes.PeerConfig {
+// removalOf returns the configuration that removes a peer.
+func removalOf(key wgtypes.Key) wgtypes.PeerConfig {
 	return wgtypes.PeerConfig{PublicKey: key, Remove: true}
 }
 
@@ -323,8 +329,8 @@ func (m *Mesh) Peers() ([]PeerState, error) {
 	return all, nil
 }
 
-// ours reports whether a process is that of a device.
-func ours(pid int, name string) bool {
+// isDeviceProcess reports whether a process is that of a device.
+func isDeviceProcess(pid int, name string) bool {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	args := strings.Split(string(line), "\x00")
 	return err == nil && child.Mesh.Is(args) && args[2] == name

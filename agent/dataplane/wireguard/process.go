@@ -75,7 +75,7 @@ func pidFile(name string) string { return filepath.Join("/var/run/wireguard", na
 
 // spawn starts the process of a device and returns once the device exists.
 func spawn(name string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), spawnWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), spawnTimeout)
 	defer cancel()
 	if err := child.StartDetached(ctx, child.Mesh, []string{name}); err != nil {
 		return fmt.Errorf("cannot create device %s: %w", name, err)
@@ -83,25 +83,25 @@ func spawn(name string) error {
 	return nil
 }
 
-// spawnWithin is how long the process of a device has to start.
-const spawnWithin = 10 * time.Second
+// spawnTimeout is how long the process of a device has to start.
+const spawnTimeout = 10 * time.Second
 
 const (
-	// endWithin is how long the process of a device has to end by itself.
-	endWithin = 5 * time.Second
-	// endLook is the interval between checks whether it has ended.
-	endLook = 10 * time.Millisecond
+	// stopTimeout is how long the process of a device has to end by itself.
+	stopTimeout = 5 * time.Second
+	// stopPollInterval is the interval between checks whether it has ended.
+	stopPollInterval = 10 * time.Millisecond
 )
 
 // endProcess ends the process of a device, if it has one. It kills the process if that hasn't ended by itself when ctx
-// ends, or after endWithin.
+// ends, or after stopTimeout.
 func endProcess(ctx context.Context, name string) error {
 	text, err := os.ReadFile(pidFile(name))
 	if err != nil {
 		return nil // it has ended
 	}
 	pid, _ := strconv.Atoi(string(text))
-	if pid <= 0 || !ours(pid, name) {
+	if pid <= 0 || !isDeviceProcess(pid, name) {
 		return nil
 	}
 	p, err := os.FindProcess(pid)
@@ -109,10 +109,10 @@ func endProcess(ctx context.Context, name string) error {
 		return nil
 	}
 	_ = p.Signal(unix.SIGTERM)
-	ctx, cancel := context.WithTimeout(ctx, endWithin)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	for ours(pid, name) {
-		if !wake.Sleep(ctx, endLook) {
+	for isDeviceProcess(pid, name) {
+		if !wake.Sleep(ctx, stopPollInterval) {
 			return p.Kill()
 		}
 	}
