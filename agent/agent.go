@@ -81,7 +81,7 @@ type Agent struct {
 	history   usage.Recorder
 	restic    restic.Installation
 
-	keeping   sync.Mutex
+	keeping   sync.Mutex // guards isEvicted, so that no call of keep undoes an eviction
 	isEvicted bool
 	evict     wake.Signal   // ends the session
 	detached  chan struct{} // closed when the session has ended for good
@@ -134,8 +134,10 @@ func New(cfg Config) (*Agent, error) {
 		FreePorts: a.plane.FreePorts,
 		Watchdog:  newWatchdog(cfg), Archive: a.archive, DeadlineDir: filepath.Join(cfg.Dir, "deadlines"),
 	})
-	a.cleaner.Docker, a.cleaner.Tasks = a.docker, a.worker
-	a.plane.Autoscaled, a.plane.NATBridge = a.keep, a.docker.NATBridge
+	a.cleaner.Docker = a.docker
+	a.cleaner.Tasks = a.worker
+	a.plane.Autoscaled = a.keep
+	a.plane.NATBridge = a.docker.NATBridge
 	a.transfers = transfer.New(transfer.Config{
 		NodeID: cfg.NodeID, Dir: filepath.Join(cfg.Dir, "transfer"), Keeper: a.volumes, Running: a.worker.Running,
 		Dial: a.plane.DialBulk, Logger: cfg.Logger,
@@ -162,6 +164,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer a.endProxy()
 	defer work.Wait()
 	up := make(chan struct{})
+	// Frozen tasks serve nothing, so they are thawed without waiting for the proxy.
 	work.Go(func() { a.worker.ThawLeftovers(ctx) })
 	work.Go(func() { a.plane.Run(ctx, up) })
 	<-up
@@ -176,33 +179,41 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.cleaner.Run(ctx) })
 	work.Go(func() { a.archive.Run(ctx) })
 	runtimesKnown, resticKnown := make(chan struct{}), make(chan struct{})
-	work.Go(func() { a.askRuntimes(ctx, runtimesKnown) })
-	work.Go(func() { a.askRestic(ctx, resticKnown) })
+	work.Go(func() { a.pollRuntimes(ctx, runtimesKnown) })
+	work.Go(func() { a.pollRestic(ctx, resticKnown) })
 	work.Go(func() { a.renewCredentials(ctx) })
-	work.Go(func() { a.record(ctx) })
+	work.Go(func() { a.recordUsage(ctx) })
 	work.Go(func() { a.watchSymptoms(ctx) })
 	awaitFirst(ctx, runtimesKnown, resticKnown)
 	facts := session.NewFacts(a.facts())
 	work.Go(func() { a.stale.Each(ctx, func() { facts.Set(a.facts()) }) })
-	transport := &http.Transport{
-		TLSClientConfig: a.cfg.TLS, ForceAttemptHTTP2: true,
-		DialContext: (&net.Dialer{Timeout: dialWithin}).DialContext,
-		// When an engine's host dies, nothing else closes the connection.
-		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter, PingTimeout: 2 * time.Second},
-	}
 	attached, detach := context.WithCancel(ctx)
 	defer detach()
 	work.Go(func() { a.evict.Each(attached, detach) })
-	_ = session.Run(attached, session.Config{ // its only error is that of the context
+	a.runSession(attached, facts)
+	close(a.detached)
+	<-ctx.Done() // after an eviction, the worker still has to remove the tasks
+	return ctx.Err()
+}
+
+// runSession keeps the agent connected to the leader until ctx ends.
+func (a *Agent) runSession(ctx context.Context, facts *session.Facts) {
+	transport := &http.Transport{
+		TLSClientConfig: a.cfg.TLS, ForceAttemptHTTP2: true,
+		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		// When an engine's host dies, nothing else closes the connection.
+		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter, PingTimeout: 2 * time.Second},
+	}
+	_ = session.Run(ctx, session.Config{ // its only error is that of the context
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Volumes: a.volumes, Backups: a.backups, Answer: a.answer,
 		Requests: a.plane, Facts: facts, Observed: a.plane.Observed,
 		Membership: a.membership, Refused: a.cfg.Refused, Logger: a.cfg.Logger,
-		Connected: func(is bool) { a.connected.Store(is); a.plane.SetConnected(is) },
+		Connected: func(isConnected bool) {
+			a.connected.Store(isConnected)
+			a.plane.SetConnected(isConnected)
+		},
 	})
-	close(a.detached)
-	<-ctx.Done()
-	return ctx.Err()
 }
 
 // membership applies what the leader says about this node.
@@ -238,8 +249,8 @@ func (a *Agent) Move(to dataplane.Address) { a.plane.Move(to) }
 // Connected reports whether the agent is connected to the leader.
 func (a *Agent) Connected() bool { return a.connected.Load() }
 
-// dialWithin is the timeout of a connection attempt to an engine.
-const dialWithin = time.Second
+// dialTimeout is the timeout of a connection attempt to an engine.
+const dialTimeout = time.Second
 
 // Bare reports whether this node has no tasks, no resources of earlier ones, and no service that it may wake.
 func (a *Agent) Bare() bool { return a.worker.Bare() }
@@ -269,15 +280,15 @@ func (a *Agent) keep(stacks map[string]bool) {
 	}
 }
 
-// endWithin is how long the proxy may take to stop.
-const endWithin = 5 * time.Second
+// proxyStopTimeout is how long the proxy may take to stop.
+const proxyStopTimeout = 5 * time.Second
 
 // endProxy stops the proxy if this host has neither peers nor tasks.
 func (a *Agent) endProxy() {
 	if a.cfg.Peers != nil || !a.plane.Known() || !a.Bare() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), endWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), proxyStopTimeout)
 	defer cancel()
 	if err := a.plane.End(ctx); err != nil {
 		a.cfg.Logger.Warn("cannot stop the proxy of the published ports; it is still running", "error", err)

@@ -60,7 +60,7 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		}
 		return &api.Answer{Address: address}
 	case *api.Ask_Usage:
-		all, err := a.use(ctx, k.Usage)
+		all, err := a.reportUsage(ctx, k.Usage)
 		if err != nil {
 			return &api.Answer{Error: err.Error()}
 		}

@@ -15,36 +15,35 @@ import (
 )
 
 const (
-	// askEvery is the interval at which the runtimes and restic are asked whether they are usable.
-	askEvery = 10 * time.Second
-	// askAgain is the shortest pause between two queries, while tasks can't reach their runtime.
-	askAgain = 500 * time.Millisecond
-	// askWithin is how long the agent waits for the first answers.
-	askWithin = time.Second
+	// factsInterval is the interval at which the runtimes and restic are asked whether they are usable.
+	factsInterval = 10 * time.Second
+	// minFactsPause is the shortest pause between two queries, while tasks can't reach their runtime.
+	minFactsPause = 500 * time.Millisecond
+	// firstFactsTimeout is how long the agent waits for the first answers.
+	firstFactsTimeout = time.Second
 )
 
 const dockerRestart = "Docker has just stopped or started"
 
-// askRuntimes updates the facts of the runtimes until ctx ends. It closes known after the first update.
+// pollRuntimes updates the facts of the runtimes until ctx ends. It closes known after the first update.
 // A runtime that hangs delays nothing else.
-func (a *Agent) askRuntimes(ctx context.Context, known chan struct{}) {
-	tick := time.NewTicker(askEvery)
+func (a *Agent) pollRuntimes(ctx context.Context, known chan struct{}) {
+	tick := time.NewTicker(factsInterval)
 	defer tick.Stop()
-	for {
+	for isFirst := true; ; isFirst = false {
 		now := a.worker.Facts(ctx)
 		hadDocker := a.isUsable(api.RuntimeDocker)
 		a.mu.Lock()
 		a.runtimes = now
 		a.mu.Unlock()
-		if known == nil && hadDocker != a.isUsable(api.RuntimeDocker) {
+		if !isFirst && hadDocker != a.isUsable(api.RuntimeDocker) {
 			a.plane.Disrupted(dockerRestart)
 		}
 		a.stale.Set()
-		if known != nil {
+		if isFirst {
 			close(known)
-			known = nil
 		}
-		if !wake.Sleep(ctx, askAgain) {
+		if !wake.Sleep(ctx, minFactsPause) {
 			return
 		}
 		select {
@@ -59,26 +58,27 @@ func (a *Agent) askRuntimes(ctx context.Context, known chan struct{}) {
 	}
 }
 
-// askRestic updates the version of restic until ctx ends. It closes known after the first update. It has its own loop,
+// pollRestic updates the version of restic until ctx ends. It closes known after the first update. It has its own loop,
 // so that a restic that hangs delays no other facts.
-func (a *Agent) askRestic(ctx context.Context, known chan struct{}) {
+func (a *Agent) pollRestic(ctx context.Context, known chan struct{}) {
 	update := func() {
 		old := a.restic.Version()
-		if a.restic.Update(ctx); a.restic.Version() != old {
+		a.restic.Update(ctx)
+		if a.restic.Version() != old {
 			a.stale.Set()
 		}
 	}
 	update()
 	close(known)
-	for wake.Sleep(ctx, wake.Aligned(askEvery)) {
+	for wake.Sleep(ctx, wake.Aligned(factsInterval)) {
 		update()
 	}
 }
 
-// awaitFirst waits until all channels are closed or ctx ends, but at most for askWithin: a program that hangs must not
-// delay the session.
+// awaitFirst waits until all channels are closed or ctx ends, but at most for firstFactsTimeout: a program that hangs
+// must not delay the session.
 func awaitFirst(ctx context.Context, answers ...chan struct{}) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, firstFactsTimeout)
 	defer cancel()
 	for _, known := range answers {
 		select {
@@ -114,7 +114,8 @@ func (a *Agent) renewCredentials(ctx context.Context) {
 func (a *Agent) facts() *api.NodeFacts {
 	host, _ := os.Hostname()
 	a.mu.Lock()
-	runtimes, symptoms := a.runtimes, a.symptoms
+	runtimes := a.runtimes
+	symptoms := a.symptoms
 	a.mu.Unlock()
 	f := &api.NodeFacts{
 		Hostname: host, Os: runtime.GOOS, Arch: runtime.GOARCH, CpusMilli: int64(cpus()) * 1000,

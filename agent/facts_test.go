@@ -40,8 +40,8 @@ func TestFactsDontWaitForRestic(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	runtimesKnown, resticKnown := make(chan struct{}), make(chan struct{})
-	work.Go(func() { a.askRestic(ctx, resticKnown) })
-	work.Go(func() { a.askRuntimes(ctx, runtimesKnown) })
+	work.Go(func() { a.pollRestic(ctx, resticKnown) })
+	work.Go(func() { a.pollRuntimes(ctx, runtimesKnown) })
 	<-runtimesKnown
 	<-a.stale.C()
 	require.NotEmpty(t, a.facts().Runtimes)

@@ -30,22 +30,26 @@ func (a *Agent) watchSymptoms(ctx context.Context) {
 	var w symptom.Watch
 	open := map[string]time.Time{} // when all ports of a task were last found open
 	for {
-		now, processes := time.Now(), a.worker.Processes()
+		now := time.Now()
+		processes := a.worker.Processes()
 		s := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
 		for id, parts := range processes {
 			c := a.usage.Condition(parts)
-			c.Paused = c.Paused && !a.worker.IsFrozen(id)
+			c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom
 			s.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
 			if said := a.worker.Warning(id); said.Text != "" {
 				y := symptom.OfTask(api.SymptomWarning, id)
-				y.Text, y.Advice, s.Current = said.Text, said.Advice, append(s.Current, y)
+				y.Text = said.Text
+				y.Advice = said.Advice
+				s.Current = append(s.Current, y)
 			}
 		}
 		maps.DeleteFunc(open, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
 		for id, ports := range a.plane.ServedPorts() {
 			if parts := processes[id]; len(parts) > 0 && open[id].IsZero() {
 				closed := a.closedPorts(ctx, a.withoutListener(ports, parts[0]), parts)
-				if s.Current = append(s.Current, closed...); closed == nil {
+				s.Current = append(s.Current, closed...)
+				if closed == nil {
 					open[id] = now
 				}
 			}
@@ -69,7 +73,8 @@ func (a *Agent) withoutListener(ports []*api.Target, p task.Processes) []*api.Ta
 	listeners := slices.Collect(maps.Values(a.usage.Listeners(p)))
 	return slices.DeleteFunc(ports, func(t *api.Target) bool {
 		return slices.ContainsFunc(listeners, func(at netip.AddrPort) bool {
-			return at.String() == t.Address || uint32(at.Port()) == t.Port && at.Addr().IsUnspecified()
+			isOnAllAddresses := uint32(at.Port()) == t.Port && at.Addr().IsUnspecified()
+			return isOnAllAddresses || at.String() == t.Address
 		})
 	})
 }
@@ -92,7 +97,8 @@ func (a *Agent) closedPorts(ctx context.Context, ports []*api.Target, parts []ta
 		for _, at := range listening[:min(len(listening), maxListening)] {
 			s.Listening = append(s.Listening, at.String())
 		}
-		s.Port, all = t.Port, append(all, s)
+		s.Port = t.Port
+		all = append(all, s)
 	}
 	return all
 }

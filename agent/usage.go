@@ -8,17 +8,19 @@ import (
 	"orch/engine/api"
 )
 
-// totalsWithin is how long the proxy may take to count its requests. Without them, the rest is still worth an answer.
-const totalsWithin = 500 * time.Millisecond
+// totalsTimeout is how long the proxy may take to count its requests. Without them, the rest is still worth an answer.
+const totalsTimeout = 500 * time.Millisecond
 
-// use returns what this node and its tasks use, with the last hour's if that was asked for.
-func (a *Agent) use(ctx context.Context, q *api.UsageQuery) (*api.NodeUsage, error) {
+// reportUsage returns what this node and its tasks use, with the last hour's if that was asked for.
+func (a *Agent) reportUsage(ctx context.Context, q *api.UsageQuery) (*api.NodeUsage, error) {
 	u, err := a.usedNow()
 	if err != nil {
 		return nil, err
 	}
 	totals := a.totals(ctx)
-	u.Services, u.InFlight, u.RuntimeCalls = totals.GetServices(), totals.GetInFlight(), a.worker.RuntimeCalls()
+	u.Services = totals.GetServices()
+	u.InFlight = totals.GetInFlight()
+	u.RuntimeCalls = a.worker.RuntimeCalls()
 	usage.Filter(u, q)
 	if q.History {
 		a.history.Fill(u)
@@ -29,7 +31,7 @@ func (a *Agent) use(ctx context.Context, q *api.UsageQuery) (*api.NodeUsage, err
 
 // totals returns the proxy's counters, or nil if they are unavailable.
 func (a *Agent) totals(ctx context.Context) *api.TotalsResponse {
-	ctx, cancel := context.WithTimeout(ctx, totalsWithin)
+	ctx, cancel := context.WithTimeout(ctx, totalsTimeout)
 	defer cancel()
 	totals, err := a.plane.Totals(ctx)
 	if err != nil {
@@ -46,8 +48,8 @@ func (a *Agent) usedNow() (*api.NodeUsage, error) {
 	return u, err
 }
 
-// record records what this node and its tasks use, and the node's traffic, until ctx ends.
-func (a *Agent) record(ctx context.Context) {
+// recordUsage records what this node and its tasks use, and the node's traffic, until ctx ends.
+func (a *Agent) recordUsage(ctx context.Context) {
 	ticker := time.NewTicker(usage.Interval) // pauses would drift by the time that each sample takes
 	defer ticker.Stop()
 	for failed := false; ; {

@@ -63,23 +63,15 @@ const eagerFor = 5 * time.Minute
 func Run(
 	ctx context.Context, c *api.HealthCheck, probe func(context.Context) (Warning, error), report func(Result),
 ) error {
-	interval := orElse(c.GetInterval().AsDuration(), DefaultInterval)
-	timeout := orElse(c.GetTimeout().AsDuration(), DefaultTimeout)
-	retries := int(c.GetRetries())
-	if retries <= 0 {
-		retries = DefaultRetries
-	}
-	// Failures before this time don't count.
-	countFrom := time.Now().Add(c.GetStartPeriod().AsDuration())
-	eagerUntil, startInterval := countFrom.Add(eagerFor), orElse(c.GetStartInterval().AsDuration(), interval)
-	var last Result
-	reported, succeeded := false, false
+	t := newTally(c)
+	eagerUntil := t.countFrom.Add(eagerFor)
+	startInterval := orElse(c.GetStartInterval().AsDuration(), t.interval)
+	hasReported := false
 	started := time.Now()
-	doubt := 0 // how many probes have yet to time out until the last real failure is too long ago
 	for {
 		pauses := awaitThaw(ctx)
 		probed := time.Now()
-		bounded, cancel := context.WithTimeout(ctx, timeout)
+		bounded, cancel := context.WithTimeout(ctx, t.timeout)
 		warning, err := probe(bounded)
 		if err == nil && c.GetType() != api.HealthCmd { // a command gets extra time if Docker is slow to start it
 			err = bounded.Err() // an answer after the timeout is a failure
@@ -90,38 +82,20 @@ func Run(
 			return ctx.Err()
 		}
 		if wasFrozen {
-			continue
+			continue // the probe says nothing about the task
 		}
-		next := last
-		switch now := time.Now(); {
-		case err == nil:
-			next = Result{Healthy: true, Warning: warning}
-			succeeded, doubt = true, 0
-		case errors.Is(err, ErrNotProbed):
-		default:
-			next.Error = cause(err).Error()
-			if errors.Is(err, context.DeadlineExceeded) {
-				next.Error = "no answer within " + timeout.String()
-			}
-			if doubt--; !errors.Is(cause(err), errTimeout) {
-				doubt = retries
-			}
-			next.Slow = doubt <= 0
-			if succeeded || !now.Before(countFrom) {
-				next.Failures++
-				countFrom = now.Add(interval)
-			}
-			if next.Failures >= retries {
-				next.Healthy, next.Warning = false, Warning{}
-			}
+		previous := t.result
+		if err == nil {
+			t.addSuccess(warning)
+		} else if !errors.Is(err, ErrNotProbed) {
+			t.addFailure(err, time.Now())
 		}
-		if !reported || next != last {
-			report(next)
-			reported = true
+		if !hasReported || t.result != previous {
+			report(t.result)
+			hasReported = true
 		}
-		last = next
-		wait := interval
-		if !succeeded && time.Now().Before(eagerUntil) {
+		wait := t.interval
+		if !t.hasSucceeded && time.Now().Before(eagerUntil) {
 			wait = min(eagerPause(time.Since(started), time.Since(probed)), startInterval)
 		}
 		if !wake.Sleep(ctx, wait) {
@@ -130,9 +104,66 @@ func Run(
 	}
 }
 
+// tally turns the outcomes of a check's probes into its Result.
+type tally struct {
+	interval, timeout time.Duration
+	retries           int
+
+	result       Result
+	hasSucceeded bool
+	// countFrom is when the next failure counts, until the first success: after the start period, and then once an
+	// interval. Otherwise the frequent probes of a starting task would use up its retries at once.
+	countFrom time.Time
+	// timeoutsUntilSlow is how many more probes have to time out until the last failure of another kind is forgotten.
+	timeoutsUntilSlow int
+}
+
+func newTally(c *api.HealthCheck) *tally {
+	return &tally{
+		interval:  orElse(c.GetInterval().AsDuration(), DefaultInterval),
+		timeout:   orElse(c.GetTimeout().AsDuration(), DefaultTimeout),
+		retries:   retriesOf(c),
+		countFrom: time.Now().Add(c.GetStartPeriod().AsDuration()),
+	}
+}
+
+func (t *tally) addSuccess(warning Warning) {
+	t.result = Result{Healthy: true, Warning: warning}
+	t.hasSucceeded = true
+	t.timeoutsUntilSlow = 0
+}
+
+func (t *tally) addFailure(err error, now time.Time) {
+	t.result.Error = cause(err).Error()
+	if errors.Is(err, context.DeadlineExceeded) {
+		t.result.Error = "no answer within " + t.timeout.String()
+	}
+	if errors.Is(cause(err), errTimeout) {
+		t.timeoutsUntilSlow--
+	} else {
+		t.timeoutsUntilSlow = t.retries
+	}
+	t.result.Slow = t.timeoutsUntilSlow <= 0
+	if t.hasSucceeded || !now.Before(t.countFrom) {
+		t.result.Failures++
+		t.countFrom = now.Add(t.interval)
+	}
+	if t.result.Failures >= t.retries {
+		t.result.Healthy = false
+		t.result.Warning = Warning{}
+	}
+}
+
+func retriesOf(c *api.HealthCheck) int {
+	if c.GetRetries() <= 0 {
+		return DefaultRetries
+	}
+	return int(c.GetRetries())
+}
+
 // Unhealthy reports whether r has as many consecutive failures as c allows.
 func Unhealthy(c *api.HealthCheck, r Result) bool {
-	return !r.Healthy && r.Failures >= max(1, int(orElse(time.Duration(c.GetRetries()), DefaultRetries)))
+	return !r.Healthy && r.Failures >= retriesOf(c)
 }
 
 func orElse(d, otherwise time.Duration) time.Duration {

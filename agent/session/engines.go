@@ -13,7 +13,9 @@ import (
 
 // next returns the address of the engine to connect to: the leader if it is known, else each engine in turn.
 func (s *keeper) next() string {
-	s.asked, s.leader, s.hinted = s.leader, "", s.leader != ""
+	s.hinted = s.leader != ""
+	s.asked = s.leader
+	s.leader = "" // a hint is only followed once
 	if s.hinted {
 		return s.asked
 	}
@@ -21,7 +23,8 @@ func (s *keeper) next() string {
 		s.untried = s.Engines()
 	}
 	if len(s.untried) > 0 {
-		s.asked, s.untried = s.untried[0], s.untried[1:]
+		s.asked = s.untried[0]
+		s.untried = s.untried[1:]
 	}
 	return s.asked
 }

@@ -63,6 +63,7 @@ func (c *commands) result(ctx context.Context, ask *api.ExecRequest) *api.ExecRe
 
 // enter waits for a slot. It returns false if ctx ends first.
 func (c *commands) enter(ctx context.Context) bool {
+	// A free slot wins even if ctx has ended, so that the error doesn't blame other commands.
 	select {
 	case c.slots <- struct{}{}:
 		return true

@@ -36,11 +36,13 @@ func (j *joined) Read(p []byte) (int, error) {
 		if _, err := io.ReadFull(j.ReadCloser, prefix); err != nil {
 			return 0, err
 		}
-		j.prefix, j.left = prefix, int(binary.BigEndian.Uint32(prefix[1:]))
+		j.prefix = prefix
+		j.left = int(binary.BigEndian.Uint32(prefix[1:]))
 	}
 	p = p[:min(len(p), maxRead)]
 	n := copy(p, j.prefix)
-	if j.prefix = j.prefix[n:]; j.left == 0 || n == len(p) {
+	j.prefix = j.prefix[n:]
+	if j.left == 0 || n == len(p) {
 		return n, nil
 	}
 	more, err := j.ReadCloser.Read(p[n:min(len(p), n+j.left)])

@@ -14,7 +14,7 @@ import (
 // nothing. A session starts with Offer, Recall and Welcome. Then one goroutine may call Assign and Follow, and another
 // one News.
 type Memory struct {
-	resumes bool                   // the last engine did
+	resumes bool                   // the last engine can resume sessions
 	tasks   map[string]resume.Task // by id
 	stamps  map[uint64]uint64      // digests of the endpoint table, by part
 
@@ -25,16 +25,19 @@ type Memory struct {
 // Offer fills in what a hello says about the node's tasks and its endpoint table. all are the worker's statuses. A task
 // without one isn't offered, as the worker may not have it.
 func (m *Memory) Offer(h *api.Hello, all []*api.TaskStatus) {
-	if m.offered = nil; !m.resumes {
+	m.offered = nil
+	if !m.resumes {
 		h.Running = all
 		return
 	}
-	h.Resume, m.offered = &api.Resume{}, make(map[uint64]*api.TaskStatus, len(all))
+	h.Resume = &api.Resume{}
+	m.offered = make(map[uint64]*api.TaskStatus, len(all))
 	var hasher resume.Hasher
 	for _, s := range all {
 		t, assigned := m.tasks[s.TaskId]
 		if digest, ok := hasher.Digest(s.TaskId, t, s); assigned && ok && m.offered[digest] == nil {
-			h.Resume.Tasks, m.offered[digest] = append(h.Resume.Tasks, digest), s
+			h.Resume.Tasks = append(h.Resume.Tasks, digest)
+			m.offered[digest] = s
 		} else {
 			h.Running = append(h.Running, s)
 		}
@@ -57,7 +60,8 @@ func (m *Memory) Recall(r *api.Recall) (all []*api.TaskStatus) {
 
 // Welcome returns the statuses that the engine still lacks, as it is too old to read the offer.
 func (m *Memory) Welcome(w *api.Welcome) (lacking []*api.TaskStatus) {
-	m.resumes, m.agreed = w.Resumes, make(map[string]*api.TaskStatus, len(m.offered))
+	m.resumes = w.Resumes
+	m.agreed = make(map[string]*api.TaskStatus, len(m.offered))
 	for _, s := range m.offered {
 		if w.Resumes {
 			m.agreed[s.TaskId] = s
@@ -80,8 +84,9 @@ func (m *Memory) Assign(a *api.Assignments) *api.Assignments {
 			Created: as.CreatedAt.AsTime().UnixNano(), Desired: as.Desired, Hold: as.Hold, Drained: as.Drained,
 			Lost: as.Status.GetState() == api.TaskState_TASK_STATE_LOST, Revision: as.Revision,
 		}
-		if was := before[as.TaskId]; as.Spec == nil && was.Created == t.Created { // only what has changed
-			t.Revision = was.Revision
+		// An assignment without a spec only has what has changed, so the task keeps its revision.
+		if previous := before[as.TaskId]; as.Spec == nil && previous.Created == t.Created {
+			t.Revision = previous.Revision
 		}
 		m.tasks[as.TaskId] = t
 	}
@@ -90,7 +95,8 @@ func (m *Memory) Assign(a *api.Assignments) *api.Assignments {
 		for _, s := range m.offered {
 			if _, listed := m.tasks[s.TaskId]; !listed && !slices.Contains(a.Removed, s.TaskId) {
 				t := before[s.TaskId]
-				m.tasks[s.TaskId], a.Tasks = t, append(a.Tasks, &api.Assignment{
+				m.tasks[s.TaskId] = t
+				a.Tasks = append(a.Tasks, &api.Assignment{
 					TaskId: s.TaskId, CreatedAt: timestamppb.New(time.Unix(0, t.Created)),
 					Desired: t.Desired, Hold: t.Hold, Drained: t.Drained, Status: s,
 				})

@@ -93,20 +93,21 @@ const (
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
 
-	// welcomeWithin is the timeout of the engine's welcome. It doubles after each timeout, up to maxWelcome, as
+	// welcomeTimeout is the timeout of the engine's welcome. It doubles after each timeout, up to maxWelcome, as
 	// abandoned requests only make a slow engine slower.
-	welcomeWithin = 3 * time.Second
-	maxWelcome    = 4 * welcomeWithin
+	welcomeTimeout = 3 * time.Second
+	maxWelcome     = 4 * welcomeTimeout
 )
 
 // Run keeps the agent connected until ctx ends.
 func Run(ctx context.Context, c Config) error {
-	s := &keeper{Config: c, patience: welcomeWithin}
+	s := &keeper{Config: c, patience: welcomeTimeout}
 	if s.Unpack == nil {
 		s.Unpack = packed.Unpack
 	}
 	defer s.closing.Wait()
-	pause, logged := firstPause, ""
+	pause := firstPause
+	logged := ""
 	for ctx.Err() == nil {
 		s.welcomed = time.Time{}
 		err := s.connect(ctx, s.next())
@@ -114,19 +115,24 @@ func Run(ctx context.Context, c Config) error {
 			break
 		}
 		wait := pause
+		// Only a session that has lasted resets the backoff, or an engine that drops each one would be flooded.
 		if !s.welcomed.IsZero() && time.Since(s.welcomed) > maxPause {
 			// Heartbeats are further apart in large clusters, whose nodes shouldn't all connect during the election.
-			wait, pause = min(max(s.every-time.Second, firstPause), maxPause), firstPause
+			wait = min(max(s.every-time.Second, firstPause), maxPause)
+			pause = firstPause
 			s.untried = othersFirst(s.Engines(), s.asked)
 		}
 		s.learn(err)
+		// A referral to the leader is followed at once. A second one in a row waits, or two engines that name each
+		// other would keep the agent in a busy loop.
 		if s.leader != "" && !s.hinted {
-			continue // the engine has named the leader: connect to that at once
+			continue
 		}
 		// A warning is not repeated for the same reason.
 		level := slog.LevelDebug
 		if text := err.Error(); text != logged && connect.CodeOf(err) != connect.CodeUnavailable {
-			level, logged = slog.LevelWarn, text
+			level = slog.LevelWarn
+			logged = text
 		}
 		s.Logger.Log(ctx, level, "the session with the engine ended; reconnecting", "error", err)
 		wake.Sleep(ctx, wait/2+rand.N(wait))
@@ -207,7 +213,9 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	if welcome.GetHeartbeat().AsDuration() <= 0 {
 		return errors.New("the engine did not welcome this agent")
 	}
-	s.welcomed, s.patience, s.every = time.Now(), welcomeWithin, welcome.Heartbeat.AsDuration()
+	s.welcomed = time.Now()
+	s.patience = welcomeTimeout
+	s.every = welcome.Heartbeat.AsDuration()
 	if s.Connected != nil {
 		s.Connected(true)
 		defer s.Connected(false)
@@ -251,9 +259,9 @@ func (s *keeper) serve(
 		s.Volumes.Follow(nil)
 	}
 	every := welcome.Heartbeat.AsDuration()
-	silence := time.AfterFunc(silent(every), cancel)
+	silence := time.AfterFunc(silenceTimeout(every), cancel)
 	defer silence.Stop() // once the reader, which resets it, has ended
-	heard := func() { silence.Reset(silent(every)) }
+	heard := func() { silence.Reset(silenceTimeout(every)) }
 	s.heard.Store(&heard)
 	defer s.heard.Store(nil)
 	var work sync.WaitGroup
@@ -262,7 +270,8 @@ func (s *keeper) serve(
 	if s.Observed != nil {
 		work.Go(func() { s.Observed(welcome.Observed) })
 	}
-	received, answers := make(chan error, 2), make(chan *api.Answer)
+	received := make(chan error, 2)
+	answers := make(chan *api.Answer)
 	commands := &commands{
 		run: s.Worker.Exec, slots: make(chan struct{}, maxCommands), results: make(chan *api.ExecResult),
 	}
@@ -294,8 +303,8 @@ func (s *keeper) serve(
 	return err
 }
 
-// silent returns the time without a message after which an engine counts as dead.
-func silent(heartbeat time.Duration) time.Duration { return 2*heartbeat + 200*time.Millisecond }
+// silenceTimeout returns the time without a message after which an engine counts as dead.
+func silenceTimeout(heartbeat time.Duration) time.Duration { return 2*heartbeat + 200*time.Millisecond }
 
 // sender sends one message at a time.
 type sender struct {

@@ -53,11 +53,11 @@ type Watch struct {
 // key identifies a symptom, and of is its task or its version.
 type key struct{ kind, service, of string }
 
-// run is a series of failures. It is a symptom once it isClear.
+// run is a series of failures. It is a symptom once it isConfirmed.
 type run struct {
-	symptom *api.Symptom
-	last    time.Time
-	isClear bool
+	symptom     *api.Symptom
+	last        time.Time
+	isConfirmed bool
 }
 
 // Next adds a sample, and returns the symptoms to report. The caller must not modify either.
@@ -66,14 +66,14 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 		w.runs = map[key]*run{}
 	}
 	all := slices.Clone(s.Current)
-	for id, is := range s.Tasks {
-		was, isKnown := w.last.Tasks[id]
-		if !isKnown && now.Sub(is.StartedAt) > 2*Interval {
+	for id, current := range s.Tasks {
+		previous, isKnown := w.last.Tasks[id]
+		if !isKnown && now.Sub(current.StartedAt) > 2*Interval {
 			continue // the agent has just started, and the counters may have run for weeks
 		}
-		w.count(api.SymptomOutOfMemory, id, was.Killed, is.Killed, now)
-		w.count(api.SymptomOutOfPids, id, was.Refused, is.Refused, now)
-		if was.Paused && is.Paused {
+		w.count(api.SymptomOutOfMemory, id, previous.Killed, current.Killed, now)
+		w.count(api.SymptomOutOfPids, id, previous.Refused, current.Refused, now)
+		if previous.Paused && current.Paused { // a short pause is no symptom
 			all = append(all, OfTask(api.SymptomPaused, id))
 		}
 	}
@@ -84,17 +84,19 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 	}
 	w.last = s
 	maps.DeleteFunc(w.runs, func(_ key, r *run) bool {
-		_, runs := s.Tasks[r.symptom.Task]
-		return now.Sub(r.last) > quietTime || r.symptom.Task != "" && !runs
+		_, isRunning := s.Tasks[r.symptom.Task]
+		hasTaskEnded := r.symptom.Task != "" && !isRunning
+		return hasTaskEnded || now.Sub(r.last) > quietTime
 	})
 	for _, r := range w.runs {
-		if r.isClear {
+		if r.isConfirmed {
 			all = append(all, proto.CloneOf(r.symptom))
 		}
 	}
 	slices.SortFunc(all, compare)
 	if slices.CompareFunc(all, w.reported, compare) != 0 || now.Sub(w.refreshedAt) >= refreshInterval {
-		w.reported, w.refreshedAt = all, now
+		w.reported = all
+		w.refreshedAt = now
 	}
 	return w.reported
 }
@@ -112,13 +114,18 @@ func OfTask(kind, id string) *api.Symptom {
 }
 
 // count adds the rise of one of a task's counters.
-func (w *Watch) count(kind, task string, was, is uint64, now time.Time) {
-	if is <= was { // it falls when a sidecar is restarted
+func (w *Watch) count(kind, task string, previous, current uint64, now time.Time) {
+	if current <= previous { // it falls when a sidecar is restarted
 		return
 	}
 	k := key{kind: kind, of: task}
-	r := cmp.Or(w.runs[k], &run{symptom: OfTask(kind, task), isClear: true})
-	r.symptom.Count, r.last, w.runs[k] = r.symptom.Count+is-was, now, r
+	r := w.runs[k]
+	if r == nil {
+		r = &run{symptom: OfTask(kind, task), isConfirmed: true}
+		w.runs[k] = r
+	}
+	r.symptom.Count += current - previous
+	r.last = now
 }
 
 // judgeTraffic adds the requests since the last sample.
@@ -127,28 +134,44 @@ func (w *Watch) judgeTraffic(totals *api.TotalsResponse, now time.Time) {
 	for _, t := range w.last.Traffic.Services {
 		before[key{api.SymptomRequestsFailing, t.Service, t.Version}] = t
 	}
-	for _, is := range totals.Services {
-		k := key{api.SymptomRequestsFailing, is.Service, is.Version}
-		was, r := before[k], w.runs[k]
-		if is.Requests < was.GetRequests() || is.Failed < was.GetFailed() { // a new proxy counts from 0
-			was = nil
-		}
-		bad, good := is.Failed-was.GetFailed(), is.Served()-min(was.Served(), is.Served())
-		// It takes less to stay a symptom than to become one.
-		if isClear := r != nil && r.isClear; good > bad || !isClear && bad < failureRatio*good {
-			delete(w.runs, k)
-			continue
-		}
-		if bad == 0 {
-			continue
-		}
-		if r == nil {
-			r = &run{symptom: &api.Symptom{Kind: k.kind, Service: k.service, Version: k.of}}
-			w.runs[k] = r
-		}
-		s := r.symptom
-		r.isClear = r.isClear || s.Count > 0 && s.Count+bad >= minFailures || is.Unreached > was.GetUnreached()
-		s.Count, s.Requests = s.Count+bad, s.Requests+bad+good
-		s.LastFailure, s.LastFailureAt, r.last = is.LastFailure, timestamppb.New(now), now
+	for _, current := range totals.Services {
+		k := key{api.SymptomRequestsFailing, current.Service, current.Version}
+		w.judgeVersion(k, before[k], current, now)
 	}
+}
+
+// judgeVersion adds the requests to one version of a service between two samples. previous may be nil.
+func (w *Watch) judgeVersion(k key, previous, current *api.ServiceTraffic, now time.Time) {
+	if current.Requests < previous.GetRequests() || current.Failed < previous.GetFailed() {
+		previous = nil // a new proxy counts from 0
+	}
+	failed := current.Failed - previous.GetFailed()
+	served := current.Served() - min(previous.Served(), current.Served())
+	r := w.runs[k]
+	isOver := failed < failureRatio*served
+	if r != nil && r.isConfirmed {
+		isOver = failed < served // it takes less to stay a symptom than to become one, so that it doesn't flap
+	}
+	if isOver {
+		delete(w.runs, k)
+		return
+	}
+	if failed == 0 {
+		return // without requests, nothing shows whether it is over
+	}
+	if r == nil {
+		r = &run{symptom: &api.Symptom{Kind: k.kind, Service: k.service, Version: k.of}}
+		w.runs[k] = r
+	}
+	s := r.symptom
+	keepsFailing := s.Count > 0 && s.Count+failed >= minFailures
+	reachedNoTask := current.Unreached > previous.GetUnreached()
+	if keepsFailing || reachedNoTask {
+		r.isConfirmed = true
+	}
+	s.Count += failed
+	s.Requests += failed + served
+	s.LastFailure = current.LastFailure
+	s.LastFailureAt = timestamppb.New(now)
+	r.last = now
 }

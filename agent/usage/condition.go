@@ -42,7 +42,8 @@ func (r *Reader) Condition(parts []task.Processes) (c Condition) {
 		text, _ = g.read(buf, "pids.events", "pids", "pids.events")
 		refused, _ := field(text, "max")
 		text, _ = g.read(buf, "cgroup.events", "freezer", "freezer.state")
-		c.Killed, c.Refused = c.Killed+killed, c.Refused+refused
+		c.Killed += killed
+		c.Refused += refused
 		c.Paused = c.Paused || bytes.Contains(text, []byte("frozen 1")) || bytes.Contains(text, []byte("FROZEN"))
 	}
 	return c
@@ -69,7 +70,8 @@ func (r *Reader) Listening(parts []task.Processes) (all []netip.AddrPort, isKnow
 			}
 		}
 		for inode, at := range r.Listeners(p) {
-			if p.Network && at.Addr() != dockerResolver || slices.Contains(files, "socket:["+inode+"]") {
+			isInOwnNamespace := p.Network && at.Addr() != dockerResolver
+			if isInOwnNamespace || slices.Contains(files, "socket:["+inode+"]") {
 				all = append(all, at)
 			}
 		}
@@ -88,9 +90,11 @@ func (r *Reader) Listeners(p task.Processes) map[string]netip.AddrPort {
 			continue
 		}
 		lines := bufio.NewScanner(f)
-		for lines.Scan(); lines.Scan(); { // "0: 0100007F:1F90 00000000:0000 0A 0:0 0:0 0 0 0 12345 ..."
+		lines.Scan()       // skips the header
+		for lines.Scan() { // "0: 0100007F:1F90 00000000:0000 0A 0:0 0:0 0 0 0 12345 ..."
+			const stateListen = "0A"
 			words := strings.Fields(lines.Text())
-			if len(words) < 10 || words[3] != "0A" {
+			if len(words) < 10 || words[3] != stateListen {
 				break // the connections follow the listeners, and there may be very many
 			}
 			all[words[9]] = socketAddress(words[1])

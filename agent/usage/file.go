@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// page is a length of which the kernel always returns more by one read, unless the file ends.
+// page is the least that one read returns of a kernel's file unless that ends, so a shorter read needs no second one.
 const page = 2048
 
 // readFile returns a file of the kernel, in buf if that is large enough. It takes a third of the time of os.ReadFile:
@@ -28,7 +28,8 @@ func readFile(path string, buf []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if text = text[:len(text)+n]; n < page {
+		text = text[:len(text)+n]
+		if n < page {
 			return text, nil
 		}
 	}

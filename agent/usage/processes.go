@@ -26,20 +26,24 @@ func (r *Reader) children() map[int][]procfs.ProcStat {
 	return by
 }
 
-// processes returns the first process of a task, or the supervisor of that, and all descendants. Of the supervisor,
-// only the ended processes count that it has waited for.
+// processes returns the first process of a task, or its supervisor, and all descendants. The supervisor's own usage is
+// left out, but not the usage of the ended processes that it has waited for.
 func (r *reading) processes(p task.Processes) []procfs.ProcStat {
 	var all []procfs.ProcStat
-	root, supervised := p.PID, false
+	root := p.PID
+	supervised := false
 	for _, c := range r.children()[p.Reaper] {
 		if c.PID == p.PID && p.Reaper > 0 {
-			root, supervised = p.Reaper, true
+			root = p.Reaper
+			supervised = true
 		}
 	}
 	if proc, err := r.proc.Proc(root); err == nil {
 		if s, err := proc.Stat(); err == nil {
 			if supervised {
-				s.UTime, s.STime, s.RSS = 0, 0, 0
+				s.UTime = 0
+				s.STime = 0
+				s.RSS = 0
 			}
 			all = append(all, s)
 		}

@@ -69,7 +69,8 @@ func (s *series) add(cpuSeconds float64, memory uint64, seconds float64) {
 	if seconds == 0 {
 		return
 	}
-	s.cpus, s.memory = append(s.cpus, float32(used/seconds)), append(s.memory, memory)
+	s.cpus = append(s.cpus, float32(used/seconds))
+	s.memory = append(s.memory, memory)
 	if n := len(s.cpus) - kept; n > 0 {
 		s.cpus, s.memory = s.cpus[n:], s.memory[n:]
 	}

@@ -34,7 +34,8 @@ func (r *Reader) locate(p task.Processes) (g *group, isHere bool) {
 func (r *reading) read(p *part, buf []byte) {
 	if p.group == nil {
 		var isHere bool
-		if p.group, isHere = r.locate(p.of); !isHere {
+		p.group, isHere = r.locate(p.of)
+		if !isHere {
 			return
 		}
 	}
@@ -77,7 +78,8 @@ func (r *reading) grouped(p *part, buf []byte) *api.TaskUsage {
 	if u.DiskRead, u.DiskWritten, err = p.group.disk(buf); err != nil {
 		for _, pid := range pids {
 			read, written := r.disk(pid, buf)
-			u.DiskRead, u.DiskWritten = u.DiskRead+read, u.DiskWritten+written
+			u.DiskRead += read
+			u.DiskWritten += written
 		}
 	}
 	return u
@@ -98,7 +100,8 @@ func (r *reading) network(pid int, buf []byte) *api.NetworkUsage {
 		}
 		received, _ := number(words[0])
 		sent, _ := number(words[8])
-		u.Received, u.Sent = u.Received+received, u.Sent+sent
+		u.Received += received
+		u.Sent += sent
 	}
 	return u
 }

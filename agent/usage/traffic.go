@@ -47,7 +47,8 @@ func (t *traffic) add(totals *api.TotalsResponse, endsInterval bool) {
 				t.spread(v, increase(t.last[v], s))
 			}
 		}
-		t.last, t.uncounted = now, 0
+		t.last = now
+		t.uncounted = 0
 	}
 	for len(t.intervals) > kept || t.counts > maxCounts {
 		t.counts -= len(t.intervals[0])
@@ -74,23 +75,27 @@ func increase(last, now *api.ServiceTraffic) *api.ServiceTraffic {
 func (t *traffic) spread(v version, s *api.ServiceTraffic) {
 	parts := uint64(t.uncounted)
 	for age := range min(parts, uint64(len(t.intervals))) {
+		// As differences of rounded totals, the shares add up to exactly n.
 		share := func(n uint64) uint32 { return uint32(n*(age+1)/parts - n*age/parts) }
 		c := trafficCount{failures: share(s.Failures)}
 		var latency [api.LatencyBuckets]uint32
 		end := 0
 		for i, n := range s.Latency[:min(len(s.Latency), len(latency))] {
-			if latency[i] = share(n); latency[i] == 0 {
+			latency[i] = share(n)
+			if latency[i] == 0 {
 				continue
 			}
 			if end == 0 {
 				c.firstBucket = uint32(i)
 			}
-			c.requests, end = c.requests+latency[i], i+1
+			c.requests += latency[i]
+			end = i + 1
 		}
 		if c.requests == 0 && c.failures == 0 {
 			continue
 		}
-		c.version, c.latency = unique.Make(v), slices.Clone(latency[c.firstBucket:end])
+		c.version = unique.Make(v)
+		c.latency = slices.Clone(latency[c.firstBucket:end])
 		i := len(t.intervals) - 1 - int(age)
 		t.intervals[i] = append(t.intervals[i], c)
 		t.counts++
@@ -103,7 +108,8 @@ func (r *Recorder) Traffic(q *api.UsageQuery) *api.TrafficHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	intervals := r.traffic.intervals
-	if q.Stack == "" && q.Service == "" || len(intervals) == 0 {
+	hasFilter := q.Stack != "" || q.Service != ""
+	if !hasFilter || len(intervals) == 0 {
 		return nil
 	}
 	h := &api.TrafficHistory{

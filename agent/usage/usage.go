@@ -60,7 +60,8 @@ func (r *Reader) Tasks(all map[string][]task.Processes) []*api.TaskUsage {
 		for _, p := range processes {
 			now := &part{task: id, of: p}
 			if h := r.last[id]; h != nil && h.running[p] != nil {
-				now.group, now.last = h.running[p].group, h.running[p].usage
+				now.group = h.running[p].group
+				now.last = h.running[p].usage
 			}
 			parts = append(parts, now)
 		}

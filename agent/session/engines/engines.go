@@ -111,7 +111,8 @@ func (s *Set) Call(ctx context.Context, call func(context.Context, Client) error
 	var failed Failures
 	for untried := s.Shuffled(); len(untried) > 0; {
 		address := untried[0]
-		if untried = untried[1:]; failed.has(address) {
+		untried = untried[1:]
+		if failed.has(address) {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, timeout)

@@ -37,12 +37,15 @@ func (s *Set) RegistryLogin(ctx context.Context, host, stack string) (*api.Regis
 	lags := func(f Failure) bool { return connect.CodeOf(f.Err) == connect.CodeFailedPrecondition }
 	for round := 1; ; round++ {
 		err := brief.Call(ctx, ask)
-		switch failed, ok := errors.AsType[Failures](err); {
-		case !ok:
-			return found, err
-		case failed.All(connect.CodeUnimplemented):
+		failed, haveAllFailed := errors.AsType[Failures](err)
+		if !haveAllFailed {
+			return found, err // an engine has responded, or ctx has ended
+		}
+		if failed.All(connect.CodeUnimplemented) {
 			return nil, errors.New("the engines are too old to store logins; `orch upgrade` upgrades them")
-		case round == loginRounds || !slices.ContainsFunc(failed, lags) || !wake.Sleep(ctx, loginPause):
+		}
+		mayCatchUp := round < loginRounds && slices.ContainsFunc(failed, lags)
+		if !mayCatchUp || !wake.Sleep(ctx, loginPause) {
 			return nil, err
 		}
 	}
