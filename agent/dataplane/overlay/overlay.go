@@ -181,7 +181,10 @@ func (o *Overlay) watch(ctx context.Context) error {
 func discardPending(links <-chan netlink.LinkUpdate) {
 	for {
 		select {
-		case <-links:
+		case _, isOpen := <-links:
+			if !isOpen {
+				return // the subscription has ended, which watch notices next
+			}
 		default:
 			return
 		}
