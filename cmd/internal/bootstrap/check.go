@@ -31,7 +31,7 @@ const (
 // of the one that they are in or will join; empty: a new one.
 func check(all []*HostState, o *Options, cluster string) []Finding {
 	c := &checks{o: o, cluster: cluster, all: all}
-	skew := median(all)
+	skew := medianSkew(all)
 	for _, s := range all {
 		c.current = s
 		if s.Err != nil {
@@ -40,14 +40,7 @@ func check(all []*HostState, o *Options, cluster string) []Finding {
 			continue
 		}
 		c.host(s)
-		if d := s.Facts.Skew - skew; d.Abs() > maxSkew {
-			direction := "behind"
-			if d > 0 {
-				direction = "ahead of"
-			}
-			c.fail(fmt.Sprintf("its clock is %s %s the others", d.Abs().Round(time.Second), direction),
-				"synchronize it with chrony, ntpd or systemd-timesyncd")
-		}
+		c.clock(s.Facts.Skew - skew)
 		c.unique(s)
 		c.chosenAddress(s)
 		c.paths(s)
@@ -84,17 +77,11 @@ func (c *checks) host(s *HostState) {
 	if f.Lock != "" {
 		c.fail("it is locked by "+f.Lock, "wait for that run; if it is dead: rm -r "+shellwords.Quote(o.lock()))
 	}
-	switch id, _, _ := f.member(); {
-	case id != "" && id != c.cluster:
+	if id := f.clusterID(); id != "" && id != c.cluster {
 		c.fail(fmt.Sprintf("it is already in another cluster, %q", f.clusterName()),
 			"remove it from there: orch bootstrap --reset with an inventory of this host alone")
-	case f.PortTaken && f.Status == nil && f.Process == nil && s.Role == api.RoleEngine:
-		if f.Elsewhere != "" {
-			c.fail(fmt.Sprintf("port %d is taken, probably by the orch in %s", o.Port, f.Elsewhere), "")
-			break
-		}
-		c.fail(fmt.Sprintf("port %d is taken, and not by orch", o.Port),
-			"stop that program, or choose another port with --port")
+	} else if s.Role == api.RoleEngine {
+		c.enginePort(f)
 	}
 	c.docker(f)
 	c.restic(f)
@@ -117,16 +104,47 @@ func (c *checks) host(s *HostState) {
 	}
 }
 
+// clock checks how far a host's clock is ahead of the median of all hosts.
+func (c *checks) clock(ahead time.Duration) {
+	if ahead.Abs() <= maxSkew {
+		return
+	}
+	direction := "behind"
+	if ahead > 0 {
+		direction = "ahead of"
+	}
+	c.fail(fmt.Sprintf("its clock is %s %s the others", ahead.Abs().Round(time.Second), direction),
+		"synchronize it with chrony, ntpd or systemd-timesyncd")
+}
+
+// enginePort checks that the engine's port is free, unless the host's own daemon may be what listens there.
+func (c *checks) enginePort(f *Facts) {
+	hasDaemon := f.isDaemonUp() || f.Process != nil
+	if !f.PortTaken || hasDaemon {
+		return
+	}
+	if f.Elsewhere != "" {
+		c.fail(fmt.Sprintf("port %d is taken, probably by the orch in %s", c.o.Port, f.Elsewhere), "")
+		return
+	}
+	c.fail(fmt.Sprintf("port %d is taken, and not by orch", c.o.Port),
+		"stop that program, or choose another port with --port")
+}
+
 // docker checks that Docker answers on a host, or that --install-docker can make it.
 func (c *checks) docker(f *Facts) {
 	const processesOnly = `only tasks with runtime="process" can run there; `
-	o, silent := c.o, "Docker does not answer"+colon(f.DockerError)
+	if f.Docker != "" {
+		return // it has responded with its version
+	}
+	o := c.o
+	silent := "Docker does not answer" + colon(f.DockerError)
 	switch {
-	case f.Docker != "":
 	case f.DockerInstalled == dockerPodman:
 		c.add(o.InstallDocker || o.RequireDocker, "its docker command is Podman, not Docker Engine",
 			processesOnly+"remove the package podman-docker, then use --install-docker")
 	case o.InstallDocker && (f.Packages != "" || f.DockerInstalled == dockerEngine):
+		return // the plan installs or starts it
 	case o.InstallDocker:
 		c.fail("Docker is missing, and so is a known package manager", "install Docker by hand")
 	case o.RequireDocker:
@@ -153,7 +171,7 @@ func (c *checks) unique(s *HostState) {
 	}
 	if s.address() == "" {
 		c.fail("its address for other hosts is unknown", "add addr= to its line")
-	} else if loopback(s.address()) && len(c.all) > 1 {
+	} else if isLoopback(s.address()) && len(c.all) > 1 {
 		c.fail("other hosts can't reach it at "+s.address(),
 			"add addr= to its line, with an address that the other hosts reach")
 	}
@@ -180,14 +198,19 @@ func (c *checks) unique(s *HostState) {
 
 // chosenAddress warns of an addr= that has no effect, or that no other host can try.
 func (c *checks) chosenAddress(s *HostState) {
-	cluster, _, _ := s.Facts.member()
-	has, _, _ := net.SplitHostPort(s.Facts.Status.GetAddress())
-	switch {
-	case s.Addr == "":
-	case has != "" && has != s.Addr:
-		c.warn(fmt.Sprintf("its node has the address %s, which addr=%s doesn't change", has, s.Addr),
+	if s.Addr == "" {
+		return
+	}
+	current, _, _ := net.SplitHostPort(s.Facts.Status.GetAddress())
+	if current != "" && current != s.Addr {
+		c.warn(fmt.Sprintf("its node has the address %s, which addr=%s doesn't change", current, s.Addr),
 			"as root there: orch cluster advertise "+shellwords.Quote(s.Addr))
-	case cluster == "" && len(c.all) == 1 && !loopback(s.Addr) && !slices.Contains(s.Facts.Addresses, s.Addr):
+		return
+	}
+	// With several hosts, a mistyped address shows when the others try to reach it.
+	isNewAndAlone := s.Facts.clusterID() == "" && len(c.all) == 1
+	isOwnAddress := isLoopback(s.Addr) || slices.Contains(s.Facts.Addresses, s.Addr)
+	if isNewAndAlone && !isOwnAddress {
 		c.warn(fmt.Sprintf("addr=%s is none of its own addresses (%s)", s.Addr, strings.Join(s.Facts.Addresses, ", ")),
 			"correct it, unless it is a name or a NAT's address at which the host reaches itself")
 	}
@@ -196,15 +219,18 @@ func (c *checks) chosenAddress(s *HostState) {
 // paths checks that a host reaches the ports of others.
 func (c *checks) paths(s *HostState) {
 	for _, e := range endpointsFrom(s, c.all, c.o) {
-		result, at := s.Facts.Paths[e.String()], e.address()
+		result := s.Facts.Paths[e.String()]
+		if result == "" || result == pathOK {
+			continue
+		}
+		at := e.address()
 		switch {
-		case result == "" || result == pathOK:
-		case result == pathUnknown || result == pathRefused:
-			if e.use == "" {
+		case !isBlocked(result):
+			if e.isEnginePort() {
 				c.warn(fmt.Sprintf("cannot check whether it reaches engine %s at %s (no python3 or perl)",
 					e.host, at), "")
 			}
-		case e.use == "":
+		case e.isEnginePort():
 			c.fail(fmt.Sprintf("it does not reach engine %s at %s: %s", e.host, at, result),
 				"open the port in firewalls and security groups, or set addr= to another address of "+e.host.String())
 		default:
@@ -216,8 +242,8 @@ func (c *checks) paths(s *HostState) {
 	}
 }
 
-// median returns the median skew of the hosts' clocks.
-func median(all []*HostState) time.Duration {
+// medianSkew returns the median skew of the hosts' clocks.
+func medianSkew(all []*HostState) time.Duration {
 	var skews []time.Duration
 	for _, s := range all {
 		if s.Facts != nil {

@@ -26,7 +26,7 @@ func (r *run) cluster(ctx context.Context, patience time.Duration) (Cluster, err
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	last := errors.New("none of the hosts is a running engine; --join CONTEXT uses another one")
-	asked := false
+	hasTried := false
 	err := poll(ctx, func() (bool, error) {
 		for _, s := range r.engines() {
 			c := r.Connect(func(context.Context) (net.Conn, error) { return r.socket(s), nil })
@@ -38,8 +38,9 @@ func (r *run) cluster(ctx context.Context, patience time.Duration) (Cluster, err
 				client = c
 				return true, nil
 			}
-			if ctx.Err() == nil || !asked { // an answer says more than the timeout
-				last, asked = fmt.Errorf("engine %s: %w", s, err), true
+			if ctx.Err() == nil || !hasTried { // an earlier response says more than the timeout
+				last = fmt.Errorf("engine %s: %w", s, err)
+				hasTried = true
 			}
 		}
 		return false, nil
@@ -53,12 +54,15 @@ func (r *run) cluster(ctx context.Context, patience time.Duration) (Cluster, err
 // engines returns the hosts through which the cluster is reached: its engines, if possible those that keep that role.
 func (r *run) engines() []*HostState {
 	var staying, others []*HostState
+	isNewCluster := r.id == "" // then the facts, which are from before its creation, show no engine
 	for _, s := range r.all {
-		switch {
-		case s.shell == nil || r.id != "" && !s.isEngine(r.id):
-		case s.Role == api.RoleEngine:
+		if s.shell == nil {
+			continue
+		}
+		isEngine := s.isEngine(r.id)
+		if s.Role == api.RoleEngine && (isEngine || isNewCluster) {
 			staying = append(staying, s)
-		case r.id != "":
+		} else if isEngine {
 			others = append(others, s)
 		}
 	}
@@ -93,7 +97,7 @@ func (r *run) socket(s *HostState) net.Conn {
 	go func() {
 		// A daemon that was started by hand may have its binary elsewhere, until the upload.
 		const script = `bin=$1; [ -x "$bin" ] || bin=/proc/$(cat "$2/lock")/exe; exec "$bin" host stdio --dir "$2"`
-		// The reader sees that it ends.
+		// If the script fails, the client notices that its connection is closed.
 		_, _, _ = s.shell.RunScript(context.Background(), script, there, there, r.binary(), r.DataDir)
 		there.Close()
 	}()

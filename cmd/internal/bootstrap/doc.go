@@ -4,7 +4,8 @@
 // Read parses an inventory; package sshexec connects to its hosts. Run, Upgrade
 // and Reset first probe every host, which changes nothing, derive findings and
 // a plan from the facts (Finding, Op; pure functions), and only then change
-// anything, under a lock on each host. Steps that are done are skipped: a
+// anything, under a lock on each host. The part before that is the preflight,
+// and the hosts that pass it are called good. Steps that are done are skipped: a
 // second Run of the same inventory changes nothing, and one after a failure
 // does the rest.
 //
@@ -15,6 +16,8 @@
 // keeps a record of the old nodes (datadir.Restored). The other hosts join as
 // usual, and inherit from the nodes with their names. That record is how a
 // second run recognizes its own work, and any host that is left from before.
+//
+// A rehearsal is a trial restore on spare hosts. It has the real cluster's id.
 //
 // On a host the package needs a POSIX shell and root, by itself or by sudo;
 // the binary that it uploads does what concerns keys and the cluster

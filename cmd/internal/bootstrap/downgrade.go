@@ -54,13 +54,15 @@ func (r *run) isAtRisk(s *HostState) bool {
 		return false
 	}
 	b := r.Binaries[s.Facts.Arch]
-	return b != nil && b.Sum != s.Facts.Binary && (s.Role == api.RoleEngine || s.Facts.Data)
+	getsNewBinary := b != nil && b.Sum != s.Facts.Binary
+	return getsNewBinary && (s.Role == api.RoleEngine || s.Facts.Data)
 }
 
 // currentRequirement asks the cluster what it requires, or else the hosts.
 func (r *run) currentRequirement(ctx context.Context) requirement {
-	runs := func(s *HostState) bool { return s.Facts != nil && s.Facts.Status != nil }
-	if r.id != "" && r.leaderless == nil && (r.Join != nil || slices.ContainsFunc(r.all, runs)) {
+	hasLeader := r.id != "" && r.leaderless == nil
+	hasDaemon := slices.ContainsFunc(r.all, func(s *HostState) bool { return s.Facts.isDaemonUp() })
+	if hasLeader && (r.Join != nil || hasDaemon) {
 		if c, err := r.cluster(ctx, electionTimeout); err == nil {
 			if info, err := c.Info(ctx); err == nil && info.Leader != "" { // without one, the answer may be outdated
 				return clusterRequirement(info)

@@ -23,13 +23,16 @@ type endpoint struct {
 
 func (e endpoint) address() string { return joinHost(e.host.address(), e.port) }
 
+// isEnginePort reports whether the cluster itself needs the endpoint. Without another one, only a feature fails.
+func (e endpoint) isEnginePort() bool { return e.use == "" }
+
 // String returns the key of Facts.Paths.
 func (e endpoint) String() string { return e.protocol + "/" + e.address() }
 
 // listener returns the endpoint as listen.sh wants it.
 func (e endpoint) listener() string { return e.protocol + "/" + strconv.Itoa(e.port) }
 
-// endpoints returns those of a host.
+// endpoints returns the ports of a host that others have to reach.
 func (s *HostState) endpoints(o *Options) []endpoint {
 	all := []endpoint{
 		{s, tcp, o.Port + 1, "published ports don't reach its tasks from there"},

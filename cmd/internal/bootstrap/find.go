@@ -40,6 +40,7 @@ func (in Installation) Binary(arch string) (*Binary, error) {
 		case err == nil:
 			return b, nil
 		case errors.Is(err, fs.ErrNotExist):
+			continue
 		case errors.Is(err, errDynamic) && path == self:
 			refused = fmt.Errorf("%s is dynamically linked, so it may not start on other hosts\n  "+
 				"build it again with `CGO_ENABLED=0 go install ./cmd/orch`, or %s", self, fix)
@@ -47,17 +48,20 @@ func (in Installation) Binary(arch string) (*Binary, error) {
 			refused = fmt.Errorf("%w\n  %s", err, fix)
 		}
 	}
-	return nil, cmp.Or(refused, fmt.Errorf("there is no %s\n  %s", strings.Join(paths, " or "), fix))
+	if refused != nil {
+		return nil, refused
+	}
+	return nil, fmt.Errorf("there is no %s\n  %s", strings.Join(paths, " or "), fix)
 }
 
 // load reads a binary that must be of this build and for an architecture.
 func (in Installation) load(path, arch string) (*Binary, error) {
-	b, is, err := LoadBinary(path)
+	b, actual, err := LoadBinary(path)
 	switch {
 	case err != nil:
 		return nil, err
-	case is != arch:
-		return nil, fmt.Errorf("%s is for %s", path, is)
+	case actual != arch:
+		return nil, fmt.Errorf("%s is for %s", path, actual)
 	case b.build != in.Build:
 		return nil, fmt.Errorf("%s has version %s, but this is orch %s",
 			path, cmp.Or(b.build.String(), "unknown"), in.Build)

@@ -58,7 +58,7 @@ func (c *checks) firewall(s *HostState) {
 		for _, e := range s.endpoints(c.o) {
 			result := other.Facts.Paths[e.String()]
 			reached = reached || result == pathOK
-			blocked = blocked || !slices.Contains([]string{"", pathOK, pathUnknown, pathRefused}, result)
+			blocked = blocked || isBlocked(result)
 		}
 	}
 	if !blocked && (reached || s.Facts.Status != nil) {
@@ -95,9 +95,13 @@ func (fw Firewall) commands(endpoints []endpoint, peers []string) []string {
 // allow returns the command that admits a port, from one address or, with nil, from all. like is an address of the
 // family that the rule is for.
 func (fw Firewall) allow(protocol, port string, from net.IP, like string) string {
-	family, iptables, nft := "ipv4", "iptables", "ip"
+	family := "ipv4"
+	iptables := "iptables"
+	nft := "ip"
 	if strings.Contains(like, ":") {
-		family, iptables, nft = "ipv6", "ip6tables", "ip6"
+		family = "ipv6"
+		iptables = "ip6tables"
+		nft = "ip6"
 	}
 	source := func(format string) string {
 		if from == nil {

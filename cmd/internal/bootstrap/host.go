@@ -54,50 +54,61 @@ func parseHost(words []string) (*Host, []error) {
 			continue
 		}
 		given[key] = true
-		switch {
-		case key == keyRole:
-			if h.Role = api.ParseRole(value); h.Role == "" {
-				known := []string{api.RoleName(api.RoleEngine), api.RoleName(api.RoleAgent)}
-				fail("role=%s: want %s%s", value, strings.Join(known, " or "), suggestion(value, known))
-			}
-		case key == keyName:
-			h.Name = value
-			if !nodeName.MatchString(value) {
-				fail("name=%q: want at most 63 of a-z, 0-9, - and ., with a letter or digit at both ends", value)
-			}
-		case key == keyKey:
-			h.Key = value
-		case key == keyJump:
-			h.Jump = value
-		case key == keyAddr:
-			h.Addr = strings.Trim(value, "[]")
-			if _, _, err := net.SplitHostPort(value); err == nil && !isIP(h.Addr) {
-				fail("addr=%s: leave out the port; --port sets the engines' port", value)
-			}
-		case key == keyPublic:
-			if h.Public, err = api.ParsePublicAddress(value); err != nil {
-				fail("public=: %w", err)
-			}
-		case key == keyHostKey:
-			h.HostKey = strings.TrimSuffix(value, "=")
-			if !pinned.MatchString(value) {
-				fail("hostkey=%s: want SHA256: and 43 characters, "+
-					"as `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host prints them", value)
-			}
-		case strings.HasPrefix(key, keyLabel):
-			name := key[len(keyLabel):]
-			if !labelKey.MatchString(name) {
-				fail("%q: a label's name has letters, digits and, between them, _ . / -", key)
-			}
-			if h.Labels == nil {
-				h.Labels = map[string]string{}
-			}
-			h.Labels[name] = value
-		default:
-			fail("unknown key %q%s; valid keys are %s", key, suggestion(key, keys), strings.Join(keys, "=, ")+"K=")
+		if err := h.set(key, value); err != nil {
+			errs = append(errs, err)
 		}
 	}
 	return h, errs
+}
+
+// set applies one key=value of the host's line.
+func (h *Host) set(key, value string) (err error) {
+	switch {
+	case key == keyRole:
+		h.Role = api.ParseRole(value)
+		if h.Role == "" {
+			known := []string{api.RoleName(api.RoleEngine), api.RoleName(api.RoleAgent)}
+			err = fmt.Errorf("role=%s: want %s%s", value, strings.Join(known, " or "), suggestion(value, known))
+		}
+	case key == keyName:
+		h.Name = value
+		if !nodeName.MatchString(value) {
+			err = fmt.Errorf("name=%q: want at most 63 of a-z, 0-9, - and ., with a letter or digit at both ends",
+				value)
+		}
+	case key == keyKey:
+		h.Key = value
+	case key == keyJump:
+		h.Jump = value
+	case key == keyAddr:
+		h.Addr = strings.Trim(value, "[]")
+		if _, _, noPort := net.SplitHostPort(value); noPort == nil && !isIP(h.Addr) {
+			err = fmt.Errorf("addr=%s: leave out the port; --port sets the engines' port", value)
+		}
+	case key == keyPublic:
+		if h.Public, err = api.ParsePublicAddress(value); err != nil {
+			err = fmt.Errorf("public=: %w", err)
+		}
+	case key == keyHostKey:
+		h.HostKey = strings.TrimSuffix(value, "=")
+		if !pinned.MatchString(value) {
+			err = fmt.Errorf("hostkey=%s: want SHA256: and 43 characters, "+
+				"as `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host prints them", value)
+		}
+	case strings.HasPrefix(key, keyLabel):
+		name := key[len(keyLabel):]
+		if !labelKey.MatchString(name) {
+			err = fmt.Errorf("%q: a label's name has letters, digits and, between them, _ . / -", key)
+		}
+		if h.Labels == nil {
+			h.Labels = map[string]string{}
+		}
+		h.Labels[name] = value
+	default:
+		err = fmt.Errorf("unknown key %q%s; valid keys are %s",
+			key, suggestion(key, keys), strings.Join(keys, "=, ")+"K=")
+	}
+	return err
 }
 
 // suggestion returns the known word that is nearest to a mistyped one, or "".

@@ -42,10 +42,12 @@ func (s *HostState) setName() {
 	if s.Name != "" {
 		return
 	}
-	if s.Name = s.Facts.Status.GetName(); s.Name != "" {
+	s.Name = s.Facts.Status.GetName()
+	if s.Name != "" {
 		return
 	}
-	if s.Name = shortName(s.Address); s.Name == "" || s.Name == "localhost" {
+	s.Name = shortName(s.Address)
+	if s.Name == "" || s.Name == "localhost" {
 		s.Name = shortName(s.Facts.Hostname)
 	}
 }
@@ -54,21 +56,23 @@ func (s *HostState) setName() {
 func clusterOf(all []*HostState) (id, name string) {
 	votes := map[string]int{}
 	for _, s := range all {
-		if c, _, _ := s.Facts.member(); c != "" {
-			if votes[c]++; votes[c] > votes[id] {
+		if c := s.Facts.clusterID(); c != "" {
+			votes[c]++
+			if votes[c] > votes[id] {
 				id = c
 			}
 		}
 	}
 	for _, s := range all {
-		if c, _, _ := s.Facts.member(); c == id && id != "" {
+		if s.Facts.isMemberOf(id) {
+			// The name that a daemon reports wins over one from a data folder.
 			name = cmp.Or(s.Facts.Status.GetClusterName(), name, s.Facts.ClusterName)
 		}
 	}
 	return id, name
 }
 
-func loopback(address string) bool {
+func isLoopback(address string) bool {
 	ip := net.ParseIP(address)
 	return ip != nil && ip.IsLoopback()
 }

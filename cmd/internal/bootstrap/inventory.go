@@ -92,6 +92,7 @@ func (r *reader) file(path, from string, depth int) []*Host {
 		case err != nil:
 			r.fail(source, "%w", err)
 		case len(words) == 0:
+			continue // a blank line or a comment
 		case strings.HasPrefix(words[0], "@"):
 			if len(words) > 1 {
 				r.fail(source, "%q after an include: give each host its own keys, in %s", words[1], words[0][1:])
@@ -104,8 +105,8 @@ func (r *reader) file(path, from string, depth int) []*Host {
 		default:
 			h, errs := parseHost(words)
 			// A comment, and the name of a file, may have any bytes.
-			var bad *textfile.Error
-			if errors.As(textfile.Check([]byte(strings.Replace(strings.Join(words, " "), h.Key, "", 1))), &bad) {
+			withoutKeyFile := strings.Replace(strings.Join(words, " "), h.Key, "", 1)
+			if bad, ok := errors.AsType[*textfile.Error](textfile.Check([]byte(withoutKeyFile))); ok {
 				errs = []error{errors.New(bad.Text)}
 			}
 			h.Source, h.Line = source, strings.TrimSpace(line[:end])

@@ -25,12 +25,13 @@ type hostRun struct {
 	// elected, if set, waits until the engines that start together have a leader.
 	elected func() error
 
-	identity *identity
-	started  bool // this run has started orch, so its log may explain a failure
-	rolls    bool // it holds run.rolling
-	creates  bool // this run creates the cluster on it
+	identity     *identity
+	started      bool // this run has started orch, so its log may explain a failure
+	holdsRolling bool // it holds run.rolling
+	creates      bool // this run creates the cluster on it
 }
 
+// do executes the host's steps under its lock, until one fails.
 func (h *hostRun) do(ctx context.Context) (err error) {
 	h.current = OpLock
 	if err := h.acquire(ctx); err != nil {
@@ -38,7 +39,7 @@ func (h *hostRun) do(ctx context.Context) (err error) {
 	}
 	defer h.release(ctx)
 	defer func() {
-		if h.rolls {
+		if h.holdsRolling {
 			h.rolling.Unlock()
 		}
 	}()
@@ -56,7 +57,9 @@ func (h *hostRun) do(ctx context.Context) (err error) {
 }
 
 func (h *hostRun) op(ctx context.Context, op Op) error {
-	if !h.rolls && (op.Kind == OpAdmit || op.Kind == OpRole || op.Kind == OpLabels) {
+	// A change to a node needs a leader, so it waits while another host restarts its engine.
+	changesNode := op.Kind == OpAdmit || op.Kind == OpRole || op.Kind == OpLabels
+	if changesNode && !h.holdsRolling {
 		h.rolling.RLock()
 		defer h.rolling.RUnlock()
 	}
@@ -84,9 +87,12 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 	case OpStart:
 		return h.start(ctx)
 	case OpRestart:
-		if h.Role == api.RoleEngine && h.id != "" && h.elected == nil { // one at a time, if there is a quorum
+		// Engines restart one at a time, so that the quorum survives. The lock is held until the end of the host's
+		// plan, which verifies that it is back. Engines that revive a cluster have to start together instead.
+		hasQuorum := h.id != "" && h.elected == nil
+		if h.Role == api.RoleEngine && hasQuorum {
 			h.rolling.Lock()
-			h.rolls = true
+			h.holdsRolling = true
 		}
 		return h.start(ctx)
 	case OpRole:
@@ -99,8 +105,11 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 				return err
 			}
 		}
-		if err := h.verify(ctx); err != nil || !h.creates {
+		if err := h.verify(ctx); err != nil {
 			return err
+		}
+		if !h.creates {
+			return nil
 		}
 		// Other hosts send their host keys when they are admitted.
 		return h.update(ctx, &api.UpdateNodeRequest{HostKey: h.Facts.HostKey})
@@ -231,7 +240,7 @@ func (h *hostRun) create(ctx context.Context) error {
 // admit has the cluster sign the node's certificate request, and installs the certificate.
 func (h *hostRun) admit(ctx context.Context) error {
 	if h.identity.ClusterID != "" && h.identity.ClusterID == h.id {
-		return nil
+		return nil // it has its certificate already
 	}
 	c, err := h.cluster(ctx, h.Patience)
 	if err != nil {

@@ -44,61 +44,62 @@ type Op struct {
 func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
 	var ops []Op
 	do := func(kind, format string, args ...any) { ops = append(ops, Op{kind, fmt.Sprintf(format, args...)}) }
-	f, b := s.Facts, o.Binaries[s.Facts.Arch]
-	switch {
-	case !o.InstallDocker || f.Docker != "":
-	case f.DockerInstalled == dockerEngine:
-		do(OpDocker, "start Docker, which is installed")
-	default:
-		do(OpDocker, "install Docker with %s", f.Packages)
+	f := s.Facts
+	b := o.Binaries[f.Arch]
+
+	if o.InstallDocker && f.Docker == "" {
+		if f.DockerInstalled == dockerEngine {
+			do(OpDocker, "start Docker, which is installed")
+		} else {
+			do(OpDocker, "install Docker with %s", f.Packages)
+		}
 	}
 	if o.installsRestic(f) {
 		do(OpRestic, "install %s with %s", strings.Join(f.lacks(backupPrograms...), " and "), f.Packages)
 	}
-	changed := false
+	needsRestart := false
 	switch {
 	case f.Binary == "":
 		do(OpUpload, "upload orch for %s (%d MiB) to %s", f.Arch, (b.Size+1<<20-1)>>20, o.binary())
 	case f.Binary != b.Sum:
 		do(OpUpload, "replace %s (%s)", o.binary(), f.Version)
-		changed = true
+		needsRestart = true
 	}
 	restores := first && o.Restore != nil
 	if restores { // before the service, so that a wrong key leaves nothing that starts at boot
 		do(OpIdentity, "create the node's id and key in %s", o.DataDir)
 		do(OpRestore, "restore the cluster from %s with it as the first engine, at %s",
 			o.Restore.From, s.engineAddress(o.Port))
-		changed = true
+		needsRestart = true
 	}
 	if f.Init == initSystemd && (f.Unit != sum(o.unit()) || !f.Enabled) {
 		do(OpService, "write and enable %s", unitPath)
-		changed = true
+		needsRestart = true
 	} else if f.Init != initSystemd && f.Supervisor != sum(o.supervise()) {
 		do(OpService, "write %s, started at boot by %s", o.supervisor(), f.Init)
-		changed = true
+		needsRestart = true
 	}
-	cluster, _, _ := f.member()
+
 	if s.removed {
 		do(OpLeave, "have orch end the tasks of its removed node")
-		cluster = ""
 	}
-	switch {
-	case cluster != "", restores:
-	case first:
+	isMember := f.clusterID() != "" && !s.removed
+	if !isMember && !restores {
 		do(OpIdentity, "create the node's id and key in %s", o.DataDir)
-		do(OpCreate, "create cluster %q with it as the first engine, at %s", o.Cluster, s.engineAddress(o.Port))
-		changed = true
-	default:
-		do(OpIdentity, "create the node's id and key in %s", o.DataDir)
-		do(OpAdmit, "admit it as %s %q and install its certificate", api.RoleName(s.Role), s.Name)
-		changed = true
+		if first {
+			do(OpCreate, "create cluster %q with it as the first engine, at %s", o.Cluster, s.engineAddress(o.Port))
+		} else {
+			do(OpAdmit, "admit it as %s %q and install its certificate", api.RoleName(s.Role), s.Name)
+		}
+		needsRestart = true
 	}
+
 	problem := f.Process.problem(f, b)
 	switch {
 	case f.Status == nil:
 		do(OpStart, "start orch")
 		do(OpVerify, "verify that it is up")
-	case changed:
+	case needsRestart:
 		do(OpRestart, "restart orch; tasks keep running")
 		do(OpVerify, "verify that it is up")
 	case problem != "":
@@ -108,7 +109,8 @@ func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
 	if node != nil && node.Role != s.Role {
 		do(OpRole, "change its role from %s to %s", api.RoleName(node.Role), api.RoleName(s.Role))
 	}
-	if missing := labels(s, node); len(missing) > 0 && (node != nil || first) {
+	// A host that joins gets its labels with OpAdmit.
+	if missing := missingLabels(s, node); len(missing) > 0 && (node != nil || first) {
 		do(OpLabels, "set %s", strings.Join(missing, ", "))
 	}
 	if a := publicAddress(s, node); a != nil {
@@ -117,8 +119,8 @@ func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
 	return ops
 }
 
-// labels returns those of the line that the node lacks, as "key=value".
-func labels(s *HostState, node *api.Node) []string {
+// missingLabels returns the labels of the line that the node lacks, as "key=value".
+func missingLabels(s *HostState, node *api.Node) []string {
 	var missing []string
 	for _, k := range slices.Sorted(maps.Keys(s.Labels)) {
 		if v := s.Labels[k]; node == nil || node.Labels[k] != v {

@@ -84,7 +84,7 @@ const usersPath = "/etc/passwd"
 // probe returns the facts about a host.
 func probe(ctx context.Context, s *sshexec.Shell, o *Options) (*Facts, error) {
 	unprivileged := sshexec.Shell{Transport: s.Transport} // sudo drops the variable
-	came, err := unprivileged.Output(ctx, `echo "$SSH_CONNECTION"`, nil)
+	connection, err := unprivileged.Output(ctx, `echo "$SSH_CONNECTION"`, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,8 @@ func probe(ctx context.Context, s *sshexec.Shell, o *Options) (*Facts, error) {
 	if err != nil {
 		return nil, err
 	}
-	if words := strings.Fields(came); len(words) == 4 {
+	// The variable holds the client's address and port, and then the server's.
+	if words := strings.Fields(connection); len(words) == 4 {
 		f.Address = words[2]
 	}
 	if f.OtherDir != "" { // every command would overwrite or remove that node's unit
@@ -156,34 +157,42 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 	if at := number("time"); at != 0 {
 		f.Skew = time.Unix(at, 0).Sub(started.Truncate(time.Second))
 	}
+	if err := f.parseOrchOutput(v); err != nil {
+		return nil, err
+	}
+	if v["rehearsal"] != "" {
+		var rehearsed identity
+		_ = json.Unmarshal([]byte(v["rehearsal"]), &rehearsed) // a damaged file counts, too
+		f.Rehearsed = cmp.Or(rehearsed.ClusterID, "unknown")
+	}
+	return f, f.parseFolder(v["membership"], v["restored"])
+}
+
+// parseOrchOutput adds what the installed orch has printed for the probe. v has the probe's values by their keys.
+func (f *Facts) parseOrchOutput(v map[string]string) error {
 	if v["version_json"] != "" {
 		var installed struct {
 			CommandSet uint32 `json:"command_set"`
 		}
 		if err := json.Unmarshal([]byte(v["version_json"]), &installed); err != nil {
-			return nil, fmt.Errorf("cannot parse orch's version on the host: %w", err)
+			return fmt.Errorf("cannot parse orch's version on the host: %w", err)
 		}
 		f.CommandSet = installed.CommandSet
 	}
 	if v["status"] != "" {
 		s := &api.HostStatus{}
 		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(v["status"]), s); err != nil {
-			return nil, fmt.Errorf("cannot parse orch's status on the host: %w", err)
+			return fmt.Errorf("cannot parse orch's status on the host: %w", err)
 		}
 		f.Status = s
-	}
-	if v["rehearsal"] != "" {
-		var was identity
-		_ = json.Unmarshal([]byte(v["rehearsal"]), &was) // a damaged file counts, too
-		f.Rehearsed = cmp.Or(was.ClusterID, "unknown")
 	}
 	if v["prepared"] != "" {
 		f.Identity = &identity{}
 		if err := json.Unmarshal([]byte(v["prepared"]), f.Identity); err != nil {
-			return nil, fmt.Errorf("cannot parse the identity in the host's data folder: %w", err)
+			return fmt.Errorf("cannot parse the identity in the host's data folder: %w", err)
 		}
 	}
-	return f, f.parseFolder(v["membership"], v["restored"])
+	return nil
 }
 
 // parseFolder adds what the files of the data folder say. They name the host's cluster even if no orch on it can: it
@@ -191,7 +200,8 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 func (f *Facts) parseFolder(membership, restored string) error {
 	m := &api.Membership{}
 	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(membership), m) == nil {
-		if f.ClusterName = m.ClusterName; f.Identity == nil {
+		f.ClusterName = m.ClusterName
+		if f.Identity == nil {
 			f.Identity = &identity{NodeID: m.NodeId, ClusterID: m.ClusterId, Role: m.Role}
 		}
 	}
@@ -216,7 +226,8 @@ type identity struct {
 // member returns the cluster that the host is in, and its node there, or "".
 func (f *Facts) member() (cluster, node, role string) {
 	switch {
-	case f == nil:
+	case f == nil: // the host could not be probed
+		return "", "", ""
 	case f.Status.GetClusterId() != "":
 		return f.Status.ClusterId, f.Status.NodeId, f.Status.Role
 	case f.Identity != nil && f.Identity.ClusterID != "":
@@ -224,3 +235,27 @@ func (f *Facts) member() (cluster, node, role string) {
 	}
 	return "", "", ""
 }
+
+// clusterID returns the id of the cluster that the host is in, or "".
+func (f *Facts) clusterID() string {
+	cluster, _, _ := f.member()
+	return cluster
+}
+
+// nodeID returns the id of the host's node, or "" if it is in no cluster.
+func (f *Facts) nodeID() string {
+	_, node, _ := f.member()
+	return node
+}
+
+// role returns the role that the host has in its cluster, or "". Its line in the inventory may want another one.
+func (f *Facts) role() string {
+	_, _, role := f.member()
+	return role
+}
+
+// isMemberOf reports whether the host is a node of a cluster. No host is in the cluster "".
+func (f *Facts) isMemberOf(cluster string) bool { return cluster != "" && f.clusterID() == cluster }
+
+// isDaemonUp reports whether the host was probed, and its daemon has responded.
+func (f *Facts) isDaemonUp() bool { return f != nil && f.Status != nil }

@@ -40,7 +40,8 @@ func publicAddress(s *HostState, node *api.Node) *api.PublicAddress {
 	if s.Public != nil && !proto.Equal(s.Public, stored) {
 		return s.Public
 	}
-	if s.Public != nil || stored != nil && !stored.Guessed {
+	isStoredByOperator := stored != nil && !stored.Guessed
+	if s.Public != nil || isStoredByOperator {
 		return nil
 	}
 	own, _, _ := net.SplitHostPort(node.GetEngineAddress())
@@ -48,11 +49,15 @@ func publicAddress(s *HostState, node *api.Node) *api.PublicAddress {
 	current, _ := netip.ParseAddr(cmp.Or(stored.GetHost(), own))
 	var guess netip.Addr
 	for _, ip := range s.dialed {
-		switch {
-		case ip == current || ip.String() == own || s.Address == own:
-			return nil
-		case !ip.IsGlobalUnicast() || isOnInternet(current) && !isOnInternet(ip):
-		case !guess.IsValid() || ip.Is4() && !guess.Is4():
+		if ip == current || ip.String() == own || s.Address == own {
+			return nil // this machine reaches the host at an address that the cluster knows
+		}
+		wouldHideHost := isOnInternet(current) && !isOnInternet(ip)
+		if !ip.IsGlobalUnicast() || wouldHideHost {
+			continue
+		}
+		isFirstIPv4 := ip.Is4() && !guess.Is4()
+		if !guess.IsValid() || isFirstIPv4 {
 			guess = ip
 		}
 	}
@@ -86,14 +91,16 @@ func (r *run) setPublicAddresses(ctx context.Context, good []*HostState, plans m
 	nodes, unready := r.nodesOnceUpgraded(ctx)
 	var done []string
 	for _, s := range due {
-		h, err := &hostRun{run: r, HostState: s}, unready
-		_, id, _ := s.Facts.member()
-		address := publicAddress(s, nodes[id]) // the plan may have been made without a leader
-		if err == nil && address != nil {
+		address := publicAddress(s, nodes[s.Facts.nodeID()]) // the plan may have been made without a leader
+		if address == nil {
+			continue
+		}
+		h := &hostRun{run: r, HostState: s}
+		err := unready
+		if err == nil {
 			err = h.update(ctx, &api.UpdateNodeRequest{PublicAddress: address})
 		}
 		switch {
-		case address == nil:
 		case err == nil:
 			done = append(done, s.Name+" "+address.Text())
 		case address.Guessed:
@@ -119,14 +126,19 @@ func (r *run) nodesOnceUpgraded(ctx context.Context) (map[string]*api.Node, erro
 	}
 	wait, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	if poll(wait, func() (bool, error) {
-		info, failed := c.Info(wait)
-		if wait.Err() == nil {
-			err = failed
+	var lastErr error
+	err = poll(wait, func() (bool, error) {
+		info, err := c.Info(wait)
+		if wait.Err() == nil { // a request that the timeout has cut off says nothing about the cluster
+			lastErr = err
 		}
 		return info.GetCluster().GetVersion() >= publicAddressSet, nil
-	}) != nil {
-		return nil, cmp.Or(err, errors.New("an engine has an older orch; run `orch upgrade`, and then this again"))
+	})
+	if err != nil {
+		if lastErr != nil {
+			return nil, lastErr
+		}
+		return nil, errors.New("an engine has an older orch; run `orch upgrade`, and then this again")
 	}
 	return nodesByID(ctx, c)
 }

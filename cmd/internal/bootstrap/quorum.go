@@ -21,17 +21,7 @@ const (
 
 // isEngine reports whether a host has an engine of a cluster, running or not.
 func (s *HostState) isEngine(cluster string) bool {
-	id, _, role := s.Facts.member()
-	return id != "" && id == cluster && role == api.RoleEngine
-}
-
-// acceptsExpired is the command set of the first engines that elect a leader although their certificates have expired.
-const acceptsExpired = 12
-
-// isLockedOut reports whether a host runs an earlier engine with an expired certificate, which is as good as stopped.
-func (s *HostState) isLockedOut() bool {
-	until := s.Facts.Status.GetCertificateUntil()
-	return until != nil && until.AsTime().Before(time.Now().Add(s.Facts.Skew)) && s.Facts.CommandSet < acceptsExpired
+	return s.Facts.isMemberOf(cluster) && s.Facts.role() == api.RoleEngine
 }
 
 // whyNoLeader returns an error if the cluster exists but has no leader.
@@ -70,9 +60,10 @@ func isMajorityLost(all []*HostState, cluster string) bool {
 	if i < 0 {
 		return false
 	}
-	engines, lost := all[i].Facts.Status.Engines, 0
+	engines := all[i].Facts.Status.Engines
+	lost := 0
 	for _, e := range engines {
-		hasData := func(s *HostState) bool { _, id, _ := s.Facts.member(); return id == e.NodeId }
+		hasData := func(s *HostState) bool { return s.Facts.nodeID() == e.NodeId }
 		wasThere := func(s *HostState) bool { return s.Name == e.Name || isHostOf(e.Address, s.address(), s.Address) }
 		if !slices.ContainsFunc(all, hasData) && slices.ContainsFunc(all, wasThere) {
 			lost++
@@ -121,14 +112,14 @@ func (r *run) noQuorum(why error) error {
 		"if they are lost for good, run `orch cluster recover` on "
 	advice := majority + "one that is left, or `orch cluster restore` if none is\n" +
 		"  if the engines aren't in the inventory, use --join CONTEXT"
-	for _, s := range slices.Backward(r.all) {
-		switch {
-		case !s.isEngine(r.id):
-		case s.Facts.Status.GetState() == api.HostLocked:
-			return fmt.Errorf("%w\n  the keys of engine %s are locked: run `orch cluster unlock` there", why, s)
-		default:
-			advice = majority + s.String()
+	for _, s := range slices.Backward(r.all) { // backward, so that the advice ends up naming the first engine
+		if !s.isEngine(r.id) {
+			continue
 		}
+		if s.Facts.Status.GetState() == api.HostLocked {
+			return fmt.Errorf("%w\n  the keys of engine %s are locked: run `orch cluster unlock` there", why, s)
+		}
+		advice = majority + s.String()
 	}
 	return fmt.Errorf("%w\n  %s", why, advice)
 }
@@ -136,6 +127,8 @@ func (r *run) noQuorum(why error) error {
 // revive executes the plans of stopped engines, and returns an error unless the cluster has a leader afterwards.
 func (r *run) revive(ctx context.Context, engines []*HostState, plans map[*HostState][]Op) error {
 	r.say(Event{State: EventNote, Text: "The cluster has no leader, so its stopped engines are started first."})
+	// No engine can be verified without a leader, and an election may need all of them. So they run at once, whatever
+	// Options.Parallel says, and each waits before OpVerify until the others have started or failed.
 	var starting, work sync.WaitGroup
 	starting.Add(len(engines))
 	elected := sync.OnceValue(func() error {
@@ -145,7 +138,11 @@ func (r *run) revive(ctx context.Context, engines []*HostState, plans map[*HostS
 	var runs []*hostRun
 	for _, s := range engines {
 		started := sync.OnceFunc(starting.Done)
-		h := &hostRun{run: r, HostState: s, ops: plans[s], elected: func() error { started(); return elected() }}
+		h := &hostRun{run: r, HostState: s, ops: plans[s]}
+		h.elected = func() error {
+			started()
+			return elected()
+		}
 		runs = append(runs, h)
 		work.Go(func() {
 			defer started() // also after a failure

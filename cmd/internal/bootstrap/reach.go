@@ -20,6 +20,12 @@ const (
 	pathUnknown = "unknown" // it could not be tried
 )
 
+// isBlocked reports whether a result in Facts.Paths shows that something is in the way. pathRefused doesn't, because
+// it is only recorded if nothing was known to listen.
+func isBlocked(result string) bool {
+	return !slices.Contains([]string{"", pathOK, pathUnknown, pathRefused}, result)
+}
+
 // reach tries from each host to reach endpoints of others, and sets Facts.Paths.
 // Where orch isn't installed, something listens on its ports meanwhile. Where it
 // runs, the result for UDP is unknown.
@@ -44,35 +50,43 @@ func reach(ctx context.Context, all []*HostState, o *Options) {
 		}
 	})
 	each(ctx, o.Parallel, all, func(s *HostState) {
-		if s.Facts == nil {
-			return
-		}
-		s.Facts.Paths = map[string]string{}
-		var args []string
-		endpoints := endpointsFrom(s, all, o)
-		for _, e := range endpoints {
-			args = append(args, e.protocol, e.host.address(), strconv.Itoa(e.port))
-		}
-		out, err := s.shell.Output(ctx, connectScript, nil, args...)
-		if err != nil {
-			return
-		}
-		for i, e := range endpoints {
-			line := strings.Join(args[3*i:3*i+3], " ") + " "
-			_, result, _ := strings.Cut("\n"+out, "\n"+line)
-			result, _, _ = strings.Cut(result, "\n")
-			switch {
-			case e.protocol == udp && !listening[e.String()]:
-				result = pathUnknown
-			case result == pathRefused && listening[e.String()]:
-				result = "refused, though something listened" // a firewall
-			}
-			s.Facts.Paths[e.String()] = result
+		if s.Facts != nil {
+			s.Facts.Paths = s.tryEndpoints(ctx, endpointsFrom(s, all, o), listening)
 		}
 	})
 	for _, end := range ends {
 		end()
 	}
+}
+
+// tryEndpoints connects from a host to endpoints, and returns its Facts.Paths. listening says at which of them reach
+// has started a listener.
+func (s *HostState) tryEndpoints(
+	ctx context.Context, endpoints []endpoint, listening map[string]bool,
+) map[string]string {
+	paths := map[string]string{}
+	argsOf := func(e endpoint) []string { return []string{e.protocol, e.host.address(), strconv.Itoa(e.port)} }
+	var args []string
+	for _, e := range endpoints {
+		args = append(args, argsOf(e)...)
+	}
+	out, err := s.shell.Output(ctx, connectScript, nil, args...)
+	if err != nil {
+		return paths
+	}
+	for _, e := range endpoints {
+		// The script prints a line for each endpoint, with its arguments and then the result.
+		_, rest, _ := strings.Cut("\n"+out, "\n"+strings.Join(argsOf(e), " ")+" ")
+		result, _, _ := strings.Cut(rest, "\n")
+		switch {
+		case e.protocol == udp && !listening[e.String()]: // only our listener replies to the test packet
+			result = pathUnknown
+		case result == pathRefused && listening[e.String()]: // a firewall has rejected it
+			result = "refused, though something listened"
+		}
+		paths[e.String()] = result
+	}
+	return paths
 }
 
 // listenTimeout bounds how long listeners stay: of many hosts, only some are

@@ -8,8 +8,7 @@ import (
 
 // markRehearsal writes the datadir.RehearsalFile of a rehearsal's node, which must not have started yet.
 func (h *hostRun) markRehearsal(ctx context.Context) error {
-	_, node, _ := h.Facts.member()
-	if !h.joinsRehearsal && (h.restored == nil || !h.restored.Rehearsal || h.restored.Node(node) != nil) {
+	if !h.isRehearsalNode() {
 		return nil
 	}
 	_, err := h.shell.Output(ctx, `cp "$1/membership.json" "$2.new" && mv "$2.new" "$2"`, nil,
@@ -17,10 +16,24 @@ func (h *hostRun) markRehearsal(ctx context.Context) error {
 	return err
 }
 
+// isRehearsalNode reports whether the host is, or is becoming, a node of a rehearsal.
+func (h *hostRun) isRehearsalNode() bool {
+	if h.joinsRehearsal {
+		return true
+	}
+	return isInRehearsal(h.restored, h.Facts.nodeID())
+}
+
+// isInRehearsal reports whether a record, which may be nil, is of a rehearsal that a node belongs to. The cluster's id
+// can't tell, since the real cluster has the same. But a node that the backup lists is one of the real cluster.
+func isInRehearsal(record *datadir.Restored, node string) bool {
+	return record != nil && record.Rehearsal && record.Node(node) == nil
+}
+
 // checkRehearsed returns an error if a host would bring the volumes of an earlier rehearsal into the cluster.
 func (r *run) checkRehearsed() error {
 	for _, s := range r.all {
-		if cluster, _, _ := s.Facts.member(); s.Err != nil || cluster != "" || s.Facts.Rehearsed == "" {
+		if s.Err != nil || s.Facts.clusterID() != "" || s.Facts.Rehearsed == "" {
 			continue
 		}
 		if r.Restore != nil || r.id == s.Facts.Rehearsed {

@@ -56,12 +56,14 @@ func (o ownership) parse(listing string) (all []remnant) {
 		if len(words) < 3 {
 			continue
 		}
-		isIt := func(i fetchedImage) bool {
-			return slices.Contains(i.Names, words[1]) && (i.ID == "" || i.ID == words[2])
+		name := words[1]
+		id := words[2] // of the image, or of the cluster that owns anything else
+		isFetched := func(i fetchedImage) bool {
+			return slices.Contains(i.Names, name) && (i.ID == "" || i.ID == id)
 		}
-		r := remnant{words[0], words[1], slices.Contains(o.Clusters, words[2])}
+		r := remnant{kind: words[0], name: name, isOwn: slices.Contains(o.Clusters, id)}
 		if r.kind == "image" {
-			r.isOwn = slices.ContainsFunc(o.Images, isIt)
+			r.isOwn = slices.ContainsFunc(o.Images, isFetched)
 		}
 		if r.kind == "volume" && words[len(words)-1] != "local" {
 			r.kind, r.isOwn = pluginVolume, false
@@ -73,7 +75,7 @@ func (o ownership) parse(listing string) (all []remnant) {
 	return all
 }
 
-// readOwnership returns that of the host's node, and of the nodes of earlier resets.
+// readOwnership returns what belongs to the host's node, and to the nodes of earlier resets.
 func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
 	var ledger []fetchedImage
 	for path, to := range map[string]any{h.ownershipFile(): &o, h.DataDir + "/images.json": &ledger} {
@@ -85,7 +87,7 @@ func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
 			h.warn(OpRemove, "%s is damaged, so what it lists is not deleted: %v", path, err)
 		}
 	}
-	current, _, _ := h.Facts.member()
+	current := h.Facts.clusterID()
 	for _, id := range []string{current, h.Facts.Rehearsed} {
 		if id != "" {
 			o.Clusters = append(o.Clusters, id)
@@ -155,26 +157,36 @@ func (h *hostRun) reportRemains(all []remnant) {
 		}
 	}
 	for _, kind := range []string{"container", "network", "volume", "image"} {
-		names := map[bool][]string{}
+		var own, others []string
 		for _, r := range all {
-			if r.kind == kind {
-				names[r.isOwn] = append(names[r.isOwn], r.name)
+			if r.kind != kind {
+				continue
+			}
+			if r.isOwn {
+				own = append(own, r.name)
+			} else {
+				others = append(others, r.name)
 			}
 		}
-		own := strings.Join(names[true], ", ")
-		switch {
-		case own == "":
-		case h.DryRun && h.DeleteData:
-			h.warn(OpDelete, "these %ss would be deleted: %s", kind, own)
-		case h.DryRun && (kind == "container" || kind == "network"): // they go when the node leaves
-		case h.DeleteData:
-			h.warn(OpRemove, "these %ss stay in Docker: %s", kind, own)
-		default:
-			h.warn(OpRemove, "these %ss stay in Docker: %s; `--reset --delete-data` deletes them", kind, own)
+		if len(own) > 0 {
+			h.reportOwnRemains(kind, strings.Join(own, ", "))
 		}
-		if others := names[false]; len(others) > 0 {
+		if len(others) > 0 {
 			h.warn(OpRemove, "%ss of another or an earlier cluster stay in Docker; to delete them, run there: %s",
 				kind, removal(kind, others...))
 		}
+	}
+}
+
+func (h *hostRun) reportOwnRemains(kind, names string) {
+	switch {
+	case h.DryRun && h.DeleteData:
+		h.warn(OpDelete, "these %ss would be deleted: %s", kind, names)
+	case h.DryRun && (kind == "container" || kind == "network"):
+		return // a real run removes them when the node leaves
+	case h.DeleteData:
+		h.warn(OpRemove, "these %ss stay in Docker: %s", kind, names)
+	default:
+		h.warn(OpRemove, "these %ss stay in Docker: %s; `--reset --delete-data` deletes them", kind, names)
 	}
 }

@@ -29,7 +29,7 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 		}
 		ops := resetPlan(s, &o)
 		result.Plans = append(result.Plans, HostPlan{s.Name, s.Role, ops})
-		if _, _, role := s.Facts.member(); role == api.RoleEngine {
+		if s.Facts.role() == api.RoleEngine {
 			engines = append(engines, s)
 		} else {
 			workers = append(workers, s)
@@ -38,47 +38,53 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 	if o.Findings != nil {
 		o.Findings(result.Findings)
 	}
-	one := func(s *HostState) {
-		h := &hostRun{run: r, HostState: s}
-		changed, err := h.reset(ctx, resetPlan(s, &o))
-		switch {
-		case err != nil:
-			r.fail(s.Host, err)
-			r.say(Event{Host: s.Name, Op: h.current, State: EventFailed, Text: err.Error()})
-			return
-		case o.DryRun:
-			return
-		case !changed:
-			r.say(Event{Host: s.Name, State: EventDone, Text: "nothing to do"})
-			return
-		}
-		id, _, role := s.Facts.member()
-		r.mu.Lock()
-		if role == api.RoleEngine && !slices.Contains(result.Left, id) {
-			result.Left = append(result.Left, id)
-		}
-		result.Rehearsal = result.Rehearsal || s.Facts.Restored != nil && s.Facts.Restored.Rehearsal
-		result.Changed++
-		r.mu.Unlock()
-		r.say(Event{Host: s.Name, State: EventDone, Text: "removed"})
-	}
-	each(ctx, o.Parallel, workers, one)
+	resetHost := func(s *HostState) { r.resetHost(ctx, s, result) }
+	each(ctx, o.Parallel, workers, resetHost)
 	slices.Reverse(engines) // so that the cluster's first engine, mostly the first line, goes last
-	each(ctx, 1, engines, one)
+	each(ctx, 1, engines, resetHost)
 	if !o.DryRun {
 		result.Failed = r.failures()
 	}
 	return result, ctx.Err()
 }
 
+// resetHost resets one host, and adds the outcome to the result, which r.mu guards meanwhile.
+func (r *run) resetHost(ctx context.Context, s *HostState, result *Result) {
+	h := &hostRun{run: r, HostState: s}
+	changed, err := h.reset(ctx, resetPlan(s, r.Options))
+	switch {
+	case err != nil:
+		r.fail(s.Host, err)
+		r.say(Event{Host: s.Name, Op: h.current, State: EventFailed, Text: err.Error()})
+		return
+	case r.DryRun:
+		return
+	case !changed:
+		r.say(Event{Host: s.Name, State: EventDone, Text: "nothing to do"})
+		return
+	}
+	cluster := s.Facts.clusterID()
+	r.mu.Lock()
+	if s.isEngine(cluster) && !slices.Contains(result.Left, cluster) {
+		result.Left = append(result.Left, cluster)
+	}
+	if s.Facts.Restored != nil && s.Facts.Restored.Rehearsal {
+		result.Rehearsal = true
+	}
+	result.Changed++
+	r.mu.Unlock()
+	r.say(Event{Host: s.Name, State: EventDone, Text: "removed"})
+}
+
 // resetPlan returns the steps that remove what is on a host.
 func resetPlan(s *HostState, o *Options) []Op {
 	f := s.Facts
 	var ops []Op
-	if id, _, _ := f.member(); id != "" {
+	if f.clusterID() != "" {
 		ops = append(ops, Op{OpLeave, "stop its tasks and remove it from its cluster"})
 	}
-	if f.Binary != "" || f.Unit != "" || f.Supervisor != "" || f.Data || f.Lock != "" {
+	isInstalled := f.Binary != "" || f.Unit != "" || f.Supervisor != ""
+	if isInstalled || f.Data || f.Lock != "" {
 		ops = append(ops, Op{OpRemove, fmt.Sprintf("remove the service, %s and %s", o.binary(), o.DataDir)})
 	}
 	if o.DeleteData {
@@ -95,32 +101,45 @@ func (h *hostRun) reset(ctx context.Context, ops []Op) (changed bool, err error)
 		return false, err
 	}
 	isOwn := func(r remnant) bool { return r.isOwn }
-	remains, unlisted := h.listRemains(ctx, owned)
-	if unlisted != nil && h.DeleteData {
-		return false, fmt.Errorf("%w; --delete-data needs a running Docker, and its command line client", unlisted)
+	remains, listErr := h.listRemains(ctx, owned)
+	if listErr != nil && h.DeleteData {
+		return false, fmt.Errorf("%w; --delete-data needs a running Docker, and its command line client", listErr)
 	}
-	changed = len(ops) > 0 && (ops[0].Kind != OpDelete || slices.ContainsFunc(remains, isOwn)) && !h.DryRun
+	hasDataToDelete := h.DeleteData && slices.ContainsFunc(remains, isOwn)
+	changed = !h.DryRun && (removesOrch(ops) || hasDataToDelete)
 	if changed {
+		// This comes first, because the data folder, which says what the node owns, is about to be removed.
 		if err := h.saveOwnership(ctx, owned); err != nil { // a full disk must not prevent the reset
 			h.warn(OpRemove, "a later --delete-data won't find what stays in Docker: %v", err)
 		}
 		if err := h.dismantle(ctx, ops, owned); err != nil {
 			return false, err
 		}
-		remains, unlisted = h.listRemains(ctx, owned)
+		remains, listErr = h.listRemains(ctx, owned)
 	}
 	h.reportRemains(remains)
-	if unlisted != nil {
-		h.warn(OpRemove, "some data may stay: %v", unlisted)
-	} else if err = h.unmarkRehearsal(ctx, remains); err == nil && !h.DryRun && !slices.ContainsFunc(remains, isOwn) {
-		err = h.saveOwnership(ctx, ownership{})
+	if listErr != nil {
+		h.warn(OpRemove, "some data may stay: %v", listErr)
+		return changed, nil
 	}
-	return changed, err
+	if err := h.unmarkRehearsal(ctx, remains); err != nil {
+		return changed, err
+	}
+	if h.DryRun || slices.ContainsFunc(remains, isOwn) {
+		return changed, nil
+	}
+	return changed, h.saveOwnership(ctx, ownership{}) // nothing is left for a later reset to delete
 }
 
+// removesOrch reports whether a plan does more than delete what an earlier reset has left in Docker.
+func removesOrch(ops []Op) bool {
+	return slices.ContainsFunc(ops, func(op Op) bool { return op.Kind != OpDelete })
+}
+
+// dismantle executes the steps of a reset. A lock that another run has left doesn't stop it.
 func (h *hostRun) dismantle(ctx context.Context, ops []Op, owned ownership) error {
 	h.current = OpLock
-	if h.Facts.Lock == "" && ops[0].Kind != OpDelete { // OpRemove releases the lock
+	if h.Facts.Lock == "" && removesOrch(ops) { // OpRemove releases the lock
 		if err := h.acquire(ctx); err != nil {
 			return err
 		}

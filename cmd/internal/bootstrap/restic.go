@@ -29,12 +29,14 @@ func (o *Options) installsRestic(f *Facts) bool {
 
 // restic checks that a host has restic, or that --install-restic can install it.
 func (c *checks) restic(f *Facts) {
+	if c.o.installsRestic(f) {
+		return
+	}
 	fix := "--install-restic installs it"
 	if f.Packages == "" {
 		fix = "install it by hand: the host has no known package manager"
 	}
 	switch missing := f.lacks(c.o.needed()...); {
-	case c.o.installsRestic(f):
 	case len(missing) > 0:
 		c.fail("it has no "+strings.Join(missing, " and no ")+", which the restore needs", fix)
 	case len(f.lacks("restic")) > 0:

@@ -43,7 +43,7 @@ const inheritFor = 7 * 24 * time.Hour
 // restoredOf returns the record of the restore that a cluster came from, or nil.
 func restoredOf(all []*HostState, cluster string) *datadir.Restored {
 	for _, s := range all {
-		if id, _, _ := s.Facts.member(); id != "" && id == cluster && s.Facts.Restored != nil {
+		if s.Facts.isMemberOf(cluster) && s.Facts.Restored != nil {
 			return s.Facts.Restored
 		}
 	}
@@ -52,31 +52,38 @@ func restoredOf(all []*HostState, cluster string) *datadir.Restored {
 
 // checkRestored returns an error if a host is in a cluster that stands in the way of a restore: one that is asked for,
 // or the one of the record, which may be nil.
-func checkRestored(all []*HostState, asked *Restore, record *datadir.Restored) error {
+func checkRestored(all []*HostState, requested *Restore, record *datadir.Restored) error {
 	const giveUp = "remove it from the inventory, or run `orch cluster leave --force` on it, which keeps its volumes"
 	for _, s := range all {
 		cluster, node, role := s.Facts.member()
+		if cluster == "" {
+			continue
+		}
 		switch {
-		case cluster == "":
-		case asked != nil && asked.Rehearsal && (record == nil || !record.Rehearsal || record.Node(node) != nil):
+		case requested != nil && requested.Rehearsal && !isInRehearsal(record, node):
 			return fmt.Errorf("a rehearsal needs spare hosts, but %s is a node of cluster %q", s, s.Facts.clusterName())
 		case record.Node(node) != nil && record.Node(node).Removed:
 			return fmt.Errorf("%s is still a node of the cluster from before the restore: %s", s, giveUp)
-		case asked == nil:
+		case requested == nil:
+			continue // the remaining cases only stand in the way of a requested restore
 		case record == nil && role == api.RoleEngine:
 			return fmt.Errorf("a restore needs empty hosts, but %s is an engine of cluster %q, whose state may be "+
 				"newer than the backup\n  to keep that cluster, omit --restore; if it has lost its quorum, run "+
 				"`orch cluster recover` on %[1]s\n  to give it up, %[3]s", s, s.Facts.clusterName(), giveUp)
-		case record != nil && record.Rehearsal && !asked.Rehearsal:
+		case record != nil && record.Rehearsal && !requested.Rehearsal:
 			return errors.New("these hosts run a rehearsal, which never becomes the real cluster: " +
 				"`orch bootstrap --reset` removes it, with --delete-data if they have Docker; --rehearse continues it")
-		case record != nil && record.Source != asked.Source:
+		case record != nil && record.Source != requested.Source:
 			return fmt.Errorf("a restore needs empty hosts, but these have a cluster that was restored from another "+
 				"backup, of %s: `orch bootstrap --reset` removes it", record.TakenAt.Format(time.RFC3339))
 		}
 	}
+	if requested == nil || record != nil {
+		return nil
+	}
+	// Workers are reported last, because an engine's error also says how to keep the cluster.
 	for _, s := range all {
-		if cluster, _, _ := s.Facts.member(); cluster != "" && asked != nil && record == nil {
+		if s.Facts.clusterID() != "" {
 			return fmt.Errorf("a restore needs empty hosts, but %s is a worker of cluster %q: %s",
 				s, s.Facts.clusterName(), giveUp)
 		}
@@ -101,7 +108,9 @@ func (h *hostRun) restore(ctx context.Context, chosen ...string) error {
 		"--name", h.Name, "--advertise", h.engineAddress(h.run.Port), "--hosts", strings.Join(names, ","),
 	})...)
 	var result HostRestored
-	if err = cmp.Or(err, json.Unmarshal([]byte(out), &result)); result.Choice != "" {
+	parseErr := json.Unmarshal([]byte(out), &result)
+	// If several backups fit, the command fails and prints them. So its output counts before its error.
+	if result.Choice != "" {
 		id, err := h.Restore.Choose(result.Choice)
 		if err != nil {
 			return err
@@ -110,6 +119,9 @@ func (h *hostRun) restore(ctx context.Context, chosen ...string) error {
 	}
 	if err != nil {
 		return err
+	}
+	if parseErr != nil {
+		return parseErr
 	}
 	h.restored, h.Cluster = result.Restored, result.Cluster // no other host is at work yet
 	return nil
@@ -124,7 +136,10 @@ type HostRestored struct {
 
 // predecessor returns the node of the backup whose place the host takes, or nil.
 func (h *hostRun) predecessor() *datadir.FormerNode {
-	if h.restored == nil || h.Restore == nil && time.Since(h.restored.At) > inheritFor {
+	if h.restored == nil {
+		return nil
+	}
+	if h.Restore == nil && time.Since(h.restored.At) > inheritFor {
 		return nil
 	}
 	return h.restored.Named(h.Name)
@@ -142,7 +157,7 @@ func inherited(own map[string]string, former *datadir.FormerNode) map[string]str
 }
 
 // vacate removes a predecessor that is still a node, as workers are after `orch cluster restore`. The restored state
-// calls it up until it has missed its heartbeats.
+// shows it as up until it has missed its heartbeats.
 func (h *hostRun) vacate(ctx context.Context, c Cluster, former *datadir.FormerNode) error {
 	wait, cancel := context.WithTimeout(ctx, h.Patience)
 	defer cancel()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // AssignRoles sets the role of each host whose line has none, and describes its
-// choice in note. is has the roles of the hosts that are in the cluster already,
+// choice in note. current has the roles of the hosts that are in the cluster already,
 // by index in hosts; they stay. others is how many engines the cluster has
 // besides them. An even number of engines is an error.
 //
@@ -20,40 +21,21 @@ import (
 // three. Five survive the loss of two, but each write waits for three of them,
 // so operators have to ask for that. If a line has role=engine, the rest are
 // workers.
-func AssignRoles(hosts []*Host, is map[int]string, others int) (note string, err error) {
-	named, engines := false, others
+func AssignRoles(hosts []*Host, current map[int]string, others int) (note string, err error) {
+	hasExplicitEngine := slices.ContainsFunc(hosts, func(h *Host) bool { return h.Role == api.RoleEngine })
+	engines := others
 	for i, h := range hosts {
-		switch {
-		case h.Role != "":
-			named = named || h.Role == api.RoleEngine
-		case is[i] != "":
-			h.Role = is[i]
-			named = named || others > 0
+		if h.Role == "" {
+			h.Role = current[i]
 		}
 		if h.Role == api.RoleEngine {
 			engines++
 		}
 	}
-	if !named && others == 0 {
-		want := fewEngines
-		if len(hosts) < fewEngines {
-			want = 1
-		}
-		var chosen []string
-		for _, h := range hosts {
-			if h.Role == "" && engines < want {
-				h.Role = api.RoleEngine
-				engines++
-				chosen = append(chosen, h.String())
-			}
-		}
-		if link := ":"; len(chosen) > 0 {
-			if len(chosen) < engines {
-				link = ", including"
-			}
-			note = fmt.Sprintf("the inventory sets no roles, so the cluster gets %s%s %s",
-				count(engines, "engine"), link, strings.Join(chosen, ", "))
-		}
+	if !hasExplicitEngine && others == 0 {
+		chosen := chooseEngines(hosts, engines)
+		engines += len(chosen)
+		note = describeChoice(chosen, engines)
 	}
 	for _, h := range hosts {
 		h.Role = cmp.Or(h.Role, api.RoleAgent)
@@ -61,9 +43,37 @@ func AssignRoles(hosts []*Host, is map[int]string, others int) (note string, err
 	return note, checkEngineCount(engines)
 }
 
+// chooseEngines makes engines of the first hosts without a role, until there are enough. It returns their names.
+func chooseEngines(hosts []*Host, existing int) (chosen []string) {
+	want := defaultEngines
+	if len(hosts) < defaultEngines {
+		want = 1
+	}
+	for _, h := range hosts {
+		if h.Role == "" && existing+len(chosen) < want {
+			h.Role = api.RoleEngine
+			chosen = append(chosen, h.String())
+		}
+	}
+	return chosen
+}
+
+// describeChoice returns the note of AssignRoles. engines counts the chosen ones, too.
+func describeChoice(chosen []string, engines int) string {
+	if len(chosen) == 0 {
+		return ""
+	}
+	link := ":"
+	if len(chosen) < engines {
+		link = ", including"
+	}
+	return fmt.Sprintf("the inventory sets no roles, so the cluster gets %s%s %s",
+		count(engines, "engine"), link, strings.Join(chosen, ", "))
+}
+
 const (
-	fewEngines  = 3 // they survive the loss of one
-	mostEngines = 5 // they survive the loss of two
+	defaultEngines = 3 // they survive the loss of one
+	maxEngines     = 5 // they survive the loss of two
 )
 
 // checkEngineCount returns why a cluster should not have n engines, or nil.
@@ -76,7 +86,7 @@ func checkEngineCount(n int) error {
 			"loss of %s, and one more can fail; make it %d or %d (role=engine, role=worker), "+
 			"and list all of a cluster's engines unless you pass --join",
 			n, n-1, count((n-1)/2, "engine"), n-1, n+1)
-	case n > mostEngines:
+	case n > maxEngines:
 		return fmt.Errorf("%d engines: every write waits for more than half of them; 1, 3 or 5 are enough, "+
 			"the rest are workers (role=worker)", n)
 	}

@@ -1,16 +1,11 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"orch/cmd/internal/sshexec"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -36,14 +31,14 @@ type HostPlan struct {
 // run is one Run, Upgrade or Reset.
 type run struct {
 	*Options
-	all      []*HostState
-	id       string // of the cluster; empty: it doesn't exist yet
-	explicit bool   // the cluster's name is an option's
+	all            []*HostState
+	id             string // of the cluster; empty: it doesn't exist yet
+	isNameExplicit bool   // the operator has set Options.Cluster
 	// leaderless is why the cluster had no leader before anything was changed; nil: it had one, or doesn't exist yet.
 	leaderless error
 	restored   *datadir.Restored // nil: the cluster isn't from a backup
 
-	joinsRehearsal bool // Options.Join is one
+	joinsRehearsal bool // Options.Join is a rehearsal
 
 	rolling   sync.RWMutex // held while an engine restarts, and for reading while a node is changed
 	reporting sync.Mutex   // held while Report runs
@@ -61,69 +56,12 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.disconnect()
-	var engines []*api.EngineStatus
-	if o.Join != nil {
-		info, err := o.Join.Info(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("cannot reach the cluster to join: %w", err)
-		}
-		r.id, r.Cluster, r.client = info.Cluster.GetId(), info.Cluster.GetName(), o.Join
-		engines, r.joinsRehearsal = info.Engines, info.Cluster.GetLineage().GetRehearsal()
-	}
-	// This needs no host, so it comes first.
-	if err := checkExplicitRoles(o.Hosts, len(engines)); err != nil {
+
+	if err := r.survey(ctx); err != nil {
 		return nil, err
 	}
-	r.probeAll(ctx)
-	if r.id == "" {
-		var name string
-		r.id, name = clusterOf(r.all)
-		switch {
-		case name == "" || name == r.Cluster:
-		case r.explicit:
-			return nil, fmt.Errorf("the hosts are already in cluster %q, not %q: omit --cluster, or --reset them first",
-				name, r.Cluster)
-		default:
-			r.Cluster = name
-		}
-	}
-	r.restored = restoredOf(r.all, r.id)
-	if err := cmp.Or(checkRestored(r.all, r.Restore, r.restored), r.checkRehearsed()); err != nil {
-		return nil, fmt.Errorf("nothing was changed: %w", err)
-	}
-	is := map[int]string{}
-	for i, s := range r.all {
-		if id, node, role := s.Facts.member(); id == r.id && id != "" {
-			is[i] = role
-			engines = slices.DeleteFunc(engines, func(e *api.EngineStatus) bool { return e.NodeId == node })
-		}
-	}
-	note, err := AssignRoles(o.Hosts, is, len(engines))
-	if err != nil {
-		return nil, err
-	}
-	r.leaderless = r.whyNoLeader(ctx)
-	if err := r.refuseDowngrade(ctx, r.all); err != nil {
-		return nil, fmt.Errorf("nothing was changed: %w", err)
-	}
-	if note != "" {
-		r.say(Event{State: EventNote, Text: note})
-	}
-	r.resolveAll(ctx)
-	reach(ctx, r.all, r.Options)
-	each(ctx, r.Parallel, r.all, func(s *HostState) { s.probeFirewall(ctx) })
-	result := &Result{Findings: append(check(r.all, r.Options, r.id), checkLeftovers(r.all)...)}
-	var strangers []string
-	if r.id == "" {
-		first, _ := r.firstEngine(r.all)
-		found, names := checkStrangers(r.all, r.Options, first)
-		result.Findings, strangers = append(result.Findings, found...), names
-	}
-	for _, f := range result.Findings {
-		if f.Error {
-			r.fail(f.Host, errors.New(f.Text))
-		}
-	}
+	findings, strangers := r.checkHosts(ctx)
+	result := &Result{Findings: findings}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -131,14 +69,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		o.Findings(result.Findings)
 	}
 	good := healthy(r.all, result.Findings)
-	first, err := r.firstEngine(good)
-	switch {
-	case len(strangers) > 0:
-		err = errStrangers(strangers)
-	case r.Restore != nil && len(good) < len(r.all): // one of the others may be an engine of the old cluster
-		err = errors.New("nothing was changed: a restore needs all hosts of the inventory; " +
-			"fix the errors above, or remove those hosts from it")
-	}
+	first, err := r.chooseFounder(good, strangers)
 	if err != nil {
 		result.Failed = o.Hosts
 		return result, err
@@ -147,17 +78,16 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case r.Restore != nil && first == nil:
-		r.say(Event{State: EventNote, Text: "Continuing the restore of " + r.restored.At.Format(time.RFC3339) + "."})
-	case r.Restore != nil && r.Restore.Begin != nil:
-		if err := r.Restore.Begin(); err != nil {
-			return nil, err
-		}
-	case r.Restore == nil && first != nil:
-		r.say(Event{State: EventNote, Text: fmt.Sprintf("The hosts will form the new cluster %q.", r.Cluster)})
+	if err := r.announce(first); err != nil {
+		return nil, err
 	}
-	plans := r.plans(ctx, good, first, first == nil && stopped == nil)
+
+	var nodes map[string]*api.Node
+	hasLeader := first == nil && len(stopped) == 0
+	if hasLeader {
+		nodes = r.knownNodes(ctx)
+	}
+	plans := r.plans(good, first, nodes)
 	for _, s := range good {
 		result.Plans = append(result.Plans, HostPlan{s.Name, s.Role, plans[s]})
 	}
@@ -165,21 +95,48 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 		result.Failed = r.failures()
 		return result, nil
 	}
+
 	err = r.execute(ctx, good, stopped, first, plans)
-	for _, s := range good {
-		if len(plans[s]) > 0 && r.failed[s.Host] == nil {
-			result.Changed++
-		}
-	}
+	result.Changed = r.countChanged(good, plans)
 	result.Failed = r.failures()
-	if r.id != "" || first != nil && r.failed[first.Host] == nil {
+	wasCreated := first != nil && r.failed[first.Host] == nil
+	if r.id != "" || wasCreated {
 		result.Cluster = r.Cluster
 	}
 	return result, err
 }
 
+// announce tells the operator that a cluster is about to be created or restored. first is nil if the cluster exists.
+func (r *run) announce(first *HostState) error {
+	if r.Restore == nil {
+		if first != nil {
+			r.say(Event{State: EventNote, Text: fmt.Sprintf("The hosts will form the new cluster %q.", r.Cluster)})
+		}
+		return nil
+	}
+	if first == nil { // checkRestored has made sure that the cluster is from this backup
+		r.say(Event{State: EventNote, Text: "Continuing the restore of " + r.restored.At.Format(time.RFC3339) + "."})
+		return nil
+	}
+	if r.Restore.Begin != nil {
+		return r.Restore.Begin()
+	}
+	return nil
+}
+
+// countChanged returns how many of the hosts had something to do, and did it. No host may still be at work.
+func (r *run) countChanged(hosts []*HostState, plans map[*HostState][]Op) int {
+	changed := 0
+	for _, s := range hosts {
+		if len(plans[s]) > 0 && r.failed[s.Host] == nil {
+			changed++
+		}
+	}
+	return changed
+}
+
 func newRun(o *Options) (*run, error) {
-	r := &run{Options: o, explicit: o.Cluster != "", failed: map[*Host]error{}}
+	r := &run{Options: o, isNameExplicit: o.Cluster != "", failed: map[*Host]error{}}
 	if err := o.defaults(); err != nil {
 		return nil, err
 	}
@@ -190,55 +147,6 @@ func newRun(o *Options) (*run, error) {
 		r.all = append(r.all, &HostState{Host: h})
 	}
 	return r, nil
-}
-
-// checkExplicitRoles returns the error that AssignRoles will return if all lines have a role.
-func checkExplicitRoles(hosts []*Host, others int) error {
-	if others > 0 || slices.ContainsFunc(hosts, func(h *Host) bool { return h.Role == "" }) {
-		return nil // the others may be engines already
-	}
-	engines := 0
-	for _, h := range hosts {
-		if h.Role == api.RoleEngine {
-			engines++
-		}
-	}
-	return checkEngineCount(engines)
-}
-
-// probeAll connects to all hosts, probes them and reports the cluster that they are in.
-func (r *run) probeAll(ctx context.Context) {
-	each(ctx, r.Parallel, r.all, func(s *HostState) {
-		name := s.String() // setName may change it
-		r.say(Event{Host: name, Op: OpProbe, State: EventStarted})
-		if s.Err = r.probeHost(ctx, s); s.Err == nil {
-			s.setName()
-			r.say(Event{Host: name, Op: OpProbe, State: EventDone})
-			return
-		}
-		r.say(Event{Host: name, Op: OpProbe, State: EventFailed, Text: s.Err.Error()})
-	})
-	if id, name := clusterOf(r.all); id != "" {
-		what := "cluster"
-		if record := restoredOf(r.all, id); record != nil && record.Rehearsal {
-			what = "a rehearsal of cluster"
-		}
-		r.say(Event{State: EventNote, Text: fmt.Sprintf("Found %s %q on the hosts.", what, cmp.Or(name, id))})
-	}
-}
-
-func (r *run) probeHost(ctx context.Context, s *HostState) error {
-	t, user, err := r.Dial(ctx, s.Destination)
-	if err != nil {
-		return err
-	}
-	if s.shell, err = sshexec.Root(ctx, t, user, r.SudoPassword); err != nil {
-		s.mayRunOrch = mayRunOrch(ctx, t, r.Options)
-		t.Close()
-		return err
-	}
-	s.Facts, err = probe(ctx, s.shell, r.Options)
-	return err
 }
 
 func (r *run) disconnect() {
@@ -278,120 +186,25 @@ func (r *run) failures() []*Host {
 	return failed
 }
 
-// firstEngine returns the host that a new cluster is created on, or nil if the cluster exists.
-func (r *run) firstEngine(good []*HostState) (*HostState, error) {
-	if r.id != "" {
-		return nil, nil
+// knownNodes returns the cluster's nodes by id, or none if it doesn't respond. The steps that need it then report why.
+func (r *run) knownNodes(ctx context.Context) map[string]*api.Node {
+	c, err := r.cluster(ctx, electionTimeout)
+	if err != nil {
+		return nil
 	}
-	if i := slices.IndexFunc(good, func(s *HostState) bool { return s.Role == api.RoleEngine }); i >= 0 {
-		return good[i], nil
-	}
-	return nil, errors.New("no host that should be an engine can be one: " +
-		"fix the errors above and run it again; nothing was changed")
+	nodes, _ := nodesByID(ctx, c)
+	return nodes
 }
 
-// plans returns the steps of each host. hasLeader is whether the cluster can be asked for its records of the nodes.
-func (r *run) plans(ctx context.Context, good []*HostState, first *HostState, hasLeader bool) map[*HostState][]Op {
-	var nodes map[string]*api.Node
-	if hasLeader {
-		if c, err := r.cluster(ctx, electionTimeout); err == nil {
-			nodes, _ = nodesByID(ctx, c) // the steps that need the cluster report why it doesn't answer
-		}
-	}
+// plans returns the steps of each host, and sets HostState.removed. nodes is empty if the cluster couldn't be asked.
+func (r *run) plans(good []*HostState, first *HostState, nodes map[string]*api.Node) map[*HostState][]Op {
 	plans := map[*HostState][]Op{}
 	for _, s := range good {
-		_, id, _ := s.Facts.member()
-		s.removed = id != "" && s.Facts.Status == nil && len(nodes) > 0 && nodes[id] == nil
+		id := s.Facts.nodeID()
+		isStoppedNode := id != "" && !s.Facts.isDaemonUp()
+		isUnknownToCluster := len(nodes) > 0 && nodes[id] == nil
+		s.removed = isStoppedNode && isUnknownToCluster
 		plans[s] = plan(s, r.Options, s == first, nodes[id])
 	}
 	return plans
-}
-
-// execute executes the plans: on the first engine of a new cluster, or on the stopped engines of one without a quorum,
-// then on the others in parallel.
-func (r *run) execute(
-	ctx context.Context, good, stopped []*HostState, first *HostState, plans map[*HostState][]Op,
-) error {
-	rest := slices.DeleteFunc(slices.Clone(good), func(s *HostState) bool {
-		return s == first || slices.Contains(stopped, s)
-	})
-	if stopped != nil {
-		if err := r.revive(ctx, stopped, plans); err != nil {
-			for _, s := range rest {
-				r.fail(s.Host, errors.New("the cluster has no quorum"))
-			}
-			return err
-		}
-	}
-	if first != nil {
-		r.host(ctx, first, plans[first])
-		if err := r.failed[first.Host]; err != nil {
-			for _, s := range r.all {
-				r.fail(s.Host, errors.New("the cluster could not be created"))
-			}
-			return fmt.Errorf("the cluster could not be created on %s, so no other host can join: %w", first, err)
-		}
-	}
-	each(ctx, r.Parallel, rest, func(s *HostState) { r.host(ctx, s, plans[s]) })
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	r.setPublicAddresses(ctx, good, plans)
-	return errors.Join(r.credentials(ctx, good), r.finishRestore(ctx)) // the data needs no context
-}
-
-// credentials has the caller save an operator's credentials.
-func (r *run) credentials(ctx context.Context, good []*HostState) error {
-	if r.Credentials == nil || r.Join != nil {
-		return nil
-	}
-	c, err := r.cluster(ctx, r.Patience)
-	if err != nil {
-		return err
-	}
-	info, err := c.Info(ctx)
-	if err != nil {
-		return err
-	}
-	nodes, err := c.Nodes(ctx)
-	if err != nil {
-		return err
-	}
-	sign := func(ctx context.Context, name string, csr []byte) (*api.OperatorCredentials, error) {
-		return r.operator(ctx, good, name, csr)
-	}
-	if err := r.Credentials(ctx, info.Cluster, api.OperatorPeers(nodes), sign); err != nil {
-		return fmt.Errorf("the hosts are nodes, but no context could be saved: %w", err)
-	}
-	return nil
-}
-
-// host executes the plan of one host, under its lock.
-func (r *run) host(ctx context.Context, s *HostState, ops []Op) {
-	if len(ops) == 0 {
-		r.say(Event{Host: s.Name, State: EventDone, Text: "nothing to do"})
-		return
-	}
-	(&hostRun{run: r, HostState: s, ops: ops}).execute(ctx)
-}
-
-// execute executes the plan and reports its result.
-func (h *hostRun) execute(ctx context.Context) {
-	if h.ops = slices.DeleteFunc(slices.Clone(h.ops), isPublic); len(h.ops) == 0 {
-		return
-	}
-	if err := h.do(ctx); err != nil {
-		h.fail(h.Host, err)
-		text := err.Error()
-		if log := h.log(ctx); log != "" {
-			text += "\n" + log
-		}
-		h.say(Event{Host: h.Name, Op: h.current, State: EventFailed, Text: text})
-		return
-	}
-	var kinds []string
-	for _, op := range h.ops {
-		kinds = append(kinds, op.Kind)
-	}
-	h.say(Event{Host: h.Name, State: EventDone, Text: strings.Join(kinds, ", ")})
 }

@@ -19,10 +19,14 @@ func checkStrangers(all []*HostState, o *Options, first *HostState) (findings []
 			findings = append(findings, Finding{Host: s.Host, Error: true, Text: text, Fix: fix})
 			names = append(names, s.String())
 		}
+		if s.Err != nil {
+			// The error is a finding already. A host that SSH didn't reach at all doesn't hold up the others.
+			if s.shell != nil || s.mayRunOrch {
+				names = append(names, s.String())
+			}
+			continue
+		}
 		switch f := s.Facts; {
-		case s.Err != nil && (s.shell != nil || s.mayRunOrch): // it has its finding
-			names = append(names, s.String())
-		case s.Err != nil:
 		case f.Elsewhere != "":
 			fail("it is a node of a cluster, with the data folder "+f.Elsewhere,
 				fmt.Sprintf("to add the hosts to that cluster: --data-dir %s; to give it up, there: "+

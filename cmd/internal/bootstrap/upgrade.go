@@ -1,7 +1,6 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,78 +25,38 @@ func Upgrade(ctx context.Context, o Options) (*Result, error) {
 	}
 	defer r.disconnect()
 	r.probeAll(ctx)
-	result := &Result{}
-	var broken []string
-	for _, s := range r.all {
-		switch _, _, role := s.Facts.member(); {
-		case s.Err != nil:
-			broken = append(broken, s.String()+": "+s.Err.Error())
-		case s.Facts.Status == nil:
-			broken = append(broken, s.String()+": no orch runs on it: orch bootstrap installs or repairs it")
-		case o.Binaries[s.Facts.Arch] == nil:
-			text, fix := o.noBinary(s.Facts.Arch)
-			broken = append(broken, fmt.Sprintf("%s: %s: %s", s, text, fix))
-		default:
-			s.Role = role
-		}
-	}
 	r.id, r.Cluster = clusterOf(r.all)
-	if len(broken) > 0 {
-		err := fmt.Errorf("nothing was upgraded:\n  %s", strings.Join(broken, "\n  "))
-		if isMajorityLost(r.all, r.id) {
-			err = r.noQuorum(err)
-		}
+	if err := r.checkUpgradable(); err != nil {
 		return nil, err
 	}
-	result.Cluster = r.Cluster
-	r.client = o.Join
-	if err := r.awaitLeader(ctx, electionTimeout); err != nil {
-		if slices.ContainsFunc(r.all, func(s *HostState) bool { return s.isEngine(r.id) && s.isLockedOut() }) {
-			return nil, errors.New("nothing was upgraded: the engines' certificates have expired, and their version " +
-				"of orch can't elect a leader with those\n  `orch bootstrap` with these hosts upgrades them together")
-		}
-		return nil, cmp.Or(ctx.Err(), fmt.Errorf("nothing was upgraded: %w", r.noQuorum(err)))
-	}
-	info, err := r.waitForEngines(ctx, r.client)
+	leader, err := r.awaitHealthyCluster(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("nothing was upgraded: %w", err)
+		return nil, err
 	}
 	if err := r.refuseDowngrade(ctx, r.all); err != nil {
 		return nil, fmt.Errorf("nothing was upgraded: %w", err)
 	}
-	batches := batches(r.all, info.Leader)
+
+	result := &Result{Cluster: r.Cluster}
+	batches := batches(r.all, leader)
 	plans := map[*HostState][]Op{}
 	for _, s := range slices.Concat(batches...) {
-		for _, op := range plan(s, r.Options, false, nil) {
-			if slices.Contains([]string{OpUpload, OpService, OpRestart, OpVerify}, op.Kind) {
-				plans[s] = append(plans[s], op)
-			}
-		}
+		plans[s] = upgradePlan(s, r.Options)
 		result.Plans = append(result.Plans, HostPlan{s.Name, s.Role, plans[s]})
 	}
 	if o.DryRun {
 		return result, nil
 	}
+
 	for _, batch := range batches {
 		// The cluster may have raised its command set meanwhile, if the last older engine was just upgraded.
 		if err := r.refuseDowngrade(ctx, batch); err != nil {
 			return result, fmt.Errorf("the upgrade stopped: %w", err)
 		}
-		each(ctx, o.Parallel, batch, func(s *HostState) {
-			r.host(ctx, s, plans[s])
-			if len(plans[s]) > 0 && s.Role == api.RoleEngine && r.failures() == nil {
-				if err := r.waitForLog(ctx, s); err != nil {
-					r.fail(s.Host, err)
-					r.say(Event{Host: s.Name, Op: OpCatchUp, State: EventFailed, Text: err.Error()})
-				}
-			}
-		})
-		for _, s := range batch {
-			if len(plans[s]) > 0 && r.failed[s.Host] == nil {
-				result.Changed++
-			}
-		}
-		if result.Failed = r.failures(); len(result.Failed) > 0 {
+		each(ctx, o.Parallel, batch, func(s *HostState) { r.upgradeHost(ctx, s, plans[s]) })
+		result.Changed += r.countChanged(batch, plans)
+		result.Failed = r.failures()
+		if len(result.Failed) > 0 {
 			return result, fmt.Errorf("the upgrade stopped at %s; the hosts after it are unchanged: "+
 				"fix it and run this again", result.Failed[0])
 		}
@@ -106,6 +65,76 @@ func Upgrade(ctx context.Context, o Options) (*Result, error) {
 		}
 	}
 	return result, nil
+}
+
+// checkUpgradable returns an error that lists the hosts that can't be upgraded. The others get the role that they have
+// in the cluster, because an upgrade ignores the inventory's roles.
+func (r *run) checkUpgradable() error {
+	var broken []string
+	for _, s := range r.all {
+		switch {
+		case s.Err != nil:
+			broken = append(broken, s.String()+": "+s.Err.Error())
+		case s.Facts.Status == nil:
+			broken = append(broken, s.String()+": no orch runs on it: orch bootstrap installs or repairs it")
+		case r.Binaries[s.Facts.Arch] == nil:
+			text, fix := r.noBinary(s.Facts.Arch)
+			broken = append(broken, fmt.Sprintf("%s: %s: %s", s, text, fix))
+		default:
+			s.Role = s.Facts.role()
+		}
+	}
+	if len(broken) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("nothing was upgraded:\n  %s", strings.Join(broken, "\n  "))
+	if isMajorityLost(r.all, r.id) {
+		return r.noQuorum(err)
+	}
+	return err
+}
+
+// awaitHealthyCluster waits until every engine is up, and returns the id of the leader.
+func (r *run) awaitHealthyCluster(ctx context.Context) (leader string, err error) {
+	r.client = r.Join // if that is nil, awaitLeader connects through one of the hosts
+	if err := r.awaitLeader(ctx, electionTimeout); err != nil {
+		if slices.ContainsFunc(r.all, func(s *HostState) bool { return s.isEngine(r.id) && s.isLockedOut() }) {
+			return "", errors.New("nothing was upgraded: the engines' certificates have expired, and their version " +
+				"of orch can't elect a leader with those\n  `orch bootstrap` with these hosts upgrades them together")
+		}
+		if ctx.Err() != nil {
+			return "", ctx.Err()
+		}
+		return "", fmt.Errorf("nothing was upgraded: %w", r.noQuorum(err))
+	}
+	info, err := r.waitForEngines(ctx, r.client)
+	if err != nil {
+		return "", fmt.Errorf("nothing was upgraded: %w", err)
+	}
+	return info.Leader, nil
+}
+
+// upgradePlan returns the steps of a bootstrap that concern the binary and the service.
+func upgradePlan(s *HostState, o *Options) (ops []Op) {
+	for _, op := range plan(s, o, false, nil) {
+		if slices.Contains([]string{OpUpload, OpService, OpRestart, OpVerify}, op.Kind) {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
+// upgradeHost executes the plan of a host, and waits until its engine, if it has one, has caught up.
+func (r *run) upgradeHost(ctx context.Context, s *HostState, ops []Op) {
+	r.executeOn(ctx, s, ops)
+	hasRestartedEngine := len(ops) > 0 && s.Role == api.RoleEngine
+	if !hasRestartedEngine || len(r.failures()) > 0 {
+		return
+	}
+	if err := r.waitForLog(ctx, s); err != nil {
+		r.fail(s.Host, err)
+		r.say(Event{Host: s.Name, Op: OpCatchUp, State: EventFailed, Text: err.Error()})
+	}
 }
 
 // enginesTimeout is how long an engine that has just restarted may take to
@@ -119,7 +148,8 @@ func (r *run) waitForEngines(ctx context.Context, c Cluster) (info *api.InfoResp
 	defer cancel()
 	var last error
 	err = poll(ctx, func() (bool, error) {
-		if info, last = c.Info(ctx); last == nil {
+		info, last = c.Info(ctx)
+		if last == nil {
 			last = checkEngines(info)
 		}
 		return last == nil, nil
@@ -174,10 +204,10 @@ func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 	parent := ctx
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
-	_, id, _ := s.Facts.member()
+	id := s.Facts.nodeID()
 	last := errors.New("the cluster does not answer")
 	var goal uint64
-	var heard *timestamppb.Timestamp
+	var firstHeard *timestamppb.Timestamp
 	err := poll(ctx, func() (bool, error) {
 		c, err := r.cluster(ctx, r.Patience)
 		if err != nil {
@@ -189,17 +219,23 @@ func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 			last = err
 			return false, nil
 		}
-		goal = cmp.Or(goal, info.AppliedIndex)
-		if last = checkEngines(info); last != nil {
+		if goal == 0 { // it is set once, or a busy cluster would keep moving it
+			goal = info.AppliedIndex
+		}
+		last = checkEngines(info)
+		if last != nil {
 			return false, nil
 		}
 		for _, e := range info.Engines {
 			if e.NodeId != id || e.State != api.EngineVoter {
 				continue
 			}
-			// The leader's first answer may be from before the restart.
-			heard = cmp.Or(heard, e.Heard)
-			if e.Applied < goal || heard != nil && !e.Heard.AsTime().After(heard.AsTime()) {
+			// What the leader reports first may be from before the restart, so it has to hear from the engine again.
+			if firstHeard == nil {
+				firstHeard = e.Heard
+			}
+			mayBeStale := firstHeard != nil && !e.Heard.AsTime().After(firstHeard.AsTime())
+			if e.Applied < goal || mayBeStale {
 				last = fmt.Errorf("engine %s has %d of %d entries of the log", s, e.Applied, goal)
 				return false, nil
 			}

@@ -31,7 +31,8 @@ func (h *hostRun) verify(ctx context.Context) error {
 	err := poll(ctx, func() (bool, error) {
 		s, err := h.status(ctx)
 		switch {
-		case ctx.Err() != nil: // the previous reason says more than the timeout
+		case ctx.Err() != nil:
+			return false, nil // the previous reason says more than the timeout
 		case err != nil:
 			last = err.Error()
 		case s.State == api.HostLocked:
@@ -43,8 +44,9 @@ func (h *hostRun) verify(ctx context.Context) error {
 			if err != nil {
 				return false, err
 			}
-			if last = p.problem(h.Facts, h.Binaries[h.Facts.Arch]); last == "" {
-				last = h.notSeen(ctx, s.NodeId, p.PID)
+			last = p.problem(h.Facts, h.Binaries[h.Facts.Arch])
+			if last == "" {
+				last = h.whyNotSeen(ctx, s.NodeId, p.PID)
 			}
 		}
 		return last == "", nil
@@ -55,9 +57,9 @@ func (h *hostRun) verify(ctx context.Context) error {
 	return err
 }
 
-// notSeen returns why the cluster doesn't see the node up with a process, or "".
+// whyNotSeen returns why the cluster doesn't see the node up with a process, or "".
 // For seconds after a restart it sees the previous process.
-func (h *hostRun) notSeen(ctx context.Context, id string, pid int) string {
+func (h *hostRun) whyNotSeen(ctx context.Context, id string, pid int) string {
 	c, err := h.cluster(ctx, h.Patience)
 	if err != nil {
 		return err.Error()
@@ -67,8 +69,10 @@ func (h *hostRun) notSeen(ctx context.Context, id string, pid int) string {
 		return err.Error()
 	}
 	for _, n := range nodes {
+		if n.Id != id {
+			continue
+		}
 		switch seen := int(n.Facts.GetPid()); {
-		case n.Id != id:
 		case n.Status != api.NodeUp:
 			return "the cluster sees it as " + n.Status + colon(n.StatusReason)
 		case seen != 0 && seen != pid: // older versions of orch don't report it

@@ -15,33 +15,13 @@ import (
 // which may be for another architecture. The set is the byte between the last two zeros.
 var setMark = "\x00orch supports command set\x00" + string(rune(state.CommandSet)) + "\x00"
 
-// lastUnmarkedSet is the command set of the last release whose binary had no setMark.
-const lastUnmarkedSet = 10
-
-// unmarked identifies the releases without setMark, newest first, by a field of engine/api that came with their set.
-var unmarked = []struct {
-	field string
-	set   uint32
-}{
-	{"add_operator_key", lastUnmarkedSet},
-	{"mesh_address", 3},
-}
-
 // commandSetOf returns the newest command set that a binary is known to support, or 0 if it shows none.
 func commandSetOf(binary []byte) uint32 {
 	prefix := []byte(setMark[:len(setMark)-2])
 	if _, rest, found := bytes.Cut(binary, prefix); found && len(rest) >= 2 && rest[1] == 0 {
 		return uint32(rest[0])
 	}
-	if !bytes.Contains(binary, []byte("engine/api/command.proto")) {
-		return 0
-	}
-	for _, release := range unmarked {
-		if bytes.Contains(binary, []byte("name="+release.field+",")) { // the struct tag in the generated code
-			return release.set
-		}
-	}
-	return 0
+	return unmarkedSetOf(binary)
 }
 
 // versionTimeout bounds how long a binary may take to print its version.
