@@ -70,7 +70,8 @@ func (in *inputs) advise(log io.Writer, files ...string) {
 // find returns the path of a file in its context, and whether it is a part of the source.
 func (in *inputs) find(file string) (path string, isHashed bool) {
 	for _, f := range in.folders {
-		if path, isHashed = in.findIn(f, file); isHashed {
+		path, isHashed = in.findIn(f, file)
+		if isHashed {
 			break
 		}
 	}

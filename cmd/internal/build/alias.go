@@ -22,11 +22,11 @@ type alias struct {
 	record string // the file that keeps it between builds; empty: none
 }
 
-// aliasSize is the size of a record for about a million files. A larger context is sent whole for each build.
-const aliasSize = 64 << 20
+// maxAliasSize is the size of a record for about a million files. A larger context is sent whole for each build.
+const maxAliasSize = 64 << 20
 
 // newAlias returns an alias for a context with those entries. It takes the record away, so that neither a concurrent
-// build nor one after a crash uses the same name.
+// build nor one after a crash uses the same name. With isFresh, as for --rebuild, the name is always new.
 func newAlias(in *inputs, entries []entry, isFresh bool) (*alias, error) {
 	dir, err := spoolDir()
 	if err != nil {
@@ -41,8 +41,10 @@ func newAlias(in *inputs, entries []entry, isFresh bool) (*alias, error) {
 	}
 	taken := filepath.Join(a.work, "record")
 	_ = os.Rename(a.record, taken) // without a record, the name is new
-	text, err := sizelimit.Limit{Max: aliasSize}.ReadFile(taken)
-	if isFresh || err != nil || json.Unmarshal(text, a) != nil || a.Seen == nil || !a.admit(entries) {
+	text, err := sizelimit.Limit{Max: maxAliasSize}.ReadFile(taken)
+	hasRecord := !isFresh && err == nil && json.Unmarshal(text, a) == nil
+	canReuseName := hasRecord && a.Seen != nil && a.admit(entries)
+	if !canReuseName {
 		a.Name, a.Seen = "orch-"+rand.Text(), map[string]string{}
 		a.admit(entries)
 	}
@@ -60,12 +62,14 @@ func (a *alias) path() string { return filepath.Join(a.work, a.Name) }
 func (a *alias) admit(entries []entry) bool {
 	for _, e := range entries {
 		// The mode counts as content, because BuildKit also misses a change to a folder's mode.
-		key, content := digest(e.file, fmt.Sprint(e.size, e.modified)), digest(e.content, e.mode.String())
+		content := digest(e.content, e.mode.String())
+		key := digest(e.file, fmt.Sprint(e.size, e.modified))
 		if seen, ok := a.Seen[key]; ok && seen != content {
 			return false
 		}
 		a.Seen[key] = content
 	}
+	// The record grows with each edit. Once it consists mostly of earlier versions, a new name starts it over.
 	return len(a.Seen) <= 4*len(entries)+1000
 }
 

@@ -36,7 +36,8 @@ func (l *localImage) createdAt() time.Time {
 	return at
 }
 
-// localImages remembers the answers of Dockers, by their hosts and the names of images. A nil map is a silent Docker.
+// localImages caches the responses of Dockers, by their hosts and the names of images. A host with a nil map has timed
+// out, and isn't asked again.
 type localImages map[string]map[string]*localImage
 
 // inspect returns an image of a Docker, or nil if there is no such image or no Docker.
@@ -90,6 +91,7 @@ func (j *job) pullArgs(ctx context.Context, platform string) []string {
 	return []string{"--pull"}
 }
 
+// prefix returns the start that the sources of all versions of the base share.
 func (b base) prefix() string { return "base:" + digest(b.name, b.Architecture) + ":" }
 
 // source records that an image was built on the base. It doesn't use the id, which differs between Docker's stores.
@@ -106,8 +108,13 @@ func (b base) isLocal() bool {
 	return !slices.ContainsFunc(b.RepoDigests, func(d string) bool { return !strings.HasPrefix(d, "localhost/") })
 }
 
+// isPulled reports whether the base is known to have come from a registry.
 func (b base) isPulled() bool {
-	return len(b.Identity.Pull) > 0 || !b.isLocal() && b.Metadata.LastTagTime.IsZero()
+	if len(b.Identity.Pull) > 0 {
+		return true
+	}
+	// The legacy store records a time when it builds or tags an image, but not when it pulls one.
+	return !b.isLocal() && b.Metadata.LastTagTime.IsZero()
 }
 
 // outdates reports whether the base was rebuilt, so that an image has to be built again. A pulled base never does: two
@@ -122,33 +129,44 @@ func (b base) outdates(image *api.Image) bool {
 	case len(recorded) == 0: // 0.1.0 built it, or the builder fetched the base itself
 		return b.createdAt().After(pushed)
 	}
+	// The image was built on another version of the base. If Docker can't tell where this one is from, it only counts
+	// if it was tagged after the image was pushed.
 	return b.isLocal() || b.Metadata.LastTagTime.After(pushed)
 }
 
 // dropOutdated removes the images whose base was rebuilt, for the platforms that are needed.
 func (j *job) dropOutdated(ctx context.Context, found *api.FoundImages) {
-	var changed string // the name of a base
-	var dropped *api.Image
-	isOutdated := func(image *api.Image) bool {
-		if !slices.Contains(found.Platforms, image.Platform) {
-			return false
-		}
-		for _, b := range j.bases(ctx, image.Platform) {
-			if b.outdates(image) {
-				changed, dropped = b.name, image
-				return true
-			}
-		}
-		return false
+	var dropped *outdatedImage
+	found.Images, dropped = j.withoutOutdated(ctx, found.Images, found.Platforms)
+	if dropped != nil {
+		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", dropped.base, j.name)
 	}
-	if found.Images = slices.DeleteFunc(found.Images, isOutdated); dropped != nil {
-		fmt.Fprintf(j.Log, "The base image %s of %s has changed.\n", changed, j.name)
+	if j.From != "" {
+		return // the user wants that stack's images, whatever they were built on
 	}
-	if dropped = nil; j.From == "" {
-		found.Offered = slices.DeleteFunc(found.Offered, isOutdated)
-	}
+	found.Offered, dropped = j.withoutOutdated(ctx, found.Offered, found.Platforms)
 	if dropped != nil {
 		found.Withheld = fmt.Sprintf("Stack %s has an image of the same source as %s, but your Docker has another "+
-			"base image %s; --images-from %[1]s takes it anyway.", dropped.Stack, j.name, changed)
+			"base image %s; --images-from %[1]s takes it anyway.", dropped.stack, j.name, dropped.base)
 	}
+}
+
+// An outdatedImage names the stack of an image, and the base that has changed since it was built.
+type outdatedImage struct{ stack, base string }
+
+// withoutOutdated drops the outdated images of some platforms. It also returns the last of those, or nil.
+func (j *job) withoutOutdated(
+	ctx context.Context, images []*api.Image, platforms []string,
+) (current []*api.Image, last *outdatedImage) {
+	for _, image := range images {
+		if slices.Contains(platforms, image.Platform) {
+			bases := j.bases(ctx, image.Platform)
+			if i := slices.IndexFunc(bases, func(b base) bool { return b.outdates(image) }); i >= 0 {
+				last = &outdatedImage{stack: image.Stack, base: bases[i].name}
+				continue
+			}
+		}
+		current = append(current, image)
+	}
+	return current, last
 }

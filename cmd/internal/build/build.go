@@ -1,5 +1,8 @@
 // Package build makes the images of a stack's builds on this machine, and pushes those that the cluster lacks. It only
 // builds what its caller has evaluated: a cluster says which platforms are needed, never what to run.
+//
+// A source is a string that says what an image was made from, such as a hash of files. A view is the part of a build's
+// files that one tool reads. The former source is the one that 0.1.0 computes. DESIGN.md has the details.
 package build
 
 import (
@@ -111,7 +114,7 @@ type job struct {
 	store       Store
 	stack, name string
 	local       localImages
-	pulls       bool // its base images
+	pulls       bool // it is refreshed, so it pulls its base images
 
 	sources   []string              // to look for, as in api.Image; a command has none, as its inputs are unknown
 	baseNames []string              // of the images that its Dockerfile uses
@@ -128,6 +131,7 @@ func (j *job) identify(ctx context.Context) (err error) {
 	}
 	switch b := j.Spec; {
 	case len(b.Command) > 0:
+		return nil // nobody knows what a command reads, so it has no source and runs every time
 	case b.Image != "":
 		j.imageID, err = docker{log: j.Log}.imageID(ctx, b.Image)
 		j.sources = []string{dockerSource(j.imageID)}
@@ -173,7 +177,8 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 		if err != nil {
 			return r, err
 		}
-		r.Images, r.Built = append(r.Images, image), append(r.Built, platform)
+		r.Images = append(r.Images, image)
+		r.Built = append(r.Built, platform)
 	}
 	slices.SortFunc(r.Images, byPlatform)
 	return r, nil
@@ -183,6 +188,7 @@ func (j *job) run(ctx context.Context, found *api.FoundImages) (Result, error) {
 func (j *job) produce(ctx context.Context, platform string) (*api.Image, error) {
 	switch {
 	case len(j.Spec.Command) > 0:
+		// The archive that the command wrote for another platform may hold this one's image, too.
 		if j.imagesFor(platform) == nil {
 			fmt.Fprintf(j.Log, "Running %s for %s.\n", j.name, platform)
 			j.closeArchive()

@@ -56,9 +56,13 @@ func runCommand(
 	defer stdout.Close()
 	file := filepath.Join(work, "image.tar")
 	cmd := program(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = dir, stdout, term.Raw(log), nil // Environ then sets PWD
+	cmd.Dir = dir
+	cmd.Stdout = stdout
+	cmd.Stderr = term.Raw(log)
+	cmd.Env = nil // only then does Environ set PWD to the folder
 	cmd.Env = append(cmd.Environ(), platformVariable+"="+platform, archiveVariable+"="+file)
 	err = cmd.Run()
+	// If the command has failed or has written the file, its standard output is probably meant for people.
 	if err != nil || exists(file) {
 		showText(log, stdout)
 	}

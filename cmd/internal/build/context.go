@@ -48,22 +48,10 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	if before.err != nil {
 		return nil, before.err
 	}
-	if own := j.inputs.dockerfile + ".dockerignore"; b.tool() == legacyBuilder && exists(own) {
-		fmt.Fprintf(j.Log, "Note: Docker's legacy builder doesn't read %s: install buildx, or use .dockerignore.\n",
-			filepath.Base(own))
-	}
-	for _, f := range j.inputs.folders {
-		for _, file := range j.inputs.ignoreFiles(f) {
-			if b.tool() == buildKit && filepath.Ext(file) == ".dockerignore" && leavesFolder(file) {
-				fmt.Fprintf(j.Log, "Warning: BuildKit doesn't follow the link %s, so the files that it lists may end "+
-					"up in the image: replace it with a copy.\n", file)
-			}
-		}
-	}
-	if b.tool() == podman && b.host != "" {
-		fmt.Fprintf(j.Log, "Note: Podman ignores --builder, so it doesn't build on %s.\n", b.host)
-	}
-	folder, isUnchanged := j.inputs.context, false
+	j.warnOfToolLimits(b)
+
+	folder := j.inputs.context
+	isUnchanged := false // until the scan after the build shows that no file was edited meanwhile
 	if b.tool() == buildKit {
 		a, err := newAlias(j.inputs, before.entries, j.Rebuild)
 		if err != nil {
@@ -77,16 +65,20 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	id, release, err := b.build(ctx, append(args, "--tag="+tag, folder), platform)
 	// A scan that fails has met a change as well, such as a file that was just removed.
 	_, after, _ := j.inputs.view(ctx, newScanner(), b.tool())
-	if isUnchanged = slices.Equal(before.entries, after); err != nil {
+	isUnchanged = slices.Equal(before.entries, after) // even a build that has failed keeps its alias then
+	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if sources = append(sources, dockerSource(id)); isUnchanged {
+
+	sources = append(sources, dockerSource(id))
+	if isUnchanged {
 		sources = append(sources, j.stamp.withFormer(before.source)...)
 	} else if ctx.Err() == nil {
 		fmt.Fprintf(j.Log, "The files of %s changed during the build, so the next run builds it again.\n", j.name)
 	}
-	j.closeArchive()
+
+	j.closeArchive() // or export would reuse the archive of the previous platform
 	expired := make(chan error)
 	go func() { expired <- b.expireTags(ctx, tag, time.Now().Add(-cacheLifetime)) }()
 	image, err := j.export(ctx, b.docker, id, platform, sources)
@@ -94,4 +86,28 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 		fmt.Fprintf(j.Log, "Cannot remove old tags of %s: %v\n", repository, problem)
 	}
 	return image, err
+}
+
+// warnOfToolLimits names the ignore files and flags that have no effect with a builder's tool.
+func (j *job) warnOfToolLimits(b builder) {
+	switch b.tool() {
+	case legacyBuilder:
+		if own := j.inputs.dockerfile + ".dockerignore"; exists(own) {
+			fmt.Fprintf(j.Log, "Note: Docker's legacy builder doesn't read %s: install buildx, or use .dockerignore.\n",
+				filepath.Base(own))
+		}
+	case buildKit:
+		for _, f := range j.inputs.folders {
+			for _, file := range j.inputs.ignoreFiles(f) {
+				if filepath.Ext(file) == ".dockerignore" && leavesFolder(file) {
+					fmt.Fprintf(j.Log, "Warning: BuildKit doesn't follow the link %s, so the files that it lists "+
+						"may end up in the image: replace it with a copy.\n", file)
+				}
+			}
+		}
+	case podman:
+		if b.host != "" {
+			fmt.Fprintf(j.Log, "Note: Podman ignores --builder, so it doesn't build on %s.\n", b.host)
+		}
+	}
 }

@@ -13,12 +13,16 @@ import (
 // Unless the build declares its platforms, it also keeps images for those that no node needs at the moment. Otherwise,
 // a node that leaves would change the release, and replace the tasks on all others.
 func decide(b *api.BuildSpec, found *api.FoundImages, rebuild bool) (kept []*api.Image, missing []string) {
-	wanted, isDeclared := found.GetPlatforms(), len(b.Platforms) > 0
+	wanted := found.GetPlatforms()
+	isDeclared := len(b.Platforms) > 0
 	if isDeclared {
 		wanted = b.Platforms
 	}
 	for _, image := range found.GetImages() {
-		if isWanted := slices.Contains(wanted, image.Platform); isWanted && !rebuild || !isWanted && !isDeclared {
+		isWanted := slices.Contains(wanted, image.Platform)
+		isReused := isWanted && !rebuild
+		isSpare := !isWanted && !isDeclared
+		if isReused || isSpare {
 			kept = append(kept, image)
 		}
 	}

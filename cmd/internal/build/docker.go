@@ -48,9 +48,10 @@ func (d docker) output(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	out, problems, err := sizelimit.Text.Output(d.command(ctx, args...))
+	problems = bytes.TrimSpace(problems)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("`docker %s` %w", strings.Join(args, " "), errTimeout)
-	} else if problems = bytes.TrimSpace(problems); err != nil && len(problems) > 0 {
+	} else if err != nil && len(problems) > 0 {
 		err = errors.New(string(problems))
 	}
 	return string(bytes.TrimSpace(out)), err
@@ -164,6 +165,7 @@ func (d docker) readArchive(ctx context.Context, id string) (*imagearchive.Archi
 	_ = out.Close() // ends Docker with SIGPIPE if the archive wasn't read to its end
 	switch err := cmd.Wait(); {
 	case readErr != nil && cmd.ProcessState.ExitCode() <= 0:
+		// Docker has succeeded, or a signal such as that SIGPIPE has ended it (-1). So the reader knows the cause.
 		return nil, archiveError("the output of `docker save`", readErr)
 	case err != nil:
 		if archive != nil {

@@ -23,52 +23,72 @@ var (
 
 // baseNames returns the images that a Dockerfile names in FROM, COPY --from and RUN --mount, unless by their digests.
 // It doesn't validate the file, and skips the names that it can't work out.
-func baseNames(dockerfile string, b *api.BuildSpec) (names []string) {
-	args, stages, isGlobal := map[string]string{}, []string{"scratch"}, true
-	use := func(word string) {
-		name := expand(word, args)
-		if context, ok := b.Contexts[name]; ok {
-			if name, ok = strings.CutPrefix(context, spec.ImageContext); !ok {
-				return
-			}
-		}
-		_, invalid := reference.ParseNormalizedNamed(name)
-		_, noIndex := strconv.Atoi(name)
-		if invalid == nil && noIndex != nil && !strings.Contains(name, "@") && !slices.Contains(stages, name) {
-			names = append(names, name)
-		}
-	}
+func baseNames(dockerfile string, b *api.BuildSpec) []string {
+	f := &baseFinder{build: b, args: map[string]string{}, stages: []string{"scratch"}}
 	dockerfile = comment.ReplaceAllString(strings.TrimPrefix(dockerfile, "\ufeff"), "")
 	for line := range strings.Lines(continuation.ReplaceAllString(dockerfile, "")) {
-		words := strings.Fields(line)
-		if len(words) < 2 {
-			continue
-		}
-		instruction := strings.ToUpper(words[0])
-		for words = words[1:]; len(words) > 1 && strings.HasPrefix(words[0], "--"); words = words[1:] {
-			if m := fromFlag.FindStringSubmatch(words[0]); m != nil {
-				use(m[1])
-			}
-		}
-		switch {
-		case instruction == "ARG" && isGlobal:
-			for _, word := range words {
-				name, value, hasValue := strings.Cut(word, "=")
-				if given, ok := b.Args[name]; ok {
-					args[name] = given
-				} else if hasValue {
-					args[name] = expand(value, args)
-				}
-			}
-		case instruction == "FROM":
-			use(words[0])
-			if isGlobal = false; len(words) == 3 {
-				stages = append(stages, strings.ToLower(words[2]))
-			}
+		if words := strings.Fields(line); len(words) >= 2 {
+			f.readInstruction(strings.ToUpper(words[0]), words[1:])
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(f.names)
+	return slices.Compact(f.names)
+}
+
+// A baseFinder collects the names of images from a Dockerfile's instructions.
+type baseFinder struct {
+	build     *api.BuildSpec
+	args      map[string]string // declared before the first FROM; only those apply to the names of images
+	stages    []string          // names that don't stand for images
+	isInStage bool              // the first FROM has been read
+	names     []string
+}
+
+func (f *baseFinder) readInstruction(instruction string, words []string) {
+	for len(words) > 1 && strings.HasPrefix(words[0], "--") {
+		if m := fromFlag.FindStringSubmatch(words[0]); m != nil {
+			f.addIfImage(m[1])
+		}
+		words = words[1:]
+	}
+	switch {
+	case instruction == "ARG" && !f.isInStage:
+		for _, word := range words {
+			name, value, hasValue := strings.Cut(word, "=")
+			if given, ok := f.build.Args[name]; ok {
+				f.args[name] = given
+			} else if hasValue {
+				f.args[name] = expand(value, f.args)
+			}
+		}
+	case instruction == "FROM":
+		f.addIfImage(words[0])
+		f.isInStage = true
+		if len(words) == 3 { // IMAGE AS STAGE
+			f.stages = append(f.stages, strings.ToLower(words[2]))
+		}
+	}
+}
+
+// addIfImage records the operand of FROM or --from, if it is an image that can change.
+func (f *baseFinder) addIfImage(word string) {
+	name := expand(word, f.args)
+	if context, isOverridden := f.build.Contexts[name]; isOverridden {
+		image, isImage := strings.CutPrefix(context, spec.ImageContext)
+		if !isImage {
+			return // the named context is a folder
+		}
+		name = image
+	}
+	if _, err := reference.ParseNormalizedNamed(name); err != nil {
+		return
+	}
+	_, err := strconv.Atoi(name)
+	isStage := err == nil || slices.Contains(f.stages, name) // by its index, as in --from=0, or by its name
+	hasDigest := strings.Contains(name, "@")
+	if !isStage && !hasDigest {
+		f.names = append(f.names, name)
+	}
 }
 
 // expand removes the quotes of a word, and replaces $A, ${A}, ${A:-default} and ${A:+other}.

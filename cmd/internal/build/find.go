@@ -26,15 +26,14 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 		}
 		var open []*job
 		for _, j := range jobs {
-			f, earlier := cmp.Or(found[j.Key], &api.FoundImages{}), all[j.Key]
-			count := len(f.Images)
+			earlier := all[j.Key]
+			f := cmp.Or(found[j.Key], &api.FoundImages{})
+			returned := len(f.Images)
 			f.Images = j.merge(earlier.GetImages(), f.Images)
 			f.Offered = j.merge(earlier.GetOffered(), f.Offered)
-			f.Withheld, all[j.Key] = cmp.Or(f.Withheld, earlier.GetWithheld()), f
-			// With one view, all of its images have the former source too, so the store has chosen among them.
-			_, missing := decide(j.Spec, f, false)
-			isSettled := len(j.stamp.sources()) == 1 && len(missing) == 0 && len(f.Images) == count && j.From == ""
-			if round+1 < len(j.sources) && !isSettled {
+			f.Withheld = cmp.Or(f.Withheld, earlier.GetWithheld())
+			all[j.Key] = f
+			if round+1 < len(j.sources) && !j.isSettled(f, returned) {
 				open = append(open, j)
 			}
 		}
@@ -43,17 +42,36 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 	return all, nil
 }
 
+// isSettled reports whether a search for the job's remaining sources is needless. returned is how many images the store
+// has returned in this round, before merge has checked them.
+func (j *job) isSettled(found *api.FoundImages, returned int) bool {
+	if j.From != "" {
+		return false // the other stack's images count, however complete this stack's are
+	}
+	if len(j.stamp.sources()) != 1 {
+		return false // another tool's view may have a later image
+	}
+	// The first round searches for the former source. With one view, all of its images have that source too, so the
+	// store has chosen among them. Its choice stands if it covers all platforms, and merge has rejected none of it.
+	_, missing := decide(j.Spec, found, false)
+	return len(missing) == 0 && len(found.Images) == returned
+}
+
 // merge adds the found images that the job's files would give. For each platform, the latest push wins, unless the
 // store has chosen between the two: it knows which one runs, and which one was tested.
 func (j *job) merge(images, found []*api.Image) []*api.Image {
 	isOfFirstRound := func(image *api.Image) bool { return slices.Contains(image.Sources, j.stamp.former) }
 	for _, image := range found {
-		switch other := withPlatform(images, image.Platform); {
-		case j.inputs != nil && !j.hasSourceOf(image):
-		case other == nil:
+		if j.inputs != nil && !j.hasSourceOf(image) {
+			continue // it differs in something that the former source doesn't cover, such as permissions
+		}
+		other := withPlatform(images, image.Platform)
+		if other == nil {
 			images = append(images, image)
-		case isOfFirstRound(image) && isOfFirstRound(other):
-		case image.PushedAt.AsTime().After(other.PushedAt.AsTime()):
+			continue
+		}
+		hasStoreChosen := isOfFirstRound(image) && isOfFirstRound(other)
+		if !hasStoreChosen && image.PushedAt.AsTime().After(other.PushedAt.AsTime()) {
 			images[slices.Index(images, other)] = image
 		}
 	}

@@ -30,6 +30,7 @@ func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle
 		fmt.Fprintf(log, "Note: the commit of %s is not recorded: %v\n", path, err)
 		return &api.Source{}
 	}
+	// The trees are cached by their roots. The one at "" stands for every folder whose commit is unknown.
 	trees := map[string]*workTree{"": {source: &api.Source{}}}
 	treeOf := func(folder, playbook string) *workTree {
 		root := gitRoot(folder)
@@ -149,6 +150,9 @@ func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
 	return t, nil
 }
 
+// submoduleMode is the file mode of a submodule in Git's index.
+const submoduleMode = "160000"
+
 // hasDirtySubmodule reads each submodule on its own, because `git status` would run their filters.
 func hasDirtySubmodule(ctx context.Context, root string) (bool, error) {
 	files, err := git(ctx, root, "ls-files", "--stage", "-z")
@@ -157,11 +161,15 @@ func hasDirtySubmodule(ctx context.Context, root string) (bool, error) {
 	}
 	for line := range strings.SplitSeq(files, "\x00") {
 		_, path, _ := strings.Cut(line, "\t")
-		if !strings.HasPrefix(line, "160000 ") || !exists(filepath.Join(root, path, ".git")) {
+		if !strings.HasPrefix(line, submoduleMode+" ") || !exists(filepath.Join(root, path, ".git")) {
 			continue
 		}
-		if t, err := readTree(ctx, filepath.Join(root, path), ""); err != nil || t != nil && t.source.Dirty {
-			return err == nil, err
+		t, err := readTree(ctx, filepath.Join(root, path), "")
+		if err != nil {
+			return false, err
+		}
+		if t != nil && t.source.Dirty {
+			return true, nil
 		}
 	}
 	return false, nil

@@ -18,14 +18,19 @@ func withoutOwnFilters(ctx context.Context, root string) (options []string, err 
 		return nil, err
 	}
 	trusted := map[string]string{} // git lists these before the repository's
+	// Each setting is printed as "SCOPE\0KEY\nVALUE\0".
 	for rest := strings.Split(config, "\x00"); len(rest) >= 2; rest = rest[2:] {
 		key, value, _ := strings.Cut(rest[1], "\n")
 		section := key[:strings.LastIndex(key, ".")+1]
 		isCommand := strings.HasSuffix(key, ".clean") || strings.HasSuffix(key, ".process")
 		isExtension := strings.HasPrefix(strings.ToLower(section), "lfs.extension.")
-		switch {
-		case !isCommand, !isExtension && !strings.HasPrefix(section, "filter."):
-		case rest[0] != "local" && rest[0] != "worktree":
+		isFilter := strings.HasPrefix(section, "filter.")
+		namesProgram := isCommand && (isFilter || isExtension)
+		if !namesProgram {
+			continue
+		}
+		switch scope := rest[0]; {
+		case scope != "local" && scope != "worktree":
 			trusted[key] = value
 		case isExtension, strings.Contains(key, "="): // -c can't turn these off
 			return nil, fmt.Errorf("git would run the program in the repository's setting %q; "+

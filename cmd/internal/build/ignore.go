@@ -41,16 +41,23 @@ func (in *inputs) ignoreFiles(f folder) []string {
 // ignoreFile returns the one that a tool is sure to read, or "".
 func (in *inputs) ignoreFile(t tool, f folder) string {
 	for _, file := range in.ignoreFiles(f) {
-		switch _, err := os.Stat(file); {
-		case errors.Is(err, fs.ErrNotExist):
-		case t == legacyBuilder && filepath.Base(file) != ".dockerignore":
-		case t == buildKit && (filepath.Ext(file) != ".dockerignore" || leavesFolder(file)):
-		case t == podman && f.name != "":
-		default:
+		if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) && t.readsIgnoreFile(file, f) {
 			return file
 		}
 	}
 	return ""
+}
+
+// readsIgnoreFile reports whether a tool is sure to support one of the ignoreFiles of a folder.
+func (t tool) readsIgnoreFile(file string, f folder) bool {
+	switch t {
+	case legacyBuilder:
+		return filepath.Base(file) == ".dockerignore"
+	case buildKit: // it also reads Dockerfile.dockerignore
+		return filepath.Ext(file) == ".dockerignore" && !leavesFolder(file)
+	default: // Podman gets --ignorefile, which is for the main context
+		return f.name == ""
+	}
 }
 
 // leavesFolder reports whether a file is a link that is absolute or leads out of its folder. BuildKit only gets that
@@ -101,7 +108,8 @@ func (all filters) match(path string) (isIgnored bool, children filters, err err
 		if matches, f.parents, err = f.rules.MatchesUsingParentResults(path, f.parents); err != nil {
 			return false, nil, fmt.Errorf("invalid .dockerignore: %w", err)
 		}
-		isIgnored, children = isIgnored && matches, append(children, f)
+		isIgnored = isIgnored && matches
+		children = append(children, f)
 	}
 	return isIgnored, children, nil
 }
@@ -111,15 +119,21 @@ func (all filters) hasExceptionIn(folder string) bool {
 	folder += "/"
 	for _, f := range all {
 		for _, p := range f.rules.Patterns() {
-			literal, hasWildcard := p.String(), false
-			if i := strings.IndexAny(literal, `*?[]^\`); i >= 0 {
-				literal, hasWildcard = literal[:i], true
-			}
-			if p.Exclusion() &&
-				(strings.HasPrefix(literal, folder) || hasWildcard && strings.HasPrefix(folder, literal)) {
+			if p.Exclusion() && mayMatchIn(p.String(), folder) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// mayMatchIn reports whether a pattern may match something in a folder, whose path ends with a slash.
+func mayMatchIn(pattern, folder string) bool {
+	wildcard := strings.IndexAny(pattern, `*?[]^\`)
+	if wildcard < 0 {
+		return strings.HasPrefix(pattern, folder)
+	}
+	// Both "docs/api/*.md" and "do*/api" may match in "docs/".
+	literal := pattern[:wildcard]
+	return strings.HasPrefix(literal, folder) || strings.HasPrefix(folder, literal)
 }

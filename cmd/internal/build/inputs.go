@@ -57,19 +57,9 @@ func locate(dir string, b *api.BuildSpec) (*inputs, error) {
 		}
 		in.folders = append(in.folders, folder{name, path})
 	}
-	file := resolve(context, cmp.Or(b.Dockerfile, "Dockerfile"))
-	if lower := filepath.Join(context, "dockerfile"); b.Dockerfile == "" && !exists(file) && exists(lower) {
-		file = lower // Docker accepts both
-	}
-	if info, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("there is no file %s: create it, or pass dockerfile = \"PATH\" to build(), "+
-			"relative to the context", file)
-	}
-	folder, err := realPath(filepath.Dir(file))
-	if err != nil {
+	if in.dockerfile, err = locateDockerfile(context, b.Dockerfile); err != nil {
 		return nil, err
 	}
-	in.dockerfile = filepath.Join(folder, filepath.Base(file))
 	if b.Within != "" {
 		if err := in.confine(resolve(dir, b.Within)); err != nil {
 			return nil, err
@@ -78,8 +68,29 @@ func locate(dir string, b *api.BuildSpec) (*inputs, error) {
 	return in, nil
 }
 
+// locateDockerfile returns inputs.dockerfile. name is relative to the context, or "" for Docker's default.
+func locateDockerfile(context, name string) (string, error) {
+	file := resolve(context, cmp.Or(name, "Dockerfile"))
+	if lower := filepath.Join(context, "dockerfile"); name == "" && !exists(file) && exists(lower) {
+		file = lower // Docker accepts both
+	}
+	info, err := os.Stat(file)
+	isWrongType := err == nil && !info.Mode().IsRegular()
+	if isWrongType || errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("there is no file %s: create it, or pass dockerfile = \"PATH\" to build(), "+
+			"relative to the context", file)
+	}
+	folder, err := realPath(filepath.Dir(file))
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(folder, filepath.Base(file)), nil
+}
+
 func realFolder(context string) (string, error) {
-	if info, err := os.Stat(context); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+	info, err := os.Stat(context)
+	isWrongType := err == nil && !info.IsDir()
+	if isWrongType || errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("its context %s is not a folder; the path is relative to the playbook", context)
 	}
 	return realPath(context)
@@ -125,7 +136,8 @@ func (in *inputs) sshFile(ssh string) (id, file string) {
 
 // resolve returns a path of a specification, which may be relative to a folder.
 func resolve(dir, path string) string {
-	if path = filepath.FromSlash(path); filepath.IsAbs(path) {
+	path = filepath.FromSlash(path)
+	if filepath.IsAbs(path) {
 		return path
 	}
 	return filepath.Join(dir, path)

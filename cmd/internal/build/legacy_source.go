@@ -35,6 +35,7 @@ func (in *inputs) formerSource(ctx context.Context, s *scanner) string {
 	for _, e := range entries {
 		switch kind := e.mode.Type(); {
 		case e.isParent:
+			continue // 0.1.0 doesn't hash ignored folders
 		case kind == fs.ModeDir:
 			h.add("folder", e.path)
 		case kind == fs.ModeSymlink:
@@ -110,8 +111,10 @@ func hasNewAttributes(entries []entry, since time.Time) bool {
 	var existed, hasChanged bool
 	for _, e := range entries {
 		var info unix.Stat_t
+		if unix.Lstat(e.file, &info) != nil {
+			continue
+		}
 		switch {
-		case unix.Lstat(e.file, &info) != nil:
 		case info.Ctim.Nano() <= since.UnixNano():
 			existed = true
 		case info.Mtim.Nano() <= since.UnixNano():

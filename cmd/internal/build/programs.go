@@ -37,7 +37,7 @@ func checkPrograms(image *imagearchive.Image, isCrossBuilt bool) error {
 	err := eachFile(image, func(name string, machine elf.Machine) bool {
 		isStarted := slices.Contains(starts, name)
 		if isStarted {
-			starts = nil
+			starts = nil // this file hides those of the same name in lower layers
 		}
 		if runs == nil || slices.Contains(runs, machine) {
 			hasNative = true
@@ -46,10 +46,11 @@ func checkPrograms(image *imagearchive.Image, isCrossBuilt bool) error {
 				"programs for %[1]s in the Dockerfile's last stage, or pass platforms = [%[3]q] to build(), which "+
 				"keeps its tasks off other nodes", image.Platform, name, arch)
 			if isStarted {
-				hasNative = false
+				hasNative = false // other programs don't help if the container can't start
 				return false
 			}
 		}
+		// The search goes on until it has seen both a native program and the one that the image starts.
 		return !hasNative || starts != nil
 	})
 	if err != nil || hasNative {
@@ -73,6 +74,7 @@ func startPaths(config []byte) (paths []string) {
 	_ = json.Unmarshal(config, &image) // then it starts nothing
 	switch words := append(image.Config.Entrypoint, image.Config.Cmd...); {
 	case len(words) == 0:
+		return nil
 	case path.IsAbs(words[0]):
 		return []string{path.Clean(words[0])}
 	case strings.Contains(words[0], "/"):
@@ -104,7 +106,7 @@ func eachFile(image *imagearchive.Image, visit func(name string, machine elf.Mac
 		}
 		_ = layer.Close() // it was only read
 		if err == nil {
-			break
+			break // visit has seen enough
 		} else if err != io.EOF {
 			return fmt.Errorf("cannot read layer %d of the image: %w", n+1, err)
 		}

@@ -17,9 +17,13 @@ func (j *job) promote(ctx context.Context, found *api.FoundImages) (taken []*api
 	}
 	note := ""
 	for _, platform := range found.Platforms {
-		own, image := withPlatform(found.Images, platform), withPlatform(found.Offered, platform)
+		own := withPlatform(found.Images, platform)
+		image := withPlatform(found.Offered, platform)
+		keepsOwn := own != nil && (j.From == "" || own.Id == image.GetId())
+		if keepsOwn {
+			continue
+		}
 		switch {
-		case own != nil && (j.From == "" || own.Id == image.GetId()):
 		case image != nil:
 			taken = append(taken, &api.ImageRef{Stack: image.Stack, Id: image.Id})
 			if image, err = j.take(ctx, image); err != nil {

@@ -57,12 +57,13 @@ func (s *scanner) list(ctx context.Context, all []entry, root string, folder ent
 		}
 		e.path, e.isParent = path, isIgnored
 		all = append(all, e)
-		if count := len(all); child.IsDir() {
+		if child.IsDir() {
+			count := len(all)
 			if all, err = s.list(ctx, all, root, e, inner); err != nil {
 				return nil, err
 			}
 			if isIgnored && len(all) == count {
-				all = all[:count-1]
+				all = all[:count-1] // no exception has matched in the ignored folder, so it is left out as well
 			}
 		}
 	}
@@ -71,7 +72,7 @@ func (s *scanner) list(ctx context.Context, all []entry, root string, folder ent
 
 func (s *scanner) describe(file string, d fs.DirEntry) (entry, error) {
 	switch d.Type() {
-	case 0:
+	case 0: // a regular file
 		return s.read(file)
 	case fs.ModeSymlink: // its permissions have no effect, and differ between systems
 		target, err := os.Readlink(file)

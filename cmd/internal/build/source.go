@@ -18,8 +18,8 @@ const sourcePrefix = "files:"
 
 // A stamp identifies the inputs of a build at one moment.
 type stamp struct {
-	views  [podman + 1]view // by tool; in most projects, they are the same
-	former string           // the source as 0.1.0 computes it; empty: it can't
+	views  [toolCount]view // by tool; in most projects, they are the same
+	former string          // the source as 0.1.0 computes it; empty: it can't
 }
 
 // A view is what one tool reads.
@@ -45,7 +45,7 @@ func (s stamp) sources() (all []string) {
 func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
 	s := newScanner()
 	seen := map[string]view{} // by the ignore files that apply
-	for t := range podman + 1 {
+	for t := range toolCount {
 		var key string
 		for _, f := range in.folders {
 			key += in.ignoreFile(t, f) + "\x00"
@@ -72,7 +72,8 @@ func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry
 	if err != nil {
 		return "", nil, err
 	}
-	h, all := hashOf(in.spec), []entry{dockerfile}
+	h := hashOf(in.spec)
+	all := []entry{dockerfile}
 	h.add("dockerfile", dockerfile.content)
 	for _, name := range slices.Sorted(maps.Keys(in.images)) {
 		h.add("image", name, in.images[name])
@@ -93,7 +94,8 @@ func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry
 				return "", nil, err
 			}
 			isOwn := file == in.ignoreFile(t, f)
-			if all = append(all, e); isOwn {
+			all = append(all, e)
+			if isOwn {
 				own = rules
 			}
 			h.add("ignore", fmt.Sprint(i, isOwn))

@@ -22,6 +22,8 @@ const (
 	buildKit tool = iota
 	legacyBuilder
 	podman
+
+	toolCount = podman + 1
 )
 
 // A builder is a Docker whose tool is known.
@@ -33,6 +35,7 @@ type builder struct {
 
 func (b builder) has(flag string) bool { return slices.Contains(b.help, flag) }
 
+// tool recognizes the tool by its flags. Podman has --secret too, so it is tested first.
 func (b builder) tool() tool {
 	switch {
 	case b.has("--ignorefile"):
@@ -62,16 +65,24 @@ func (d docker) builder(ctx context.Context, in *inputs) (builder, error) {
 	case len(in.spec.Contexts) > 0 && !b.has("--build-context"):
 		return b, errors.New("its contexts need Docker 23 or later, with buildx")
 	case len(in.spec.CacheTo) > 0 && b.tool() == buildKit && b.has("--cache-to"):
-		// If one of these fails, the build reports why. `docker build` only uses another builder than Docker's own if
-		// the variable names it.
-		store, _ := d.output(ctx, "info", "--format", "{{.DriverStatus}}")
-		b.isInlineOnly = !strings.Contains(store, "io.containerd.snapshotter")
-		if b.isInlineOnly && d.host == "" && os.Getenv("BUILDX_BUILDER") != "" {
-			details, _ := d.output(ctx, "buildx", "inspect")
-			b.isInlineOnly = dockerDriver.MatchString(details)
-		}
+		b.isInlineOnly = d.exportsOnlyInline(ctx)
 	}
 	return b, nil
+}
+
+// exportsOnlyInline reports whether BuildKit can't export a cache other than in the image. That is so for Docker's own
+// builder without the containerd store. If a command fails here, the build reports why.
+func (d docker) exportsOnlyInline(ctx context.Context) bool {
+	store, _ := d.output(ctx, "info", "--format", "{{.DriverStatus}}")
+	if strings.Contains(store, "io.containerd.snapshotter") {
+		return false
+	}
+	// `docker build` only uses another builder if the variable names it, and command clears that for --builder.
+	if d.host != "" || os.Getenv("BUILDX_BUILDER") == "" {
+		return true
+	}
+	details, _ := d.output(ctx, "buildx", "inspect")
+	return dockerDriver.MatchString(details)
 }
 
 // args returns the arguments of docker for a build, without tags and the context.
@@ -134,7 +145,9 @@ func (b builder) cacheArgs(in *inputs, flag string, caches []string) (args []str
 			return resolve(in.dir, folder)
 		}))
 		var why string
-		switch isExport, ref := flag == "--cache-to", c.Value("ref"); {
+		isExport := flag == "--cache-to"
+		ref := c.Value("ref")
+		switch {
 		case !b.has("--cache-to"):
 			why = "it needs buildx"
 		case b.tool() == podman && (ref == "" || strings.Contains(path.Base(ref), ":")):

@@ -28,19 +28,30 @@ func watch(ctx context.Context, what string, limit time.Duration, probe, run fun
 	defer probing.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("it took more than %g hours", limit.Hours())) }).Stop()
-	probing.Go(func() {
-		for failures := 0; probe != nil && wake.Sleep(ctx, probeInterval); {
-			if err := probe(ctx); err == nil {
-				failures = 0
-			} else if failures++; failures == probeAttempts {
-				cancel(err)
-			}
-		}
-	})
+	timer := time.AfterFunc(limit, func() { cancel(fmt.Errorf("it took more than %g hours", limit.Hours())) })
+	defer timer.Stop()
+	if probe != nil {
+		probing.Go(func() { keepProbing(ctx, probe, cancel) })
+	}
 	err := run(ctx)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%s was cancelled: %w", what, context.Cause(ctx))
 	}
 	return err
+}
+
+// keepProbing calls probe until ctx ends, and cancels it after probeAttempts failures in a row.
+func keepProbing(ctx context.Context, probe func(context.Context) error, cancel context.CancelCauseFunc) {
+	failures := 0
+	for wake.Sleep(ctx, probeInterval) {
+		err := probe(ctx)
+		if err == nil {
+			failures = 0
+			continue
+		}
+		failures++
+		if failures == probeAttempts {
+			cancel(err)
+		}
+	}
 }
