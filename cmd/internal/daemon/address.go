@@ -75,16 +75,14 @@ func (d *Daemon) checkAddress() {
 	a.mu.Lock()
 	a.settings, a.state = settings, state
 	a.mu.Unlock()
-	d.mu.Lock()
-	agent := d.agent
-	d.mu.Unlock()
+	agent := d.currentAgent()
 	if agent != nil && settings.Advertise != "" {
 		agent.Move(state)
 	}
 }
 
-// atAddress returns a function that runs a part of the daemon, and restarts it when the host's address changes.
-func (d *Daemon) atAddress(run func(context.Context) error) func(context.Context) error {
+// restartOnMove returns a function that runs a part of the daemon, and restarts it when the host's address changes.
+func (d *Daemon) restartOnMove(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
 			within, stop := context.WithCancel(ctx)
@@ -106,7 +104,8 @@ func (d *Daemon) atAddress(run func(context.Context) error) func(context.Context
 func (d *Daemon) ownEngine(address string) string {
 	s, state := d.address()
 	at, port, err := net.SplitHostPort(s.Listen)
-	if err == nil && state.Lost && (at == "" || net.ParseIP(at).IsUnspecified()) {
+	listensEverywhere := err == nil && (at == "" || net.ParseIP(at).IsUnspecified())
+	if state.Lost && listensEverywhere { // the advertised address leads nowhere, but loopback still works
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return address

@@ -38,9 +38,7 @@ func (d *Daemon) tellNodes(ctx context.Context) error {
 	}
 	var told sync.Map // the address that a node knows, by its id
 	for wake.Sleep(ctx, wake.Aligned(tellInterval)) {
-		d.mu.Lock()
-		e := d.engine
-		d.mu.Unlock()
+		e := d.currentEngine()
 		if s, _ := d.address(); e == nil || !s.Moved {
 			continue
 		}
@@ -49,7 +47,10 @@ func (d *Daemon) tellNodes(ctx context.Context) error {
 		for _, n := range e.View().Nodes() {
 			known, _ := told.Load(n.Id)
 			isReachable := n.Facts.GetRelay() != "" && n.Facts.GetPlane().GetBehind() == ""
-			if n.Id == d.folder.ID || !isReachable || known == e.Address() && n.Status == api.NodeUp {
+			if n.Id == d.folder.ID || !isReachable {
+				continue
+			}
+			if known == e.Address() && n.Status == api.NodeUp {
 				continue
 			}
 			calls.Go(func() error {

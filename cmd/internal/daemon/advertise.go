@@ -23,11 +23,12 @@ func refreshAddress(f *datadir.Folder) (s datadir.Settings, state dataplane.Addr
 	}
 	outdated := false
 	err = f.UpdateSettings(func(now *datadir.Settings) {
-		if outdated = *now != stored; !outdated {
+		outdated = *now != stored
+		if !outdated {
 			*now = s
 		}
 	})
-	if outdated {
+	if outdated { // the settings were changed meanwhile, as by `orch cluster advertise`
 		return refreshAddress(f)
 	}
 	return s, state, err
@@ -38,7 +39,11 @@ func inspectAddress(f *datadir.Folder, s datadir.Settings) (datadir.Settings, da
 	host, _, _ := net.SplitHostPort(s.Advertise)
 	ip, _ := netip.ParseAddr(host)
 	// Names follow by themselves, and loopback addresses never change.
-	if !ip.IsGlobalUnicast() || !s.StandIn && linkHas(s.Link, ip) {
+	if !ip.IsGlobalUnicast() {
+		return s, dataplane.Address{Host: host}, nil
+	}
+	// In the usual case, the address is still on its link, which saves listing all links.
+	if !s.StandIn && linkHas(s.Link, ip) {
 		return s, dataplane.Address{Host: host}, nil
 	}
 	links, err := hostLinks(ip.Is6())
@@ -93,7 +98,9 @@ func Advertise(f *datadir.Folder, host string) (address string, err error) {
 	}
 	err = f.UpdateSettings(func(s *datadir.Settings) {
 		*s = withHost(*s, host)
-		s.Guessed, s.Link, s.StandIn = guessed, "", false
+		s.Guessed = guessed
+		s.Link = "" // the next check finds the link of the new address
+		s.StandIn = false
 		address = s.Advertise
 	})
 	return address, err

@@ -22,14 +22,8 @@ const localEngineTimeout = 2 * time.Second
 // keepAgent runs the agent.
 func (d *Daemon) keepAgent(ctx context.Context) error {
 	if d.hasRole(ca.Engine) {
-		wait := time.NewTimer(localEngineTimeout)
-		defer wait.Stop()
-		select {
-		case <-d.ready:
-		case <-d.noEngine.C():
-		case <-wait.C:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := d.awaitOwnEngine(ctx); err != nil {
+			return err
 		}
 	}
 	m := d.folder.Membership()
@@ -67,19 +61,30 @@ func (d *Daemon) keepAgent(ctx context.Context) error {
 	return a.Run(ctx)
 }
 
+// awaitOwnEngine gives this host's engine a moment to start, since the agent tries that one first. The wait is short,
+// because tasks need their agent even if the engine finds no quorum.
+func (d *Daemon) awaitOwnEngine(ctx context.Context) error {
+	wait := time.NewTimer(localEngineTimeout)
+	defer wait.Stop()
+	select {
+	case <-d.ready:
+	case <-d.noEngine.C():
+	case <-wait.C:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
 // connected reports whether the agent is connected to the leader, or whether this host needs none.
 func (d *Daemon) connected() bool {
-	d.mu.Lock()
-	a := d.agent
-	d.mu.Unlock()
-	return d.cfg.NoAgent || a != nil && a.Connected()
+	a := d.currentAgent()
+	return d.cfg.NoAgent || (a != nil && a.Connected())
 }
 
 // engines returns the addresses of the known engines, this host's first.
 func (d *Daemon) engines() []string {
-	d.mu.Lock()
-	e := d.engine
-	d.mu.Unlock()
+	e := d.currentEngine()
 	var all []string
 	if e != nil {
 		all = append(all, d.ownEngine(e.Address()))

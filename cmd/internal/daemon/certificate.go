@@ -23,7 +23,8 @@ const (
 // keepCertificate renews the certificate after 50 to 80 % of its lifetime, and
 // when the cluster requests it.
 func (d *Daemon) keepCertificate(ctx context.Context) error {
-	share, due := 0.5+0.3*rand.Float64(), time.NewTimer(0)
+	share := 0.5 + 0.3*rand.Float64() // random, so that hosts that joined together don't renew together
+	due := time.NewTimer(0)
 	defer due.Stop()
 	logged := "" // the last error, which is logged once
 	for {
@@ -31,7 +32,8 @@ func (d *Daemon) keepCertificate(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-due.C:
-			if leaf := d.wallet.Leaf(); logged == "" && leaf != nil && !ca.IsDue(leaf, share, time.Now()) {
+			isRetry := logged != "" // a renewal that the cluster has requested is retried although it isn't due
+			if leaf := d.wallet.Leaf(); !isRetry && leaf != nil && !ca.IsDue(leaf, share, time.Now()) {
 				due.Reset(wake.Aligned(dueInterval))
 				continue
 			}

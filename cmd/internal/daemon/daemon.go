@@ -120,10 +120,22 @@ func (d *Daemon) Ready() <-chan struct{} { return d.ready }
 
 // Bare reports whether nothing of any task is left on this host.
 func (d *Daemon) Bare() bool {
-	d.mu.Lock()
-	a := d.agent
-	d.mu.Unlock()
+	a := d.currentAgent()
 	return a != nil && a.Bare()
+}
+
+// currentEngine returns this host's engine, or nil while none runs.
+func (d *Daemon) currentEngine() *engine.Engine {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.engine
+}
+
+// currentAgent returns this host's agent, or nil if it hasn't been started.
+func (d *Daemon) currentAgent() *agent.Agent {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.agent
 }
 
 // Close stops serving and unlocks the folder. Run must have returned.
@@ -147,7 +159,8 @@ func (d *Daemon) Close() {
 // serveCluster serves the cluster's API on the socket.
 func (d *Daemon) serveCluster(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
-	e, state, reason := d.engine, d.state, d.reason
+	e := d.engine
+	state, reason := d.state, d.reason
 	d.mu.Unlock()
 	if e != nil {
 		w.Header().Set(socket.NodeHeader, d.folder.ID)
@@ -210,11 +223,11 @@ func (d *Daemon) Run(ctx context.Context) error {
 			}
 		})
 	}
-	d.checkAddress()
+	d.checkAddress() // before the engine reads the settings: the host may have booted with another address
 	part(d.keepAddress)
 	part(d.tellNodes)
 	part(d.keepCertificate)
-	part(d.atAddress(d.keepEngine))
+	part(d.restartOnMove(d.keepEngine))
 	if !d.cfg.NoAgent {
 		part(d.keepAgent)
 	}

@@ -26,18 +26,22 @@ func followAddress(s datadir.Settings, links []Link, route string) (datadir.Sett
 	home := find(func(l Link) bool { return l.name == s.Link })
 	routed := find(func(l Link) bool { return !l.inner && !l.down && slices.Contains(l.addresses, route) })
 	switch {
-	case current != nil && !s.StandIn:
+	case current != nil && !s.StandIn: // the host still has its address
 		s.Link = current.name
-	case s.Guessed && home != nil:
-		if host = home.addresses[0]; slices.Contains(home.addresses, route) {
+	case s.Guessed && home != nil: // its link has another address, as after a new DHCP lease
+		host = home.addresses[0]
+		if slices.Contains(home.addresses, route) {
 			host = route
 		}
 		s.StandIn = false
-	case current != nil:
-	case s.Guessed && routed != nil:
+	case current != nil: // the stand-in stays until the original link has an address again
+		return s, dataplane.Address{Host: host}
+	case s.Guessed && routed != nil: // the original link has no address, or was never recorded
+		host = route
 		s.Link = cmp.Or(s.Link, routed.name)
-		host, s.StandIn = route, s.Link != routed.name
+		s.StandIn = s.Link != routed.name
 	default:
+		// A chosen address that no link has ever had isn't lost: it may belong to a NAT in front of the host.
 		a := dataplane.Address{Host: host, Lost: s.Guessed || s.Link != ""}
 		for _, l := range links {
 			if !l.inner {

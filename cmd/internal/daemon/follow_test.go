@@ -115,7 +115,7 @@ func TestOnlyEnginesTellTheirAddress(t *testing.T) {
 
 func TestAPartRestartsAtANewAddress(t *testing.T) {
 	d, failure, runs := &Daemon{}, errors.New("cannot listen"), 0
-	err := d.atAddress(func(ctx context.Context) error {
+	err := d.restartOnMove(func(ctx context.Context) error {
 		if runs++; runs == 3 {
 			return failure
 		}

@@ -71,8 +71,8 @@ func (d *Daemon) refused(reason string) {
 		}
 		go func() { // both steps have a time limit
 			defer d.finish()
-			_ = d.evict() // logs its error
-			d.leaveRequests.Lock()
+			_ = d.evict()          // logs its error
+			d.leaveRequests.Lock() // waits until an `orch cluster leave` in progress has its result
 			defer d.leaveRequests.Unlock()
 			d.retire(context.Background())
 		}()
@@ -96,16 +96,16 @@ func (d *Daemon) depart() error {
 	return d.evict()
 }
 
+// evict stops this host's tasks, and waits up to leaveTimeout until nothing is left of them.
 func (d *Daemon) evict() error {
-	d.mu.Lock()
-	a := d.agent
-	d.mu.Unlock()
+	a := d.currentAgent()
 	if a == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
-	for a.Evict(ctx); !a.Bare(); {
+	a.Evict(ctx)
+	for !a.Bare() {
 		if !wake.Sleep(ctx, 20*time.Millisecond) {
 			d.leftTasks.Store(true)
 			d.log.Error("leaving the cluster, although not all tasks have stopped")

@@ -42,6 +42,7 @@ func (d *Daemon) setMembership(m *api.Membership) {
 	if m.Renew || !d.hasRole(ca.Role(m.Role)) {
 		d.renew.Set()
 	}
+	// A new certificate counts as a change too, since a promotion only takes effect with it: see hasRole.
 	if before.GetRole() != m.Role || len(m.Certificate) > 0 {
 		d.mu.Lock()
 		close(d.role)
@@ -86,21 +87,7 @@ var errDemoted = errors.New("this host is no longer an engine")
 func (d *Daemon) runEngine(ctx context.Context) error {
 	within, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	go func() { // ends with within
-		for {
-			changed := d.roleChange()
-			if !d.hasRole(ca.Engine) && d.folder.Membership().GetRole() != string(ca.Engine) {
-				d.retire(within)
-				stop(errDemoted)
-				return
-			}
-			select {
-			case <-within.Done():
-				return
-			case <-changed:
-			}
-		}
-	}()
+	go d.stopOnDemotion(within, stop) // ends with within
 	settings, err := d.folder.Settings()
 	if err != nil {
 		return err
@@ -113,12 +100,31 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 	if err = d.serveEngine(within, cfg); store.IsDamage(err) {
 		err = d.rejoin(within, cfg, err)
 	}
-	if ctx.Err() == nil && within.Err() != nil {
+	wasDemoted := ctx.Err() == nil && within.Err() != nil
+	if wasDemoted {
 		d.log.Info("this host is now a worker: its engine has stopped")
 		d.setReady()
 		return d.folder.RemoveLogAndLayers()
 	}
 	return err
+}
+
+// stopOnDemotion calls stop once the cluster has made this host a worker, and its engine has retired.
+func (d *Daemon) stopOnDemotion(ctx context.Context, stop context.CancelCauseFunc) {
+	for {
+		changed := d.roleChange() // before the test, so that no change is missed
+		// A certificate for another role isn't enough. The cluster's record has to say so, as the log will be deleted.
+		if !d.hasRole(ca.Engine) && d.folder.Membership().GetRole() != string(ca.Engine) {
+			d.retire(ctx)
+			stop(errDemoted)
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
 }
 
 // serveEngine opens an engine and runs it until ctx ends or it fails.
@@ -134,7 +140,8 @@ func (d *Daemon) serveEngine(ctx context.Context, cfg engine.Config) error {
 	go func() { ended <- e.Run(ctx) }()
 	select {
 	case <-e.Ready():
-		if ca.IsDue(d.wallet.Leaf(), 1, time.Now()) { // there was no leader to renew it
+		hasExpired := ca.IsDue(d.wallet.Leaf(), 1, time.Now())
+		if hasExpired { // there was no leader to renew it
 			d.renew.Set()
 		}
 		d.setReady()
@@ -157,9 +164,7 @@ const retireTimeout = 30 * time.Second
 func (d *Daemon) retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
-	d.mu.Lock()
-	e := d.engine
-	d.mu.Unlock()
+	e := d.currentEngine()
 	if e != nil {
 		e.Member.Retire(ctx)
 	}

@@ -64,6 +64,12 @@ func StartDaemon(ctx context.Context, dir string, args ...string) (*api.HostStat
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }() // ends with the daemon, or with this process
+	return awaitStart(ctx, dir, exited, logPath)
+}
+
+// awaitStart waits until a new daemon has started. exited is buffered, and receives the result of its process.
+func awaitStart(ctx context.Context, dir string, exited <-chan error, logPath string) (*api.HostStatus, error) {
+	hasExited := func() bool { return len(exited) > 0 }
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -78,13 +84,15 @@ func StartDaemon(ctx context.Context, dir string, args ...string) (*api.HostStat
 		case <-tick.C:
 			try, cancel := context.WithTimeout(ctx, clients.StartTimeout)
 			s, err := clients.WaitForDaemon(try, dir, func(s *api.HostStatus) bool {
-				return isStarted(s) || len(exited) > 0
+				return isStarted(s) || hasExited()
 			})
 			cancel()
-			switch {
-			case err == nil && isStarted(s):
+			if err == nil && isStarted(s) {
 				return s, damageOf(s)
-			case err != nil && !errors.Is(err, clients.ErrNoCluster) && len(exited) == 0:
+			}
+			// ErrNoCluster only means that the process hasn't locked the folder yet. If it has exited, the case above
+			// reports that with its log.
+			if err != nil && !errors.Is(err, clients.ErrNoCluster) && !hasExited() {
 				return nil, err
 			}
 		}

@@ -23,7 +23,11 @@ func (q *logQueue) Write(line []byte) (int, error) {
 	if q.backlog.Load() >= maxLogBacklog {
 		return len(line), nil
 	}
-	isFirst, before, done, line := q.backlog.Add(1) == 1, q.last, make(chan struct{}), bytes.Clone(line)
+	line = bytes.Clone(line) // slog reuses its buffer once Write has returned
+	isFirst := q.backlog.Add(1) == 1
+	// Each line has a goroutine, which waits for the previous line's, so that they stay in order.
+	before := q.last
+	done := make(chan struct{})
 	q.last = done
 	go func() {
 		defer close(done)
@@ -33,7 +37,7 @@ func (q *logQueue) Write(line []byte) (int, error) {
 		_, _ = q.out.Write(line) // there is nowhere to report it
 		q.backlog.Add(-1)
 	}()
-	if isFirst {
+	if isFirst { // otherwise an earlier line has timed out, so waiting for this one is pointless
 		select {
 		case <-done:
 		case <-time.After(logTimeout):
