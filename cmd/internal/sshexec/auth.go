@@ -45,19 +45,19 @@ func (a *attempt) note(err error) {
 // attempt collects the methods to authenticate at a target. They stop waiting for the ssh-agent when ctx ends.
 func (c *credentials) attempt(ctx context.Context, t *target) *attempt {
 	a := &attempt{}
-	var held []ssh.Signer
+	var agentKeys []ssh.Signer
 	if t.agent != "" {
 		conn, err := net.Dial("unix", t.agent)
 		if err != nil {
 			a.note(fmt.Errorf("ssh-agent: %w", err))
 		} else {
 			context.AfterFunc(ctx, func() { conn.Close() })
-			if held, err = agent.NewClient(conn).Signers(); err != nil {
+			if agentKeys, err = agent.NewClient(conn).Signers(); err != nil {
 				a.note(fmt.Errorf("ssh-agent: %w", err))
 			}
 		}
 	}
-	keys := func() ([]ssh.Signer, error) { return c.signers(t, held, a), nil }
+	keys := func() ([]ssh.Signer, error) { return c.signers(t, agentKeys, a), nil }
 	a.methods = append(a.methods, ssh.PublicKeysCallback(keys))
 	if c.asksPasswords {
 		a.methods = append(a.methods, c.typed(t)...)
@@ -67,7 +67,7 @@ func (c *credentials) attempt(ctx context.Context, t *target) *attempt {
 
 // signers returns the agent's keys, starting with those that the configuration
 // names, and then the keys in files that the agent doesn't hold.
-func (c *credentials) signers(t *target, held []ssh.Signer, a *attempt) []ssh.Signer {
+func (c *credentials) signers(t *target, agentKeys []ssh.Signer, a *attempt) []ssh.Signer {
 	var first, others, files []ssh.Signer
 	var wanted []ssh.PublicKey
 	for _, path := range t.identities {
@@ -84,22 +84,16 @@ func (c *credentials) signers(t *target, held []ssh.Signer, a *attempt) []ssh.Si
 			public = s.PublicKey()
 		}
 		wanted = append(wanted, public)
-		if holds(held, public) {
+		if holds(agentKeys, public) {
 			continue
 		}
 		key := &keyFile{c, a, path, public}
-		if text, err := os.ReadFile(path + "-cert.pub"); err == nil {
-			if p, _, _, _, err := ssh.ParseAuthorizedKey(text); err == nil {
-				if cert, ok := p.(*ssh.Certificate); ok {
-					if s, err := ssh.NewCertSigner(cert, key); err == nil {
-						files = append(files, s)
-					}
-				}
-			}
+		if certified := key.withCertificate(); certified != nil {
+			files = append(files, certified)
 		}
 		files = append(files, key)
 	}
-	for _, s := range held {
+	for _, s := range agentKeys {
 		switch {
 		case contains(wanted, s.PublicKey()):
 			first = append(first, s)
@@ -107,7 +101,7 @@ func (c *credentials) signers(t *target, held []ssh.Signer, a *attempt) []ssh.Si
 			others = append(others, s)
 		}
 	}
-	return append(append(first, others...), files...)
+	return slices.Concat(first, others, files)
 }
 
 // keyFile is a private key in a file. It is opened only when the server accepts
@@ -120,6 +114,24 @@ type keyFile struct {
 }
 
 func (k *keyFile) PublicKey() ssh.PublicKey { return k.public }
+
+// withCertificate returns a signer that presents the certificate beside the key, or nil if there is no usable one.
+func (k *keyFile) withCertificate() ssh.Signer {
+	text, err := os.ReadFile(k.path + "-cert.pub")
+	if err != nil {
+		return nil
+	}
+	public, _, _, _, err := ssh.ParseAuthorizedKey(text)
+	cert, isCertificate := public.(*ssh.Certificate)
+	if err != nil || !isCertificate {
+		return nil
+	}
+	signer, err := ssh.NewCertSigner(cert, k)
+	if err != nil {
+		return nil
+	}
+	return signer
+}
 
 func (k *keyFile) Sign(rand io.Reader, data []byte) (*ssh.Signature, error) {
 	return k.SignWithAlgorithm(rand, data, "")
@@ -190,29 +202,41 @@ func (c *credentials) open(path string) (ssh.Signer, error) {
 // tries is how often the user may mistype a password or a passphrase.
 const tries = 3
 
+// read parses a private key, and asks for its passphrase if it has one. c.mu is held.
 func (c *credentials) read(path string) (ssh.Signer, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("key %s: %w", path, err)
 	}
 	signer, err := ssh.ParsePrivateKey(text)
-	var missing *ssh.PassphraseMissingError
-	for try := 0; errors.As(err, &missing) || try > 0 && err != nil && try < tries; try++ {
-		if c.ask == nil {
-			return nil, fmt.Errorf("key %s has a passphrase, and there is no terminal to ask for it: "+
-				"`ssh-add %s` first", path, shellwords.Quote(path))
-		}
-		phrase, asked := c.ask(fmt.Sprintf("Passphrase of %s: ", path))
-		if asked != nil {
-			return nil, fmt.Errorf("key %s has a passphrase: %w", path, asked)
-		}
-		missing = nil
-		signer, err = ssh.ParsePrivateKeyWithPassphrase(text, []byte(phrase))
+	if _, isEncrypted := errors.AsType[*ssh.PassphraseMissingError](err); isEncrypted {
+		return c.decrypt(path, text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("key %s: %w", path, err)
 	}
 	return signer, nil
+}
+
+// decrypt asks for the passphrase of a key until it is right, or the tries are used up.
+func (c *credentials) decrypt(path string, text []byte) (ssh.Signer, error) {
+	if c.ask == nil {
+		return nil, fmt.Errorf("key %s has a passphrase, and there is no terminal to ask for it: "+
+			"`ssh-add %s` first", path, shellwords.Quote(path))
+	}
+	var lastErr error
+	for range tries {
+		phrase, err := c.ask(fmt.Sprintf("Passphrase of %s: ", path))
+		if err != nil {
+			return nil, fmt.Errorf("key %s has a passphrase: %w", path, err)
+		}
+		signer, err := ssh.ParsePrivateKeyWithPassphrase(text, []byte(phrase))
+		if err == nil {
+			return signer, nil
+		}
+		lastErr = err
+	}
+	return nil, fmt.Errorf("key %s: %w", path, lastErr)
 }
 
 // publicKey returns the public half of a key file: from the .pub file beside it

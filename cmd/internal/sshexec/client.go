@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"sync"
 	"time"
 
@@ -38,24 +39,25 @@ func (c *client) add(next *ssh.Client, alive time.Duration, hostKey string) {
 	c.alive.Go(func() { keepAlive(ctx, next, alive) })
 }
 
-// unanswered is how many keepalives may be without an answer.
-const unanswered = 3
+// maxUnanswered is how many keepalives may be without an answer.
+const maxUnanswered = 3
 
 // keepAlive sends keepalives, and closes the connection when too many of them
 // are unanswered.
 func keepAlive(ctx context.Context, c *ssh.Client, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	answered := make(chan bool, unanswered)
-	open := 0
+	answered := make(chan bool, maxUnanswered)
+	pending := 0
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-answered:
-			open = 0
+			pending = 0
 		case <-tick.C:
-			if open++; open > unanswered {
+			pending++
+			if pending > maxUnanswered {
 				c.Close()
 				return
 			}
@@ -173,4 +175,12 @@ func (c *client) Close() error {
 	}
 	c.alive.Wait()
 	return nil
+}
+
+// dialNext opens a TCP connection from the last host of the chain, or from this machine if the chain is empty.
+func (c *client) dialNext(ctx context.Context, address string) (net.Conn, error) {
+	if last := c.last(); last != nil {
+		return last.DialContext(ctx, "tcp", address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }

@@ -132,7 +132,8 @@ func (c *configuration) route(t *target) ([]string, error) {
 				"set `ProxyJump none` for the jump host that is reached directly",
 				strings.Join(followed, " -> "), first)
 		}
-		followed, route = append(followed, first), slices.Concat(t.jumps, route)
+		followed = append(followed, first)
+		route = slices.Concat(t.jumps, route)
 		var err error
 		if t, err = c.hop(first); err != nil {
 			return nil, fmt.Errorf("jump host %q: %w", first, err)
@@ -146,6 +147,7 @@ func (c *configuration) route(t *target) ([]string, error) {
 	return route, nil
 }
 
+// lookup returns the target of a host's alias. A user's name or a port, if given, wins over the configuration.
 func (c *configuration) lookup(name, alias string, port int) *target {
 	get := func(key string) string { return c.get(alias, key) }
 	t := &target{
@@ -171,7 +173,19 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 	if s, err := strconv.Atoi(get("ServerAliveInterval")); err == nil && s > 0 {
 		t.alive = time.Duration(s) * time.Second
 	}
-	for _, f := range c.all(alias, "IdentityFile") {
+	// The names of files may have tokens for the host, the user and the port, so those are set first.
+	c.setIdentities(t)
+	c.setHostKeyPolicy(t)
+	if j := get("ProxyJump"); j != "" && j != "none" {
+		t.jumps = strings.Split(j, ",")
+	}
+	t.system = c.whyUnsupported(alias, t)
+	return t
+}
+
+// setIdentities sets the key files and the agent with which a target's user logs in.
+func (c *configuration) setIdentities(t *target) {
+	for _, f := range c.all(t.alias, "IdentityFile") {
 		t.identities = append(t.identities, t.tokens(f))
 	}
 	if len(t.identities) == 0 {
@@ -179,8 +193,8 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 			t.identities = append(t.identities, expand("~/.ssh/"+f))
 		}
 	}
-	t.only = yes(get("IdentitiesOnly"))
-	switch agent := get("IdentityAgent"); {
+	t.only = yes(c.get(t.alias, "IdentitiesOnly"))
+	switch agent := c.get(t.alias, "IdentityAgent"); {
 	case agent == "" || agent == "SSH_AUTH_SOCK":
 		t.agent = os.Getenv("SSH_AUTH_SOCK")
 	case strings.HasPrefix(agent, "$"):
@@ -188,22 +202,21 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 	case agent != "none":
 		t.agent = t.tokens(agent)
 	}
-	t.known = slices.Concat(
-		t.knownHosts(get("UserKnownHostsFile"), "~/.ssh/known_hosts ~/.ssh/known_hosts2"),
-		t.knownHosts(get("GlobalKnownHostsFile"), "/etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2"))
-	strict := strings.ToLower(get("StrictHostKeyChecking"))
-	t.acceptNew = slices.Contains([]string{"accept-new", "no", "off", "false"}, strict) // never a changed key
-	t.hashKnown = yes(get("HashKnownHosts"))
-	if j := get("ProxyJump"); j != "" && j != "none" {
-		t.jumps = strings.Split(j, ",")
-	}
-	t.system = c.beyond(alias, t)
-	return t
 }
 
-// beyond returns the part of a host's configuration that Go's client can't do,
+// setHostKeyPolicy sets where a target's host key is looked up, and what happens to an unknown one.
+func (c *configuration) setHostKeyPolicy(t *target) {
+	t.known = slices.Concat(
+		t.knownHosts(c.get(t.alias, "UserKnownHostsFile"), "~/.ssh/known_hosts ~/.ssh/known_hosts2"),
+		t.knownHosts(c.get(t.alias, "GlobalKnownHostsFile"), "/etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2"))
+	strict := strings.ToLower(c.get(t.alias, "StrictHostKeyChecking"))
+	t.acceptNew = slices.Contains([]string{"accept-new", "no", "off", "false"}, strict) // never a changed key
+	t.hashKnown = yes(c.get(t.alias, "HashKnownHosts"))
+}
+
+// whyUnsupported returns the part of a host's configuration that Go's client can't do,
 // or "".
-func (c *configuration) beyond(alias string, t *target) string {
+func (c *configuration) whyUnsupported(alias string, t *target) string {
 	if c.fails != "" {
 		return c.fails
 	}

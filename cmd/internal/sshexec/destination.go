@@ -39,8 +39,8 @@ func ParseDestination(text string) (d Destination, err error) {
 			return d, fmt.Errorf("%q: a port is a number from 1 to 65535", text)
 		}
 	}
-	if d.Address == "" || strings.HasPrefix(d.Address, "-") || strings.ContainsAny(d.Address, " =/'\"$`;&|<>") ||
-		strings.HasPrefix(d.User, "-") {
+	looksLikeFlag := strings.HasPrefix(d.Address, "-") || strings.HasPrefix(d.User, "-") // to the system's ssh
+	if d.Address == "" || looksLikeFlag || strings.ContainsAny(d.Address, " =/'\"$`;&|<>") {
 		return d, fmt.Errorf("%q: want [user@]host[:port]: a line must start with the host", text)
 	}
 	return d, nil

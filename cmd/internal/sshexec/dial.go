@@ -90,7 +90,8 @@ func deservesSecondTry(err error) bool {
 	}
 	_, isPinned := errors.AsType[*pinError](err)
 	network, ok := errors.AsType[net.Error](err)
-	return !isPinned && !(ok && network.Timeout())
+	isTimeout := ok && network.Timeout()
+	return !isPinned && !isTimeout
 }
 
 // refused is the error of an SSH server that answers and doesn't let us in.
@@ -160,13 +161,7 @@ func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms [
 	defer endLogin()
 	ctx, cancel := context.WithTimeout(login, t.timeout)
 	defer cancel()
-	var conn net.Conn
-	var err error
-	if last := c.last(); last != nil {
-		conn, err = last.DialContext(ctx, "tcp", t.address())
-	} else {
-		conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", t.address())
-	}
+	conn, err := c.dialNext(ctx, t.address())
 	if err != nil {
 		return err
 	}
@@ -179,14 +174,13 @@ func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms [
 		algorithms = v.algorithms()
 	}
 	a := d.creds.attempt(login, t)
-	defer context.AfterFunc(login, func() { conn.Close() })()
+	stopLoginWatch := context.AfterFunc(login, func() { conn.Close() })
+	defer stopLoginWatch()
 	// The shorter timeout ends with the server's host key: after it, a human may be typing.
 	greeted := make(chan struct{})
 	var once sync.Once
 	stop := context.AfterFunc(ctx, func() {
-		select {
-		case <-greeted:
-		default:
+		if !isClosed(greeted) {
 			conn.Close()
 		}
 	})

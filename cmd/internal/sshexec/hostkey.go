@@ -86,8 +86,11 @@ func (v *verifier) check(_ string, remote net.Addr, key ssh.PublicKey) error {
 		return err
 	}
 	err := v.db.HostKeyCallback()(v.name, remote, key)
+	if err == nil {
+		v.seen = key
+		return nil
+	}
 	switch {
-	case err == nil:
 	case knownhosts.IsHostKeyChanged(err):
 		name := shellwords.Quote(knownhosts.Normalize(v.name))
 		return &keyError{text: fmt.Sprintf("the host key of %s has CHANGED: it is now %s, but %s has a different one: "+
@@ -137,6 +140,7 @@ func (v *verifier) add(key ssh.PublicKey) error {
 	if v.t.hashKnown {
 		line = xknownhosts.HashHostname(knownhosts.Normalize(v.name)) + " " + string(ssh.MarshalAuthorizedKey(key))
 	}
+	// If the file doesn't end with a line break, the new entry would become a part of the last one.
 	if info, err := f.Stat(); err == nil && info.Size() > 0 {
 		last := make([]byte, 1)
 		if _, err := f.ReadAt(last, info.Size()-1); err == nil && last[0] != '\n' {

@@ -37,8 +37,13 @@ func readKnownHosts(files []string, host string) (*knownHosts, error) {
 		for i, line := range strings.Split(string(text), "\n") {
 			all = append(all, line)
 			fields := strings.Fields(line)
+			// A line is "[@marker] HOSTS TYPE KEY", and at is the index of HOSTS.
 			at := slices.IndexFunc(fields, func(field string) bool { return !strings.HasPrefix(field, "@") })
-			if at < 0 || strings.HasPrefix(fields[0], "#") || at <= 1 && isKey(fields[at+1:]) {
+			if at < 0 || strings.HasPrefix(fields[0], "#") {
+				continue
+			}
+			isIntact := at <= 1 && isKey(fields[at+1:])
+			if isIntact {
 				continue
 			}
 			db, err := parseLines(fields[at] + " " + placeholderKey)

@@ -38,11 +38,12 @@ func (e *pinError) Error() string {
 func (e *pinError) untried() []string {
 	var algorithms []string
 	for _, keyType := range keyTypes {
-		switch {
-		case slices.ContainsFunc(e.seen, func(key ssh.PublicKey) bool { return key.Type() == keyType }):
-		case keyType == ssh.KeyAlgoRSA:
+		if slices.ContainsFunc(e.seen, func(key ssh.PublicKey) bool { return key.Type() == keyType }) {
+			continue
+		}
+		if keyType == ssh.KeyAlgoRSA { // as an algorithm, that name means SHA-1, which OpenSSH has disabled
 			algorithms = append(algorithms, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256)
-		default:
+		} else {
 			algorithms = append(algorithms, keyType)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	sudoFree  = "sudo -n"
-	sudoAsked = "sudo -k -S -p ''" // -k: always with the password, whatever sudo remembers
+	sudoWithoutPassword = "sudo -n"
+	sudoWithPassword    = "sudo -k -S -p ''" // -k: always with the password, whatever sudo remembers
 )
 
 // Root returns a Shell for the host of t, where user is logged in: as root
@@ -26,12 +26,13 @@ func Root(ctx context.Context, t Transport, user string, ask func() (string, err
 	if _, err := s.Output(ctx, "command -v sudo", nil); err != nil {
 		return nil, fmt.Errorf("user %q is not root, and there is no sudo: log in as root@…, or install sudo", user)
 	}
-	s.sudo = sudoFree
+	s.sudo = sudoWithoutPassword
 	_, err = s.Output(ctx, "id -u", nil)
 	if err == nil {
 		return s, nil
 	}
-	if _, builtin := s.Output(ctx, ":", nil); builtin == nil {
+	// If a builtin of the shell works where a program doesn't, sudo has let us in, but forbids exec.
+	if _, builtinErr := s.Output(ctx, ":", nil); builtinErr == nil {
 		return nil, fmt.Errorf("sudo gives user %q a shell that can't run programs (%w): "+
 			"add `Defaults:%s !noexec` to sudoers", user, err, user)
 	}
@@ -46,11 +47,12 @@ func Root(ctx context.Context, t Transport, user string, ask func() (string, err
 	if s.password, err = ask(); err != nil {
 		return nil, err
 	}
-	s.sudo = sudoAsked
-	if id, err = s.Output(ctx, "id -u", nil); err != nil || strings.TrimSpace(id) != "0" {
-		if err == nil {
-			err = fmt.Errorf("it runs commands as user %s, not root", strings.TrimSpace(id))
-		}
+	s.sudo = sudoWithPassword
+	id, err = s.Output(ctx, "id -u", nil)
+	if err == nil && strings.TrimSpace(id) != "0" {
+		err = fmt.Errorf("it runs commands as user %s, not root", strings.TrimSpace(id))
+	}
+	if err != nil {
 		return nil, fmt.Errorf(
 			"sudo refuses user %q: %w: check the password, and that the user may become root", user, err)
 	}

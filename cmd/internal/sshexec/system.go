@@ -100,7 +100,8 @@ func (d *Dialer) startMaster(
 		batch = "BatchMode=no"
 	}
 	if d.Ask != nil && d.Pause != nil {
-		defer d.Pause()()
+		resume := d.Pause()
+		defer resume()
 	}
 	args := append(s.flags, options(batch, "ControlMaster=yes", "ControlPersist=no")...)
 	s.master = exec.Command("ssh", append(args, "-N", "-T", "--", s.alias)...)
@@ -121,7 +122,7 @@ func (d *Dialer) startMaster(
 		return nil, err
 	}
 	if h.HostKey != "" {
-		if err := s.pinned(pin, h.HostKey); err != nil {
+		if err := s.checkPin(pin, h.HostKey); err != nil {
 			s.Close()
 			return nil, err
 		}
@@ -158,8 +159,8 @@ func (s *system) wait(ctx context.Context) error {
 	}
 }
 
-// pinned compares the key that ssh wrote to a file with the one to accept.
-func (s *system) pinned(file, want string) error {
+// checkPin compares the key that ssh wrote to a file with the one to accept.
+func (s *system) checkPin(file, want string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("cannot compare the host key with hostkey=: %w", err)
@@ -170,10 +171,12 @@ func (s *system) pinned(file, want string) error {
 		if err != nil {
 			break
 		}
-		if s.hostKey = ssh.FingerprintSHA256(key); s.hostKey == want {
+		s.hostKey = ssh.FingerprintSHA256(key)
+		if s.hostKey == want {
 			return nil
 		}
-		mismatch.seen, text = append(mismatch.seen, key), rest
+		mismatch.seen = append(mismatch.seen, key)
+		text = rest
 	}
 	return mismatch
 }
@@ -184,8 +187,8 @@ func (s *system) command(ctx context.Context, more ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, "ssh", args...)
 }
 
-// broken is the exit code of ssh itself, when the connection fails.
-const broken = 255
+// sshFailureCode is the exit code of ssh itself, when the connection fails.
+const sshFailureCode = 255
 
 func (s *system) Run(ctx context.Context, command string, stdin io.Reader, stdout, stderr io.Writer) (int, error) {
 	var errs bytes.Buffer
@@ -212,7 +215,7 @@ func (s *system) Run(ctx context.Context, command string, stdin io.Reader, stdou
 		return 0, ctx.Err()
 	case err == nil:
 		return 0, nil
-	case errors.As(err, &exit) && exit.ExitCode() != broken && exit.ExitCode() >= 0:
+	case errors.As(err, &exit) && exit.ExitCode() != sshFailureCode && exit.ExitCode() >= 0:
 		return exit.ExitCode(), nil
 	}
 	return 0, fmt.Errorf("the SSH connection broke%s", because(errs.String()))

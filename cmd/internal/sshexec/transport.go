@@ -50,17 +50,17 @@ const environment = "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bi
 func (s *Shell) Output(ctx context.Context, script string, stdin io.Reader, args ...string) (string, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	moved := io.Discard
+	activity := io.Discard
 	if !s.noTimeout {
 		timer := time.AfterFunc(scriptTimeout, func() { cancel(errSilent) })
 		defer timer.Stop()
-		moved = notifier(func() { timer.Reset(scriptTimeout) })
+		activity = notifier(func() { timer.Reset(scriptTimeout) })
 	}
 	if stdin != nil {
-		stdin = io.TeeReader(stdin, moved)
+		stdin = io.TeeReader(stdin, activity)
 	}
 	var out, stderr bytes.Buffer
-	exit, err := s.run(ctx, script, stdin, io.MultiWriter(&out, moved), io.MultiWriter(&stderr, moved), args)
+	exit, err := s.run(ctx, script, stdin, io.MultiWriter(&out, activity), io.MultiWriter(&stderr, activity), args)
 	switch errs := stderr.String(); {
 	case err != nil:
 		return "", cmp.Or(context.Cause(ctx), err)
@@ -108,7 +108,9 @@ func (s *Shell) run(
 	ctx context.Context, script string, stdin io.Reader, stdout, stderr io.Writer, args []string,
 ) (exit int, err error) {
 	script = fmt.Sprintf("echo %s; echo %[1]s >&2; set -- %s\n", Mark, shellwords.Join(args)) + environment + script
-	if s.password != "" { // whether sudo reads it depends on what it remembers
+	if s.password != "" {
+		// sudo may or may not read the password from standard input. The script skips all input up to the Mark, so
+		// that it never takes the password for its own data.
 		script = fmt.Sprintf("while IFS= read -r line && [ \"$line\" != %s ]; do :; done\n", Mark) + script
 		first := strings.NewReader(s.password + "\n" + Mark + "\n")
 		if stdin == nil {
