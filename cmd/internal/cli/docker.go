@@ -78,10 +78,14 @@ func FindDockerCommand(operands, typed []string, flag bool) (best []string) {
 		}
 		words = append(words, t)
 	}
-	most := -1
+	bestFlags := -1
 	for i, row := range DockerCommands {
 		command, flags := SplitDockerCommand(row[0])
-		if len(operands) < len(command) || !slices.Equal(operands[:len(command)], command) || flag && len(flags) == 0 {
+		isSameCommand := len(operands) >= len(command) && slices.Equal(operands[:len(command)], command)
+		if !isSameCommand {
+			continue
+		}
+		if flag && len(flags) == 0 {
 			continue
 		}
 		typedFlags := 0
@@ -90,8 +94,8 @@ func FindDockerCommand(operands, typed []string, flag bool) (best []string) {
 				typedFlags++
 			}
 		}
-		if typedFlags == len(flags) && typedFlags > most {
-			most, best = typedFlags, DockerCommands[i][:]
+		if typedFlags == len(flags) && typedFlags > bestFlags {
+			bestFlags, best = typedFlags, DockerCommands[i][:]
 		}
 	}
 	return best

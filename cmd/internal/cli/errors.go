@@ -26,7 +26,7 @@ func Exit(code int, text string) error { return &ExitError{code, text} }
 type UnknownError struct {
 	at   *cobra.Command // the command it was typed after
 	args []string       // without flags
-	flag bool
+	flag bool           // a flag is unknown, not a command
 	text string
 	near string // the most similar name, or ""
 }
@@ -37,7 +37,8 @@ func (e *UnknownError) Error() string { return e.text }
 // the whole command line.
 func (e *UnknownError) Advice(typed []string) string {
 	operands := append(strings.Fields(e.at.CommandPath())[1:], e.args...)
-	if row := FindDockerCommand(operands, typed, e.flag); row != nil && (!e.flag || e.near == "") {
+	isMistypedFlag := e.flag && e.near != "" // then the similar flag helps more than Docker's command
+	if row := FindDockerCommand(operands, typed, e.flag); row != nil && !isMistypedFlag {
 		return fmt.Sprintf("orch: %s. Instead of `docker %s`:\n  %s\nSee `orch help swarm`.", e.text, row[0], row[1])
 	}
 	text := "orch: " + e.text

@@ -71,12 +71,7 @@ func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
 	}
 	s, err := WaitForDaemon(ctx, dir, IsSettled)
 	if errors.Is(err, ErrNoCluster) {
-		if f, readErr := datadir.Read(dir); readErr == nil && CheckStandalone(f) != nil {
-			err = CheckStandalone(f)
-		} else if leftSocket(dir) {
-			err = ErrDaemonDied
-		}
-		return nil, nil, err
+		return nil, nil, whyNoDaemon(dir)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -88,6 +83,19 @@ func ConnectLocal(ctx context.Context) (Cluster, *api.HostStatus, error) {
 	return client, s, nil
 }
 
+// whyNoDaemon returns the error for a data folder that no daemon uses.
+func whyNoDaemon(dir string) error {
+	if f, err := datadir.Read(dir); err == nil {
+		if err := CheckStandalone(f); err != nil {
+			return err
+		}
+	}
+	if leftSocket(dir) {
+		return ErrDaemonDied
+	}
+	return ErrNoCluster
+}
+
 // Explain returns the message of an error, without the prefixes that the RPC library adds.
 func Explain(err error) string {
 	if silence, ok := errors.AsType[*enginepool.SilenceError](err); ok {
@@ -97,11 +105,12 @@ func Explain(err error) string {
 	}
 	if c, ok := errors.AsType[*connect.Error](err); ok {
 		// A stream whose connection is lost ends with this message.
-		message, lost := strings.CutPrefix(c.Message(), "protocol error: incomplete envelope: ")
+		message, isCutOff := strings.CutPrefix(c.Message(), "protocol error: incomplete envelope: ")
 		if c.Code() == connect.CodeUnimplemented {
 			return "this needs a newer orch on the cluster's engines: run `orch upgrade HOSTS`"
 		}
-		if c.Code() == connect.CodeUnavailable || lost && !connect.IsWireError(err) {
+		isConnectionLost := isCutOff && !connect.IsWireError(err) // a wire error is one that an engine has sent
+		if c.Code() == connect.CodeUnavailable || isConnectionLost {
 			return "the cluster does not answer: " + message
 		}
 		return message

@@ -2,10 +2,7 @@ package clients
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -13,10 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/encoding/protojson"
 
-	"orch/engine/api"
-	"orch/engine/security/ca"
 	"orch/internal/atomicfile"
 	"orch/internal/spelling"
 )
@@ -67,10 +61,14 @@ func contextPath(name string) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case name == "" || name == dataContext || strings.ContainsAny(name, "/\\ ") || strings.HasPrefix(name, "."):
+	case name == dataContext || !isPlainFileName(name):
 		return "", fmt.Errorf("%q can't be the name of a context", name)
 	}
 	return filepath.Join(dir, "contexts", name+".json"), nil
+}
+
+func isPlainFileName(name string) bool {
+	return name != "" && !strings.ContainsAny(name, "/\\ ") && !strings.HasPrefix(name, ".")
 }
 
 // CurrentContext returns the name of the context in use, or "" for this machine's cluster.
@@ -153,7 +151,9 @@ func ReadContext(name string) (*Context, error) {
 		return nil, fmt.Errorf("cannot read context %q: %w", name, err)
 	}
 	c := &Context{}
-	if err := json.Unmarshal(b, c); err != nil || c.SSH == "" && c.Key == "" {
+	err = json.Unmarshal(b, c)
+	canConnect := c.SSH != "" || c.Key != ""
+	if err != nil || !canConnect {
 		return nil, fmt.Errorf("context %q in %s is corrupt: import it again", name, path)
 	}
 	return c, nil
@@ -197,60 +197,6 @@ func RemoveContext(name string) error {
 		return fmt.Errorf("cannot remove context %q: %w", name, err)
 	}
 	return nil
-}
-
-// SaveCredentials saves credentials as a context.
-func SaveCredentials(name string, creds *api.OperatorCredentials, keyPEM []byte) error {
-	c, err := NewContext(creds, keyPEM)
-	if err != nil {
-		return err
-	}
-	return WriteContext(name, c)
-}
-
-// NewContext returns a context with an operator's credentials and private key.
-func NewContext(creds *api.OperatorCredentials, keyPEM []byte) (*Context, error) {
-	b, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(creds)
-	return &Context{Credentials: b, Key: string(keyPEM)}, err
-}
-
-// ParseCredentials returns the operator's credentials; they are empty in a context that uses ssh.
-func (c *Context) ParseCredentials() (*api.OperatorCredentials, error) {
-	creds := &api.OperatorCredentials{}
-	err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(c.Credentials, creds)
-	return creds, err
-}
-
-// ParseLogin returns what `orch login` needs.
-func (c *Context) ParseLogin() (*api.LoginInfo, error) {
-	if c.Login == nil {
-		return nil, errors.New("this context isn't one to log in with: `orch cluster login file` writes such a file")
-	}
-	info := &api.LoginInfo{}
-	err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(c.Login, info)
-	return info, err
-}
-
-func parseKeyPEM(text string) (*ecdsa.PrivateKey, error) {
-	block, _ := pem.Decode([]byte(text))
-	if block == nil {
-		return nil, errors.New("its key can't be read")
-	}
-	return ca.ParseKey(block.Bytes)
-}
-
-// NewKey returns a new private key for an operator, in PEM, as contexts hold it, and the request for its certificate.
-func NewKey() (keyPEM, csr []byte, err error) {
-	key, err := ca.NewKey()
-	if err != nil {
-		return nil, nil, err
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, nil, err
-	}
-	csr, err = ca.Request(key)
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), csr, err
 }
 
 // ContextNames returns the names of all contexts, LocalContext first.

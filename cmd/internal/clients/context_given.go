@@ -42,7 +42,11 @@ func selectedContext() (string, error) {
 	switch {
 	case isContent(name):
 		return "", fmt.Errorf("%s takes the name or the file of a context: put its content into %s", from, dataVariable)
-	case contextFlag != "", contextData == nil, name != "" && !hasData:
+	case contextFlag != "": // the flag wins over both variables
+		return name, nil
+	case contextData == nil:
+		return name, nil
+	case name != "" && !hasData: // an empty variable doesn't contradict ORCH_CONTEXT
 		return name, nil
 	case name != "":
 		return "", fmt.Errorf("both ORCH_CONTEXT and %s are set: unset one, or pass --context", dataVariable)

@@ -94,7 +94,7 @@ func dialFixed(engines []*api.Peer, creds ca.Credentials) (Cluster, error) {
 func dialSSH(url string) (net.Conn, error) {
 	cmd := exec.Command("ssh", "-T", url, "orch", "host", "stdio")
 	// A master process that ssh leaves behind may keep the pipe of standard error open.
-	cmd.Stderr, cmd.WaitDelay = term.To(os.Stderr), lastWords/2
+	cmd.Stderr, cmd.WaitDelay = term.To(os.Stderr), exitTimeout/2
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -109,9 +109,9 @@ func dialSSH(url string) (net.Conn, error) {
 	return &pipeConn{WriteCloser: in, out: out, cmd: cmd}, nil
 }
 
-// lastWords is how long a command that ended its output may take to exit: its errors are printed before others learn
+// exitTimeout is how long a command that ended its output may take to exit: its errors are printed before others learn
 // that the connection has ended, which may end this program.
-const lastWords = time.Second
+const exitTimeout = time.Second
 
 // pipeConn is a net.Conn over the standard streams of a command.
 type pipeConn struct {
@@ -149,7 +149,7 @@ func (c *pipeConn) wait() {
 			_ = c.cmd.Wait() // its errors say more
 		}()
 	})
-	timeout := time.NewTimer(lastWords)
+	timeout := time.NewTimer(exitTimeout)
 	defer timeout.Stop()
 	select {
 	case <-c.exited:

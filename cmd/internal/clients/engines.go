@@ -61,7 +61,8 @@ func (k *knownEngines) learn(h http.Header) {
 		}
 		named = append(named, &api.Peer{NodeId: words[0], Name: words[1], Address: words[2]})
 	}
-	if len(named) > 0 && h.Get(api.StaleHeader) == "" { // else the engine is of an older version, or may be behind
+	// An engine of an older version names none, and one without a leader may have an outdated list.
+	if len(named) > 0 && h.Get(api.StaleHeader) == "" {
 		k.follow(named)
 	}
 }
@@ -74,7 +75,8 @@ func (k *knownEngines) follow(named []*api.Peer) {
 	if slices.EqualFunc(k.all, next, func(a, b *api.Peer) bool { return proto.Equal(a, b) }) {
 		return
 	}
-	if k.all = next; IsGivenContext(k.context) {
+	k.all = next
+	if IsGivenContext(k.context) {
 		return
 	}
 	if err := k.save(); err != nil {
@@ -87,6 +89,7 @@ func (k *knownEngines) follow(named []*api.Peer) {
 func nextEngines(known, named []*api.Peer) []*api.Peer {
 	next := slices.Clone(named)
 	for _, id := range engineIDs(named) {
+		// Kept addresses are appended, so the oldest one comes last.
 		for _, old := range slices.Backward(known) {
 			isSame := func(e *api.Peer) bool { return e.NodeId == id && e.Address == old.Address }
 			if old.NodeId == id && !slices.ContainsFunc(named, isSame) {
@@ -150,7 +153,7 @@ func (k *knownEngines) save() error {
 
 // Unreached tries each engine of a saved context. It returns the names of those that this machine can't connect to, and
 // how many engines there are. An engine that refuses the context's key is reached.
-func Unreached(ctx context.Context, name string) (names []string, of int) {
+func Unreached(ctx context.Context, name string) (names []string, total int) {
 	c, err := ReadContext(name)
 	if err != nil {
 		return nil, 0

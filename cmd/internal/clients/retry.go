@@ -29,7 +29,8 @@ func ClientOptions() connect.ClientOption {
 // that it did nothing.
 func retry(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
-		for attempt, backoff := 1, firstBackoff; ; attempt, backoff = attempt+1, 2*backoff {
+		backoff := firstBackoff
+		for attempt := 1; ; attempt++ {
 			out, err := next(ctx, r)
 			if err == nil || attempt == maxAttempts || !retryable(err, r.Spec().Procedure) {
 				return out, err
@@ -37,6 +38,7 @@ func retry(next connect.UnaryFunc) connect.UnaryFunc {
 			if !wake.Sleep(ctx, backoff/2+rand.N(backoff/2)) { // random, for scripts that run on many hosts
 				return nil, err
 			}
+			backoff *= 2
 		}
 	}
 }
@@ -50,5 +52,6 @@ func retryable(err error, procedure string) bool {
 	case connect.IsWireError(err):
 		return apiconnect.ReasonOf(err) == api.ReasonAgain
 	}
+	// Without a response, the engine may have carried out the request, and some must not be carried out twice.
 	return c.Code() == connect.CodeUnavailable && !api.PolicyOf(procedure).GetOnce()
 }

@@ -59,6 +59,7 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 		err = report.complete(ctx, client, p, options)
 	}
 	if refusal, ok := errors.AsType[*connect.Error](err); ok && apiconnect.ReasonOf(err) == api.ReasonNoQuorum {
+		// A lost quorum is a finding, not a failure of the examination.
 		p = &problem.Evidence{Now: time.Now(), Info: &api.InfoResponse{Reason: refusal.Message()}}
 	} else if err != nil {
 		return nil, err
@@ -70,8 +71,11 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 			report.Findings = append(report.Findings, f)
 		}
 	}
-	report.ForAdmin, report.ClockDoubt = problem.IsAdmin(p.Info), p.Info.ClockDoubt
-	report.Engines, report.Nodes, report.Stacks = len(p.Info.Engines), len(p.Nodes), len(p.Stacks)
+	report.ForAdmin = problem.IsAdmin(p.Info)
+	report.ClockDoubt = p.Info.ClockDoubt
+	report.Engines = len(p.Info.Engines)
+	report.Nodes = len(p.Nodes)
+	report.Stacks = len(p.Stacks)
 	for _, v := range p.Volumes {
 		if v.Note != "" {
 			report.VolumeNotes[v.Id] = v.Note

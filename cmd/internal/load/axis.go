@@ -40,10 +40,12 @@ func newAxis(spans []span) axis {
 	for _, s := range spans {
 		if s.interval == a.interval {
 			end := s.until.Round(a.interval)
-			starts, ends = append(starts, end.Add(-time.Duration(s.length-1)*a.interval)), append(ends, end)
+			starts = append(starts, end.Add(-time.Duration(s.length-1)*a.interval))
+			ends = append(ends, end)
 		}
 	}
 	newest := slices.MaxFunc(ends, time.Time.Compare)
+	// The axis ends where all histories still have data, but one that lags can't cost more than one interval.
 	end := later(slices.MinFunc(ends, time.Time.Compare), newest.Add(-a.interval))
 	a.start = later(slices.MinFunc(starts, time.Time.Compare), newest.Add(a.interval-time.Hour))
 	a.length = max(0, int(end.Sub(a.start)/a.interval)+1)

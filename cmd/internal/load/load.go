@@ -62,47 +62,23 @@ func Between(before, after *api.GetUsageResponse) *Load {
 	l := &Load{Nodes: []*Node{}, Services: []*Service{}, Tasks: []*Task{}, Silent: map[string]string{}}
 	maps.Copy(l.Silent, after.Silent)
 	services := map[string]*Service{}
-	service := func(id string) *Service {
-		if services[id] == nil {
-			services[id] = &Service{Service: id, latency: make([]uint64, api.LatencyBuckets)}
-			l.Services = append(l.Services, services[id])
-		}
-		return services[id]
-	}
 	for name, now := range after.Nodes {
 		last := before.Nodes[name]
 		seconds := now.Time.AsTime().Sub(last.GetTime().AsTime()).Seconds()
-		if last == nil || seconds <= 0 { // its clock was set back
+		if last == nil || seconds <= 0 { // the node is new, or its clock was set back
 			l.Silent[name] = "it has answered only once so far"
 			continue
 		}
-		l.Nodes = append(l.Nodes, &Node{
-			Node: name, CPUs: now.Cpus, // the kernel's counters are a bit late or early
-			CPU:    min(100, 100*rise(last.CpuSeconds, now.CpuSeconds)/seconds/float64(max(now.Cpus, 1))),
-			Memory: now.MemoryUsed, MemoryTotal: now.MemoryTotal,
-			Disk: now.DiskUsed, DiskTotal: now.DiskTotal, Tasks: len(now.Tasks),
-		})
-		tasks := map[string]*api.TaskUsage{}
-		for _, t := range last.Tasks {
-			tasks[t.TaskId] = t
+		l.Nodes = append(l.Nodes, nodeBetween(name, last, now, seconds))
+		for _, t := range tasksBetween(last.Tasks, now.Tasks, seconds) {
+			t.Node = name
+			l.Tasks = append(l.Tasks, t)
+			id, _, _ := strings.Cut(t.Task, ".") // "shop/web.1#3"
+			s := l.ensureService(services, id)
+			s.CPU += t.CPU
+			s.Memory += t.Memory
 		}
-		for _, t := range now.Tasks {
-			x := taskBetween(tasks[t.TaskId], t, seconds)
-			x.Node = name
-			l.Tasks = append(l.Tasks, x)
-			id, _, _ := strings.Cut(t.TaskId, ".") // "shop/web.1#3"
-			s := service(id)
-			s.CPU += x.CPU
-			s.Memory += x.Memory
-		}
-		type version struct{ service, hash string }
-		traffic := map[version]*api.ServiceTraffic{}
-		for _, t := range last.Services {
-			traffic[version{t.Service, t.Version}] = t
-		}
-		for _, t := range now.Services {
-			service(t.Service).add(traffic[version{t.Service, t.Version}], t, seconds)
-		}
+		l.addTraffic(services, last.Services, now.Services, seconds)
 	}
 	for _, s := range l.Services {
 		if s.Requests > 0 {
@@ -111,6 +87,48 @@ func Between(before, after *api.GetUsageResponse) *Load {
 		}
 	}
 	return l
+}
+
+// ensureService returns a service of l, and adds it first if necessary. byID is the index of l.Services.
+func (l *Load) ensureService(byID map[string]*Service, id string) *Service {
+	if byID[id] == nil {
+		byID[id] = &Service{Service: id, latency: make([]uint64, api.LatencyBuckets)}
+		l.Services = append(l.Services, byID[id])
+	}
+	return byID[id]
+}
+
+// addTraffic adds the requests that one node has served between two responses.
+func (l *Load) addTraffic(byID map[string]*Service, last, now []*api.ServiceTraffic, seconds float64) {
+	type version struct{ service, hash string }
+	earlier := map[version]*api.ServiceTraffic{}
+	for _, t := range last {
+		earlier[version{t.Service, t.Version}] = t
+	}
+	for _, t := range now {
+		l.ensureService(byID, t.Service).add(earlier[version{t.Service, t.Version}], t, seconds)
+	}
+}
+
+func nodeBetween(name string, last, now *api.NodeUsage, seconds float64) *Node {
+	cpu := 100 * rise(last.CpuSeconds, now.CpuSeconds) / seconds / float64(max(now.Cpus, 1))
+	return &Node{
+		Node: name, CPUs: now.Cpus,
+		CPU:    min(100, cpu), // the kernel's counters are a bit late or early
+		Memory: now.MemoryUsed, MemoryTotal: now.MemoryTotal,
+		Disk: now.DiskUsed, DiskTotal: now.DiskTotal, Tasks: len(now.Tasks),
+	}
+}
+
+func tasksBetween(last, now []*api.TaskUsage, seconds float64) (tasks []*Task) {
+	earlier := map[string]*api.TaskUsage{}
+	for _, t := range last {
+		earlier[t.TaskId] = t
+	}
+	for _, t := range now {
+		tasks = append(tasks, taskBetween(earlier[t.TaskId], t, seconds))
+	}
+	return tasks
 }
 
 // taskBetween returns what a task used in the seconds between two answers. last is nil if it was started in between.

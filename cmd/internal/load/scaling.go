@@ -36,8 +36,11 @@ func means(h *api.LoadHistory, list []float32) (all []Sample) {
 	sum, n := 0.0, 0.0
 	for i, x := range list {
 		at := intervalEnd(h, len(list)-1-i)
-		sum, n = sum+float64(x), n+1
-		if next := at.Add(h.Interval.AsDuration()); i == len(list)-1 || next.Truncate(meanInterval).After(at) {
+		sum += float64(x)
+		n++
+		next := at.Add(h.Interval.AsDuration())
+		endsGroup := next.Truncate(meanInterval).After(at)
+		if endsGroup || i == len(list)-1 {
 			all = append(all, Sample{at, sum / n})
 			sum, n = 0, 0
 		}

@@ -107,7 +107,9 @@ func trafficHistory(a axis, sums []trafficSum) TrafficHistory {
 			continue
 		}
 		s := summarize(sums[i:i+1], a.interval)
-		h.Requests[i].Value, h.Errors[i].Value, h.P99[i].Value = s.Requests, s.Errors, s.P99
+		h.Requests[i].Value = s.Requests
+		h.Errors[i].Value = s.Errors
+		h.P99[i].Value = s.P99
 	}
 	if sums != nil {
 		h.LastMinute = summarize(sums[max(0, len(sums)-int(time.Minute/a.interval)):], a.interval)

@@ -131,7 +131,8 @@ func (p *pusher) sendAll(ctx context.Context, ids []string) error {
 			return fmt.Errorf("the cluster asks for layer %.80q, which is not part of the image", id)
 		}
 		if !slices.Contains(indexes, n) {
-			indexes, total = append(indexes, n), total+p.Image.LayerSize(n)
+			indexes = append(indexes, n)
+			total += p.Image.LayerSize(n)
 		}
 	}
 	var done int64
@@ -189,7 +190,8 @@ func (p *pusher) commit(ctx context.Context, config []byte) (last *api.CommitIma
 		}
 		defer stream.Close()
 		for stream.Receive() {
-			if last = stream.Msg(); last.Image != nil || len(last.Missing) > 0 {
+			last = stream.Msg()
+			if last.Image != nil || len(last.Missing) > 0 {
 				stream.Receive() // lets the engine finish the request, so that it doesn't record it as canceled
 				return nil
 			}

@@ -37,15 +37,9 @@ func (p pace) watch(cancel context.CancelCauseFunc) *time.Timer {
 // reached with its position whenever that moves. The time that it takes to get back to an earlier position doesn't
 // count, since an upload starts over at another engine.
 func (p *pusher) persist(ctx context.Context, attempt func(ctx context.Context, reached func(int64)) error) error {
-	var farthest int64
-	var idle time.Duration
-	failures, pause, active := 0, p.pace.firstPause, time.Now()
+	b := &backoff{pace: p.pace, pause: p.pace.firstPause, active: time.Now()}
 	for {
-		err := attempt(ctx, func(position int64) {
-			if active = time.Now(); position > farthest {
-				farthest, idle, failures, pause = position, 0, 0, p.pace.firstPause
-			}
-		})
+		err := attempt(ctx, b.recordPosition)
 		switch {
 		case err == nil:
 			return nil
@@ -54,17 +48,56 @@ func (p *pusher) persist(ctx context.Context, attempt func(ctx context.Context, 
 		case !isTransient(err):
 			return err
 		}
-		if failures, idle = failures+1, idle+time.Since(active); failures > 1 && idle >= p.pace.patience {
+		b.recordFailure()
+		if b.isExhausted() {
 			return fmt.Errorf("gave up after %s without progress: %s; run the command again to continue the push",
-				idle.Round(time.Second), clients.Explain(err))
+				b.idle.Round(time.Second), clients.Explain(err))
 		}
 		p.display.retrying(clients.Explain(err))
-		wait := pause/2 + rand.N(pause/2)
-		if !wake.Sleep(ctx, wait) {
+		if !b.sleep(ctx) {
 			return ctx.Err()
 		}
-		idle, pause, active = idle+wait, min(2*pause, p.pace.longestPause), time.Now()
 	}
+}
+
+// backoff tracks the attempts at one step. It starts over whenever one gets further than all before it.
+type backoff struct {
+	pace     pace
+	farthest int64 // the highest position of any attempt
+	failures int
+	idle     time.Duration // spent in pauses, and in attempts after their last move
+	pause    time.Duration // the upper limit of the next one
+	active   time.Time     // when the current attempt began, or last moved
+}
+
+func (b *backoff) recordPosition(position int64) {
+	b.active = time.Now()
+	if position > b.farthest {
+		b.farthest = position
+		b.failures = 0
+		b.idle = 0
+		b.pause = b.pace.firstPause
+	}
+}
+
+func (b *backoff) recordFailure() {
+	b.failures++
+	b.idle += time.Since(b.active)
+}
+
+// isExhausted reports whether to give up. There is always one retry, because a single stall outlasts the patience.
+func (b *backoff) isExhausted() bool { return b.failures > 1 && b.idle >= b.pace.patience }
+
+// sleep pauses before the next attempt. It returns false if ctx ends first.
+func (b *backoff) sleep(ctx context.Context) bool {
+	wait := b.pause/2 + rand.N(b.pause/2)
+	if !wake.Sleep(ctx, wait) {
+		return false
+	}
+	b.idle += wait
+	b.pause = min(2*b.pause, b.pace.longestPause)
+	b.active = time.Now()
+	return true
 }
 
 // isTransient reports whether another attempt may succeed. Every step of a push can safely be repeated.

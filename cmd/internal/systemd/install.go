@@ -122,7 +122,10 @@ func write(name string, content []byte, mode os.FileMode) error {
 // Manages reports whether the unit runs orch with a data folder, and this process may control it.
 func Manages(dir string) bool {
 	h, err := thisHost()
-	return err == nil && h.booted && h.root && dataDir(h.unit) == dir
+	if err != nil {
+		return false
+	}
+	return h.booted && h.root && dataDir(h.unit) == dir
 }
 
 // Start starts the unit. It returns when the process exists, which is before orch answers.

@@ -39,7 +39,7 @@ func (f *Flags) Add(flags *pflag.FlagSet) {
 // for the same server.
 func (f Flags) Read(ctx context.Context, l restic.Location, before restic.KeyFile) (a restic.Access, err error) {
 	old, invalid := restic.ParseURL(before.URL)
-	if invalid == nil && old.Kind == l.Kind && old.Host == l.Host && old.Port == l.Port {
+	if invalid == nil && isSameServer(old, l) {
 		a = before.Access
 	}
 	switch {
@@ -53,6 +53,10 @@ func (f Flags) Read(ctx context.Context, l restic.Location, before restic.KeyFil
 		err = f.readSFTP(ctx, l, &a)
 	}
 	return a, cmp.Or(err, l.Check(a))
+}
+
+func isSameServer(a, b restic.Location) bool {
+	return a.Kind == b.Kind && a.Host == b.Host && a.Port == b.Port
 }
 
 func (f Flags) readS3(a *restic.Access) (err error) {
@@ -69,7 +73,8 @@ func (f Flags) readS3(a *restic.Access) (err error) {
 	if region := value(restic.Region); region != "" {
 		env[restic.Region] = region
 	}
-	if a.Env = env; f.ca == "" {
+	a.Env = env
+	if f.ca == "" {
 		return nil
 	}
 	if a.CA, err = readCredential(f.ca); err == nil && !x509.NewCertPool().AppendCertsFromPEM(a.CA) {
@@ -120,7 +125,8 @@ func knownHostKeys(ctx context.Context, l restic.Location, file string) (string,
 			return "", errors.New("cannot look up the server's host key without ssh-keygen: install OpenSSH's client")
 		}
 		for line := range strings.Lines(string(out)) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' {
 				found += line + "\n"
 			}
 		}

@@ -1,7 +1,6 @@
 package term
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,12 +22,16 @@ func Fold(rows []Row, room int) string {
 		}
 		return out.String()
 	}
-	order := make([]int, len(rows))
-	for i := range order {
-		order[i] = i
+	var pending, done []int // indexes of rows
+	for i, r := range rows {
+		if r.Done {
+			done = append(done, i)
+		} else {
+			pending = append(pending, i)
+		}
 	}
-	rank := func(i int) int { return map[bool]int{true: 1}[rows[i].Done] }
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
+	// Pending rows get the room first, but the rows that are shown keep their order.
+	order := slices.Concat(pending, done)
 	shown := slices.Sorted(slices.Values(order[:max(room-1, 0)]))
 	for _, i := range shown {
 		out.WriteString(rows[i].Text + "\n")
@@ -36,8 +39,10 @@ func Fold(rows []Row, room int) string {
 	var states []string
 	count := map[string]int{}
 	for _, i := range order[len(shown):] {
-		if count[rows[i].State]++; count[rows[i].State] == 1 {
-			states = append(states, rows[i].State)
+		state := rows[i].State
+		count[state]++
+		if count[state] == 1 {
+			states = append(states, state)
 		}
 	}
 	for i, s := range states {

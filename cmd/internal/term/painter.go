@@ -10,6 +10,13 @@ import (
 	"golang.org/x/term"
 )
 
+// Control sequences of ECMA-48.
+const (
+	cursorUp        = "\x1b[%dA\r" // by a number of rows, and to the first column
+	eraseBelow      = "\x1b[J"
+	eraseRestOfLine = "\x1b[K"
+)
+
 // Painter updates a block of lines on a terminal in place. It writes only lines that changed, and adapts to the size of
 // the terminal.
 type Painter struct {
@@ -49,7 +56,8 @@ func (p *Painter) Block(text string) {
 	room := p.Room()
 	lines := layout(text, p.Width, room)
 	var out strings.Builder
-	same, up := 0, p.above()
+	same := 0                                 // lines at the top that are unchanged
+	up := p.above()                           // rows that the cursor has to move up
 	isIntact := p.at == p.Width && up <= room // the cursor can't reach lines that have left the screen
 	if isIntact {
 		for same < min(len(lines), up) && lines[same] == p.painted[same] {
@@ -58,20 +66,20 @@ func (p *Painter) Block(text string) {
 		up -= same
 	}
 	if up > 0 {
-		fmt.Fprintf(&out, "\x1b[%dA\r", up)
+		fmt.Fprintf(&out, cursorUp, up)
 	}
 	if !isIntact && up > 0 {
-		out.WriteString("\x1b[J")
+		out.WriteString(eraseBelow)
 		p.painted = nil
 	}
-	for i, line := range lines[same:] {
-		if i += same; i >= len(p.painted) || line != p.painted[i] {
-			out.WriteString(line + "\x1b[K")
+	for i := same; i < len(lines); i++ {
+		if i >= len(p.painted) || lines[i] != p.painted[i] {
+			out.WriteString(lines[i] + eraseRestOfLine)
 		}
 		out.WriteString("\n")
 	}
 	if len(lines) < len(p.painted) {
-		out.WriteString("\x1b[J")
+		out.WriteString(eraseBelow)
 	}
 	p.painted, p.at = lines, p.Width
 	_, _ = io.WriteString(p.out, out.String()) // errors don't matter: the next block replaces this one

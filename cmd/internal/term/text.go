@@ -51,14 +51,16 @@ func Line(s string) string {
 func indexControl[T string | []byte](s T) int {
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c >= ' ' && c < 0x7f || c == '\n' || c == '\t' {
+		isPrintableASCII := c >= ' ' && c < 0x7f
+		if isPrintableASCII || c == '\n' || c == '\t' {
 			continue
 		}
 		if c < utf8.RuneSelf {
 			return i
 		}
 		r, size := utf8.DecodeRuneInString(string(s[i:min(i+utf8.UTFMax, len(s))]))
-		if r == utf8.RuneError && size == 1 || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+		isInvalid := r == utf8.RuneError && size == 1
+		if isInvalid || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
 			return i
 		}
 		i += size - 1

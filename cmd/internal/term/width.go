@@ -14,7 +14,8 @@ func columns(line string) int { return uniseg.StringWidth(line) }
 func split(line string, width int) (string, string) {
 	for rest, state := line, -1; rest != ""; {
 		_, next, n, after := uniseg.FirstGraphemeClusterInString(rest, state)
-		if width -= n; width < 0 {
+		width -= n
+		if width < 0 {
 			return line[:len(line)-len(rest)], rest
 		}
 		rest, state = next, after
@@ -28,8 +29,8 @@ func cut(line string, width int) string {
 	if columns(line) < width {
 		return line
 	}
-	kept, _ := split(line, max(width-2, 0))
-	return kept + "…"
+	head, _ := split(line, max(width-2, 0))
+	return head + "…"
 }
 
 // wrap breaks a line at words. If the line is a row of a table, the other lines are indented to its last column.
@@ -50,15 +51,15 @@ func wrap(line string, width int) []string {
 		if columns(line) <= room {
 			return append(all, before+line)
 		}
-		kept, rest := split(line, room)
-		if kept == "" { // a wide character in a single column
+		head, rest := split(line, room)
+		if head == "" { // a wide character in a single column
 			return append(all, before+"…")
 		}
 		// A break before a word, unless it would leave half of the line empty.
-		if at := strings.LastIndexByte(kept, ' '); at > len(kept)/2 && !strings.HasPrefix(rest, " ") {
-			kept, rest = kept[:at], line[at:]
+		if at := strings.LastIndexByte(head, ' '); at > len(head)/2 && !strings.HasPrefix(rest, " ") {
+			head, rest = head[:at], line[at:]
 		}
-		all = append(all, before+strings.TrimRight(kept, " "))
+		all = append(all, before+strings.TrimRight(head, " "))
 		line = strings.TrimLeft(rest, " ")
 	}
 }

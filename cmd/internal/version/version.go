@@ -34,7 +34,9 @@ func Of(binary []byte) Build {
 }
 
 func newBuild(marked []byte, info *debug.BuildInfo) (b Build) {
-	_, rest, _ := bytes.Cut(marked, []byte(mark[:len(mark)-len(Release)-1]))
+	// The prefix is cut from the mark, because a second literal would be in the binary too, and might be found first.
+	prefix := mark[:len(mark)-len(Release)-1]
+	_, rest, _ := bytes.Cut(marked, []byte(prefix))
 	if release, _, ok := bytes.Cut(rest, []byte{0}); ok {
 		b.Release = string(release)
 	}
