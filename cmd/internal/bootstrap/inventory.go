@@ -66,7 +66,7 @@ type reader struct {
 }
 
 func (r *reader) fail(source, format string, args ...any) {
-	r.errs = append(r.errs, fmt.Errorf(source+": "+format, args...))
+	r.errs = append(r.errs, fmt.Errorf("%s: %w", source, fmt.Errorf(format, args...)))
 }
 
 // file reads one inventory; from is the line that includes it, or "".

@@ -193,3 +193,12 @@ func TestRoleNames(t *testing.T) {
 		t.Errorf("%v, %v", hosts, err)
 	}
 }
+
+func TestErrorNamesInventoryWithPercentSign(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "my%20hosts")
+	write(t, 0o644, path, "a name=\n")
+	_, err := Read(t.Context(), path, nil)
+	if want := path + ":1: name= has no value"; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
