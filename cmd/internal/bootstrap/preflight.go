@@ -62,7 +62,9 @@ func (r *run) survey(ctx context.Context) error {
 		return err
 	}
 
-	r.probeAll(ctx)
+	if err := r.probeAll(ctx); err != nil {
+		return err
+	}
 	if err := r.identifyCluster(); err != nil {
 		return err
 	}
@@ -150,8 +152,9 @@ func checkExplicitRoles(hosts []*Host, others int) error {
 	return checkEngineCount(engines)
 }
 
-// probeAll connects to all hosts, probes them and reports the cluster that they are in.
-func (r *run) probeAll(ctx context.Context) {
+// probeAll connects to all hosts, probes them and reports the cluster that they are in. It only fails after an
+// interrupt, which leaves the hosts that were waiting for their turn with neither facts nor an error.
+func (r *run) probeAll(ctx context.Context) error {
 	each(ctx, r.Parallel, r.all, func(s *HostState) {
 		name := s.String() // setName may change it
 		r.say(Event{Host: name, Op: OpProbe, State: EventStarted})
@@ -163,6 +166,9 @@ func (r *run) probeAll(ctx context.Context) {
 		}
 		r.say(Event{Host: name, Op: OpProbe, State: EventFailed, Text: s.Err.Error()})
 	})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if id, name := clusterOf(r.all); id != "" {
 		what := "cluster"
 		if record := restoredOf(r.all, id); record != nil && record.Rehearsal {
@@ -170,6 +176,7 @@ func (r *run) probeAll(ctx context.Context) {
 		}
 		r.say(Event{State: EventNote, Text: fmt.Sprintf("Found %s %q on the hosts.", what, cmp.Or(name, id))})
 	}
+	return nil
 }
 
 func (r *run) probeHost(ctx context.Context, s *HostState) error {

@@ -18,7 +18,9 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.disconnect()
-	r.probeAll(ctx)
+	if err := r.probeAll(ctx); err != nil {
+		return nil, err
+	}
 	result := &Result{}
 	var workers, engines []*HostState
 	for _, s := range r.all {

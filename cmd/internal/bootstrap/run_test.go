@@ -519,3 +519,20 @@ func TestUpgradeOrder(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestInterruptBeforeAllHostsAreProbed(t *testing.T) {
+	commands := map[string]func(context.Context, Options) (*Result, error){
+		"run": Run, "upgrade": Upgrade, "reset": Reset,
+	}
+	for name, command := range commands {
+		ctx, interrupt := context.WithCancel(t.Context())
+		dial := func(context.Context, sshexec.Destination) (sshexec.Transport, string, error) {
+			interrupt()
+			return nil, "", ctx.Err()
+		}
+		_, err := command(ctx, Options{Hosts: []*Host{{Name: "a"}, {Name: "b"}}, Parallel: 1, Dial: dial})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: got %v, want the interrupt", name, err)
+		}
+	}
+}

@@ -24,7 +24,9 @@ func Upgrade(ctx context.Context, o Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.disconnect()
-	r.probeAll(ctx)
+	if err := r.probeAll(ctx); err != nil {
+		return nil, err
+	}
 	r.id, r.Cluster = clusterOf(r.all)
 	if err := r.checkUpgradable(); err != nil {
 		return nil, err
