@@ -13,6 +13,9 @@ import (
 // maxXattrs bounds the bytes of a file's extended attributes. Go's tar reader accepts headers of at most 1 MiB.
 const maxXattrs = 768 << 10
 
+// xattrOverhead is counted for each extended attribute besides its name and value, for the rest of its PAX record.
+const xattrOverhead = 32
+
 // selinuxLabel is copied if the target's policy allows it. Hosts with SELinux put one on each file and never remove it.
 const selinuxLabel = "security.selinux"
 
@@ -51,7 +54,7 @@ func (o object) attrs() (a attrs, err error) {
 	if a.kind() == unix.S_IFLNK {
 		buf := make([]byte, unix.PathMax)
 		n, err := unix.Readlinkat(o.fd, o.name, buf)
-		if err == unix.EINVAL {
+		if err == unix.EINVAL { // Something other than a link has taken its place since stat.
 			return a, errReplaced
 		} else if err != nil {
 			return a, err
@@ -82,12 +85,13 @@ func (o object) xattrs() (map[string]string, error) {
 			}
 			return unix.Lgetxattr(o.procPath(), name, b)
 		})
-		if err == unix.ENODATA {
+		if err == unix.ENODATA { // It was removed after it was listed.
 			continue
 		} else if err != nil {
 			return nil, fmt.Errorf("extended attribute %q: %w", name, err)
 		}
-		if size += len(name) + len(value) + 32; size > maxXattrs {
+		size += len(name) + len(value) + xattrOverhead
+		if size > maxXattrs {
 			return nil, fmt.Errorf("its extended attributes are larger than %d KiB", maxXattrs>>10)
 		}
 		all[name] = value
@@ -105,7 +109,7 @@ func readSized(call func([]byte) (int, error)) (string, error) {
 		buf := make([]byte, size)
 		if size, err = call(buf); err == nil {
 			return string(buf[:size]), nil
-		} else if err != unix.ERANGE {
+		} else if err != unix.ERANGE { // ERANGE means that the result has grown between the two calls.
 			return "", err
 		}
 	}
@@ -118,26 +122,33 @@ func (o object) apply(want attrs) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if have.uid != want.uid && isRoot() || have.gid != want.gid {
+	needsOwner := have.uid != want.uid && isRoot()
+	if needsOwner || have.gid != want.gid {
 		if changed, err = o.chown(want.uid, want.gid); err != nil {
 			return false, fmt.Errorf("owner %d:%d: %w", want.uid, want.gid, err)
 		}
 	}
-	set, err := o.applyXattrs(want.xattrs)
+	xattrsChanged, err := o.applyXattrs(want.xattrs)
 	if err != nil {
 		return false, err
 	}
-	if changed = changed || set || have.mode != want.mode; changed && want.kind() != unix.S_IFLNK {
-		if o.name == "" {
-			err = unix.Fchmod(o.fd, want.mode&0o7777)
-		} else {
-			err = unix.Fchmodat(o.fd, o.name, want.mode&0o7777, 0)
+	changed = changed || xattrsChanged || have.mode != want.mode
+	if changed && want.kind() != unix.S_IFLNK { // chmod would follow a link.
+		if err := o.chmod(want.mode & 0o7777); err != nil {
+			return true, err
 		}
 	}
-	if err != nil || have.mtime == want.mtime {
-		return changed, err
+	if have.mtime == want.mtime {
+		return changed, nil
 	}
 	return true, o.setMtime(want.mtime)
+}
+
+func (o object) chmod(mode uint32) error {
+	if o.name == "" {
+		return unix.Fchmod(o.fd, mode)
+	}
+	return unix.Fchmodat(o.fd, o.name, mode, 0)
 }
 
 // chown sets as much as the process may: without root, only the group, and only if its user is a member.
@@ -161,32 +172,49 @@ func (o object) applyXattrs(want map[string]string) (changed bool, err error) {
 		if _, ok := want[name]; ok || name == selinuxLabel {
 			continue
 		}
-		if changed = true; o.name == "" {
-			err = unix.Fremovexattr(o.fd, name)
-		} else {
-			err = unix.Lremovexattr(o.procPath(), name)
-		}
-		if err != nil && err != unix.ENODATA {
+		changed = true
+		if err := o.removeXattr(name); err != nil && err != unix.ENODATA {
 			return false, fmt.Errorf("extended attribute %q: %w", name, err)
 		}
 	}
-	// An ACL may take away the write permission that the others need, so it comes last.
-	for _, acls := range []bool{false, true} {
-		for name, value := range want {
-			if old, ok := have[name]; ok && old == value || strings.HasPrefix(name, "system.") != acls {
-				continue
-			}
-			if changed = true; o.name == "" {
-				err = unix.Fsetxattr(o.fd, name, []byte(value), 0)
-			} else {
-				err = unix.Lsetxattr(o.procPath(), name, []byte(value), 0)
-			}
-			if err != nil && name != selinuxLabel {
-				return false, fmt.Errorf("extended attribute %q: %w", name, err)
-			}
+	for _, name := range xattrsToSet(have, want) {
+		changed = true
+		if err := o.setXattr(name, want[name]); err != nil && name != selinuxLabel {
+			return false, fmt.Errorf("extended attribute %q: %w", name, err)
 		}
 	}
 	return changed, nil
+}
+
+// xattrsToSet returns the names of the attributes that are missing or differ. ACLs come last, because they may take
+// away the write permission that is needed to set the others.
+func xattrsToSet(have, want map[string]string) []string {
+	var plain, acls []string
+	for name, value := range want {
+		if old, ok := have[name]; ok && old == value {
+			continue
+		}
+		if strings.HasPrefix(name, "system.") {
+			acls = append(acls, name)
+		} else {
+			plain = append(plain, name)
+		}
+	}
+	return append(plain, acls...)
+}
+
+func (o object) setXattr(name, value string) error {
+	if o.name == "" {
+		return unix.Fsetxattr(o.fd, name, []byte(value), 0)
+	}
+	return unix.Lsetxattr(o.procPath(), name, []byte(value), 0)
+}
+
+func (o object) removeXattr(name string) error {
+	if o.name == "" {
+		return unix.Fremovexattr(o.fd, name)
+	}
+	return unix.Lremovexattr(o.procPath(), name)
 }
 
 func (o object) setMtime(t instant) error {

@@ -58,7 +58,7 @@ func dataSpans(f *os.File, size int64) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for at := int64(0); at < size; {
 			from, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
-			if err == unix.ENXIO || from >= size {
+			if err == unix.ENXIO || from >= size { // The rest is a hole.
 				return
 			} else if err != nil {
 				from = at
@@ -67,7 +67,8 @@ func dataSpans(f *os.File, size int64) iter.Seq[span] {
 			if err != nil || to <= from {
 				to = size
 			}
-			if at = min(size, blocksIn(to)*blockSize); !yield(span{from / blockSize * blockSize, at}) {
+			at = min(size, blocksIn(to)*blockSize)
+			if !yield(span{from / blockSize * blockSize, at}) {
 				return
 			}
 		}

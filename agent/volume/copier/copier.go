@@ -4,6 +4,10 @@
 // modification times, extended attributes, hard and symbolic links, special files and holes. A process that isn't root
 // can't give files away, so what it writes belongs to its own user. Nothing outside the folder is read or changed,
 // whatever the folder, the stream or the archive contains. DESIGN.md has the protocol and the reasons.
+//
+// The source sends a list of its entries, the target answers each, and the source then sends the entry's body: the
+// blocks that differ, and its attributes. The last pass is the one that runs after all writers have stopped. A stamp is
+// a hash of what stat says about a file. A file is settled if any later change to it is sure to change its stamp.
 package copier
 
 import (
@@ -24,6 +28,14 @@ type Stats struct {
 	Cloned  uint64 // bytes of the files that were cloned instead
 	Done    uint64 // bytes of Size that are dealt with
 	Changed uint64 // files that changed or vanished while they were read
+}
+
+// addArchived counts bytes of an archive. Unlike a pass, an archive skips nothing.
+func (s *Stats) addArchived(size uint64) {
+	s.Size += size
+	s.Read = s.Size
+	s.Sent = s.Size
+	s.Done = s.Size
 }
 
 // failure says what could not be done with a file, or returns nil if err is nil.

@@ -56,7 +56,8 @@ func (d *decoder) err() error {
 
 func (d *decoder) number() int64 {
 	n, size := binary.Varint(d.rest)
-	if d.bad = d.bad || size <= 0; d.bad {
+	if d.bad || size <= 0 {
+		d.bad = true
 		return 0
 	}
 	d.rest = d.rest[size:]
@@ -66,7 +67,8 @@ func (d *decoder) number() int64 {
 // upTo reads a number from 0 to limit.
 func (d *decoder) upTo(limit int64) int64 {
 	n := d.number()
-	if d.bad = d.bad || n < 0 || n > limit; d.bad {
+	if d.bad || n < 0 || n > limit {
+		d.bad = true
 		return 0
 	}
 	return n
@@ -76,7 +78,8 @@ func (d *decoder) flag() bool { return d.upTo(1) == 1 }
 
 func (d *decoder) text() string {
 	size := d.upTo(maxFrame)
-	if d.bad = d.bad || size > int64(len(d.rest)); d.bad {
+	if d.bad || size > int64(len(d.rest)) {
+		d.bad = true
 		return ""
 	}
 	s := string(d.rest[:size])
@@ -93,9 +96,9 @@ func (d *decoder) inode() inode {
 	}
 	switch n.kind() {
 	case unix.S_IFREG, unix.S_IFDIR, unix.S_IFLNK, unix.S_IFIFO, unix.S_IFSOCK, unix.S_IFCHR, unix.S_IFBLK:
-	default:
-		d.bad = true
+		return n
 	}
+	d.bad = true
 	return n
 }
 

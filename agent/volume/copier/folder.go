@@ -45,7 +45,9 @@ func openTop(top string) (*folder, error) {
 
 // openTopToWrite also opens a folder whose mode keeps its own user from changing it.
 func openTopToWrite(top string) (*folder, error) {
-	if info, err := os.Stat(top); err == nil && info.IsDir() && !isRoot() && info.Mode()&0o700 != 0o700 {
+	info, err := os.Stat(top)
+	lacksPermission := err == nil && info.IsDir() && info.Mode()&0o700 != 0o700
+	if lacksPermission && !isRoot() {
 		if err := os.Chmod(top, info.Mode()|0o700); err != nil {
 			return nil, failure("write to", top, err)
 		}
@@ -107,7 +109,8 @@ func (d *folder) enterToWrite(name string, n inode) (*folder, error) {
 	}
 	var st unix.Statx_t // It also shows a bind mount of the same file system, since Linux 5.8.
 	err = unix.Statx(d.fd, name, unix.AT_SYMLINK_NOFOLLOW, 0, &st)
-	if n.dev != parent.dev || err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+	isMountRoot := err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	if n.dev != parent.dev || isMountRoot {
 		return nil, errors.New("it is a mount point; unmount it and try again")
 	}
 	if err := d.allow(name, n, 0o700); err != nil {
@@ -136,7 +139,12 @@ func (d *folder) open(name string, n inode, flag int) (*os.File, inode, error) {
 // orReplaced returns errReplaced instead of err if the entry is no longer the one that was listed as n.
 func (d *folder) orReplaced(name string, n inode, err error) error {
 	now, statErr := d.at(name).stat()
-	if isGone(statErr) || statErr == nil && now.stamp("") != n.stamp("") && !errors.Is(err, fs.ErrPermission) {
+	if isGone(statErr) {
+		return errReplaced
+	}
+	// A file that is being written has another stamp too. If it can't be read, that must stay an error.
+	hasChanged := statErr == nil && now.stamp("") != n.stamp("")
+	if hasChanged && !errors.Is(err, fs.ErrPermission) {
 		return errReplaced
 	}
 	return err
@@ -188,19 +196,20 @@ func (d *folder) remove(ctx context.Context, name string) error {
 	if isGone(err) {
 		return nil
 	}
-	if err == nil && n.isDir() {
-		var sub *folder
-		if sub, err = d.enterToWrite(name, n); err == nil {
-			defer sub.close()
-			if err := sub.clear(ctx); err != nil {
-				return err
-			}
+	if err != nil {
+		return failure("delete", d.path(name), err)
+	}
+	if n.isDir() {
+		sub, err := d.enterToWrite(name, n)
+		if err != nil {
+			return failure("delete", d.path(name), err)
+		}
+		defer sub.close()
+		if err := sub.clear(ctx); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		err = d.root.Remove(name)
-	}
-	return failure("delete", d.path(name), err)
+	return failure("delete", d.path(name), d.root.Remove(name))
 }
 
 func (d *folder) clear(ctx context.Context) error {

@@ -7,13 +7,13 @@ import (
 	"os"
 )
 
-// leastHole is the number of bytes below which the holes of a file aren't worth restoring.
-const leastHole = chunkSize
+// minHole is the number of bytes below which the holes of a file aren't worth restoring.
+const minHole = chunkSize
 
 // Holes returns how many bytes of a folder's files take no space. A file counts once for each of its names.
 func Holes(ctx context.Context, path string) (sum uint64, err error) {
 	err = eachLargeFile(ctx, path, func(_ *folder, _ string, n inode) error {
-		if n.size-n.used >= leastHole {
+		if n.size-n.used >= minHole {
 			sum += uint64(n.size - n.used)
 		}
 		return nil
@@ -24,14 +24,14 @@ func Holes(ctx context.Context, path string) (sum uint64, err error) {
 // PunchHoles turns long runs of zeros in a folder's files into holes, and keeps their attributes. Nothing else may
 // write to the folder.
 func PunchHoles(ctx context.Context, path string) error {
-	buf := make([]byte, leastHole)
+	buf := make([]byte, minHole)
 	return eachLargeFile(ctx, path, func(d *folder, name string, n inode) error {
 		return failure("write to", d.path(name), d.punchHoles(ctx, name, n, buf))
 	})
 }
 
 func (d *folder) punchHoles(ctx context.Context, name string, n inode, buf []byte) error {
-	was, err := d.at(name).attrs()
+	original, err := d.at(name).attrs()
 	if err == nil {
 		err = d.allow(name, n, 0o600)
 	}
@@ -43,16 +43,16 @@ func (d *folder) punchHoles(ctx context.Context, name string, n inode, buf []byt
 		return err
 	}
 	defer f.Close()
-	for at := int64(0); at < n.size; at += leastHole {
+	for at := int64(0); at < n.size; at += minHole {
 		data, err := readAt(f, buf, at, n.size)
-		if err == nil && bytes.Count(data, zeros[:1]) == leastHole {
-			err = punch(f, span{at, at + leastHole})
+		if err == nil && bytes.Count(data, zeros[:1]) == minHole {
+			err = punch(f, span{at, at + minHole})
 		}
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
 	}
-	_, err = fileObject(f).apply(was) // a write changes the time, and clears capabilities
+	_, err = fileObject(f).apply(original) // a write changes the time, and clears capabilities
 	return err
 }
 
@@ -63,7 +63,7 @@ func eachLargeFile(ctx context.Context, path string, visit func(*folder, string,
 	}
 	defer top.close()
 	entry := func(d *folder, name string, n inode) error {
-		if !n.isRegular() || n.size < leastHole {
+		if !n.isRegular() || n.size < minHole {
 			return nil
 		}
 		return visit(d, name, n)

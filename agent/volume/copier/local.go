@@ -29,7 +29,9 @@ func Local(ctx context.Context, from, to string, send SendOptions, receive Recei
 	sent := make(chan error)
 	go func() { sent <- Send(ctx, source, from, send) }()
 	stats, err := r.pass(ctx)
-	if sendErr := <-sent; err == nil || errors.As(err, new(*PeerError)) {
+	sendErr := <-sent
+	// If the source has failed, the target only has the text of its error, so the original is returned.
+	if err == nil || errors.As(err, new(*PeerError)) {
 		err = sendErr
 	}
 	return stats, err
@@ -100,10 +102,15 @@ func (p *planner) clone(j *job) (cloned bool, err error) {
 		err = to.Truncate(0)
 	}
 	if err != nil || unix.IoctlFileClone(int(to.Fd()), int(from.Fd())) != nil {
-		j.isNew = false
+		j.isNew = false // The ordinary copy must open the file, which exists even if it was new.
 		j.have, err = fileObject(to).stat()
 		return false, failure("write", path, err)
 	}
+	return p.finishClone(j, from, to, settled)
+}
+
+// finishClone sets the attributes of a clone, and records it for the next pass.
+func (p *planner) finishClone(j *job, from, to *os.File, settled bool) (cloned bool, err error) {
 	after, err := fileObject(from).attrs()
 	if err != nil {
 		return false, failure("read", from.Name(), err)
@@ -116,10 +123,10 @@ func (p *planner) clone(j *job) (cloned bool, err error) {
 	}
 	n, statErr := fileObject(to).stat()
 	if err = errors.Join(err, statErr); err != nil {
-		return false, failure("set the attributes of", path, err)
+		return false, failure("set the attributes of", j.dir.path(j.name), err)
 	}
 	// In a last pass, the source's second walk finds a file that has changed meanwhile.
-	rec := record{Target: n.stamp(""), SourceID: j.id(), Hashes: -1}
+	rec := record{Target: n.stamp(""), SourceID: j.id(), Hashes: noHashes}
 	if settled && after.stamp("") == j.stamp("") {
 		rec.Source = j.stamp(p.bootID)
 	}

@@ -44,9 +44,12 @@ type record struct {
 	Target   digest // its stamp when the pass had written it; with another one, the rest is void
 	SourceID digest // of the file that it is a copy of
 	Source   digest // the stamp of that file, if it was settled when it was read
-	Hashes   int64  // offset of the hashes of its blocks; negative: there are none, as it was cloned
+	Hashes   int64  // offset of the hashes of its blocks, or noHashes if it was cloned
 	Room     int64  // how many hashes fit there
 }
+
+// noHashes stands for the offset of hashes that aren't stored.
+const noHashes = -1
 
 // openMemory begins a pass. It waits for an earlier one with the same folder.
 func openMemory(dir string) (*memory, error) {
@@ -73,6 +76,7 @@ func (m *memory) load() (err error) {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return err
 	}
+	// Records point into the file of hashes, so they are void without it.
 	_, err = os.Stat(m.path(hashesFile))
 	if isGone(err) {
 		err = m.remove(recordsFile)
@@ -92,7 +96,8 @@ func (m *memory) load() (err error) {
 	if err = os.Remove(m.path(syncedFile)); err != nil && !isGone(err) {
 		return err
 	}
-	m.synced, m.Valid = err == nil, digestOf(protocol+bootID())
+	m.synced = err == nil
+	m.Valid = digestOf(protocol + bootID())
 	if !m.loadRecords() {
 		m.synced = false
 		if err := m.remove(recordsFile); err != nil {
@@ -114,12 +119,17 @@ func (m *memory) loadRecords() bool {
 	if err == nil {
 		err = binary.Read(f, binary.LittleEndian, &s)
 	}
-	isWasteful := s.End > 4*s.Live+1<<30 // Most hashes belong to files that are gone.
-	if err != nil || s.Valid != m.Valid || at != s.Slots*m.records.slot || isWasteful {
+	isIntact := err == nil && s.Valid == m.Valid && at == s.Slots*m.records.slot
+	// The space of hashes is never reused, so the memory starts over when most belong to files that are gone.
+	isWasteful := s.End > 4*s.Live+1<<30
+	if !isIntact || isWasteful {
 		f.Close()
 		return false
 	}
-	m.summary, m.records.spool.file, m.records.slots, m.records.count = s, f, s.Slots, s.Count
+	m.summary = s
+	m.records.spool.file = f
+	m.records.slots = s.Slots
+	m.records.count = s.Count
 	return true
 }
 
@@ -154,7 +164,11 @@ func (m *memory) save(records *table[record], live int64, stats Stats, synced bo
 			return err
 		}
 	}
-	m.Slots, m.Count, m.End, m.Live, m.Last = records.slots, records.count, m.hashes.end, live, stats
+	m.Slots = records.slots
+	m.Count = records.count
+	m.End = m.hashes.end
+	m.Live = live
+	m.Last = stats
 	if err := binary.Write(f, binary.LittleEndian, m.summary); err != nil || !synced {
 		return err
 	}

@@ -81,11 +81,14 @@ type entry struct {
 	inode
 }
 
+func (e entry) isFolderEnd() bool { return e.name == "" }
+
 // count changes the statistics, and reports the progress.
 func (r *receiver) count(change func(*Stats)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if change(&r.stats); r.report != nil {
+	change(&r.stats)
+	if r.report != nil {
 		s := r.stats
 		s.Size, s.Files = max(s.Size, r.total.Size), max(s.Files, r.total.Files)
 		r.report(s)
@@ -143,6 +146,7 @@ func (r *receiver) receive(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// plan queues a job before it requests the body, so the job of a valid frame is always there.
 		var j job
 		select {
 		case j = <-r.jobs:
@@ -152,7 +156,7 @@ func (r *receiver) receive(ctx context.Context) error {
 		if err := r.carryOut(ctx, j, k, d); err != nil {
 			return err
 		}
-		if j.dir == r.top && j.name == "" {
+		if j.dir == r.top && j.isFolderEnd() {
 			return r.finish(ctx)
 		}
 	}
@@ -162,33 +166,50 @@ func (r *receiver) receive(ctx context.Context) error {
 func (r *receiver) nextBody(ctx context.Context) (kind, *decoder, error) {
 	for ctx.Err() == nil {
 		k, d, err := r.read()
-		if k == kindProgress {
-			size, files := uint64(d.number()), uint64(d.number())
-			r.count(func(*Stats) {
-				if files > 0 {
-					r.total = Stats{Size: size, Files: files}
-				}
-			})
-			continue
+		if err != nil {
+			return 0, nil, err
 		}
-		if err != nil || k != kindEntry && k != kindLeave {
-			return k, d, err
-		}
-		var e entry
-		if k == kindEntry {
-			if e = (entry{d.text(), d.inode()}); d.bad {
-				return 0, nil, d.err()
-			} else if !isName(e.name) {
-				return 0, nil, malformed("%.100q is not the name of a file", e.name)
+		switch k {
+		case kindProgress:
+			r.noteProgress(d)
+		case kindEntry, kindLeave:
+			if err := r.queueEntry(k, d); err != nil {
+				return 0, nil, err
 			}
-		}
-		select {
-		case r.entries <- e:
 		default:
-			return 0, nil, malformed("the list is more than %d entries ahead", window)
+			return k, d, nil
 		}
 	}
 	return 0, nil, context.Cause(ctx)
+}
+
+func (r *receiver) noteProgress(d *decoder) {
+	size, files := uint64(d.number()), uint64(d.number())
+	r.count(func(*Stats) {
+		if files > 0 { // Zeros only say that the source is busy.
+			r.total = Stats{Size: size, Files: files}
+		}
+	})
+}
+
+// queueEntry hands a frame of the list to plan, without ever waiting for it.
+func (r *receiver) queueEntry(k kind, d *decoder) error {
+	var e entry
+	if k == kindEntry {
+		e = entry{name: d.text(), inode: d.inode()}
+		if d.bad {
+			return d.err()
+		}
+		if !isName(e.name) {
+			return malformed("%.100q is not the name of a file", e.name)
+		}
+	}
+	select {
+	case r.entries <- e:
+		return nil
+	default:
+		return malformed("the list is more than %d entries ahead", window)
+	}
 }
 
 func (r *receiver) finish(ctx context.Context) error {

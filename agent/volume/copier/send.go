@@ -23,6 +23,7 @@ type SendOptions struct {
 //
 // The stream's Close must interrupt its Read and Write. Send closes it if it fails or ctx ends.
 func Send(ctx context.Context, stream io.ReadWriteCloser, path string, opts SendOptions) error {
+	// Two entries of the window are outside the channel: one that list has just written, and one in sendBody.
 	s := &sender{
 		conn: newConn(stream, "target"), path: path, last: opts.Last, listed: make(chan listed, window-2),
 		buf: make([]byte, chunkSize),
@@ -40,7 +41,8 @@ type sender struct {
 	listed  chan listed
 	folders openFolders
 	changed atomic.Int64
-	walked  int
+	walked  int    // entries visited by walks that send nothing
+	frames  int    // of the list, so far
 	sum     digest // of the stamps of all that was listed; complete when listed is closed
 
 	// Only sendBodies uses these.
@@ -88,24 +90,32 @@ func (s *sender) list(ctx context.Context) error {
 			return err
 		}
 	}
-	count := 0
-	send := func(k kind, fields encoder, l listed) error {
-		err := s.write(k, fields)
-		if count++; err == nil && count%128 == 0 {
-			err = s.flush()
-		}
-		if err != nil {
+	return s.listTree(ctx, top)
+}
+
+// sendListed sends a frame of the list, and queues it for sendBodies. It blocks while the window is full.
+func (s *sender) sendListed(ctx context.Context, k kind, fields encoder, l listed) error {
+	if err := s.write(k, fields); err != nil {
+		return err
+	}
+	s.frames++
+	if s.frames%entriesPerFlush == 0 {
+		if err := s.flush(); err != nil {
 			return err
 		}
-		select {
-		case s.listed <- l:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
 	}
+	select {
+	case s.listed <- l:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// listTree walks the tree, and sums up its stamps for checkUnchanged. It leaves folders open for sendBody to close.
+func (s *sender) listTree(ctx context.Context, top *folder) error {
 	entry := func(d *folder, name string, n inode) error {
-		return send(kindEntry, make(encoder, 0, 128).text(name).inode(n), listed{d, name, n})
+		return s.sendListed(ctx, kindEntry, make(encoder, 0, 128).text(name).inode(n), listed{d, name, n})
 	}
 	w := walker{
 		entry: func(d *folder, name string, n inode) error {
@@ -117,7 +127,7 @@ func (s *sender) list(ctx context.Context) error {
 			s.sum.add(d, "", n)
 			return entry(d, name, n)
 		},
-		leave: func(d *folder) error { return send(kindLeave, nil, listed{dir: d}) },
+		leave: func(d *folder) error { return s.sendListed(ctx, kindLeave, nil, listed{dir: d}) },
 		gone:  s.noteChange,
 	}
 	n, err := top.self().stat()
@@ -143,7 +153,8 @@ func (sum *digest) add(d *folder, name string, n inode) {
 
 // walking tells the target now and then that the source is busy with a walk that sends nothing else.
 func (s *sender) walking() error {
-	if s.walked++; s.walked%1024 != 0 {
+	s.walked++
+	if s.walked%1024 != 0 {
 		return nil
 	}
 	return s.alive()
@@ -225,6 +236,7 @@ func (s *sender) sendBody(ctx context.Context, l listed) error {
 	if err != nil {
 		return s.sendNone(l, err)
 	}
+	// Only regular files are settled or have a size.
 	return s.write(kindAttrs, encoder{}.flag(false).number(0).attrs(a))
 }
 
@@ -268,7 +280,8 @@ func (s *sender) checkUnchanged(ctx context.Context) error {
 	var sum digest
 	var newest listed
 	add := func(d *folder, name string, n inode) error {
-		if sum.add(d, name, n); newest.dir == nil || !n.ctime.time().Before(newest.ctime.time()) {
+		sum.add(d, name, n)
+		if newest.dir == nil || !n.ctime.time().Before(newest.ctime.time()) {
 			newest = listed{d, name, n}
 		}
 		return s.walking()

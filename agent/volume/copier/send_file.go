@@ -17,7 +17,8 @@ func (s *sender) sendFile(ctx context.Context, l listed, k kind, d *decoder) err
 	path := l.dir.path(l.name)
 	f, before, err := l.dir.open(l.name, l.inode, os.O_RDONLY)
 	if err != nil {
-		if err := theirs.passTo(theirs.blocks, false); err != nil {
+		// The target's hashes must be read in any case, or they would be taken for the answer to the next entry.
+		if err := theirs.dropAll(); err != nil {
 			return err
 		}
 		return s.sendNone(l, err)
@@ -64,10 +65,11 @@ func (s *sender) sendBlocks(ctx context.Context, f *os.File, size int64, theirs 
 				return 0, failure("read", f.Name(), err)
 			}
 			if int64(len(data)) < min(chunkSize, span.to-at) {
-				size = at + int64(len(data))
+				size = at + int64(len(data)) // The file has shrunk.
 			}
 			err = s.sendChunk(data, at, sparse, theirs)
-			if chunks++; err == nil && chunks%64 == 0 { // The target sees progress even if nothing differs.
+			chunks++
+			if err == nil && chunks%64 == 0 { // An empty frame shows the target progress even if nothing differs.
 				if err = s.write(kindData, encoder{}.number(at).flag(sparse)); err == nil {
 					err = s.flush()
 				}
@@ -77,7 +79,7 @@ func (s *sender) sendBlocks(ctx context.Context, f *os.File, size int64, theirs 
 			}
 		}
 	}
-	return size, theirs.passTo(theirs.blocks, true)
+	return size, theirs.punchUpTo(theirs.blocks)
 }
 
 // sendChunk sends each run of blocks that differ as one frame.
@@ -91,7 +93,8 @@ func (s *sender) sendChunk(data []byte, offset int64, sparse bool, theirs *targe
 	}
 	for at := 0; at < len(data); at += blockSize {
 		block := data[at:min(at+blockSize, len(data))]
-		if !sparse || !isZero(block) { // Otherwise it becomes a hole when the hashes pass it.
+		isHole := sparse && isZero(block) // If the target has data there, the next punchUpTo removes it.
+		if !isHole {
 			same, err := theirs.matches((offset+int64(at))/blockSize, block)
 			if err != nil {
 				return err
@@ -116,6 +119,7 @@ type targetHashes struct {
 	own    [hashSize]byte
 }
 
+// take makes a frame of the target's answer the current one.
 func (t *targetHashes) take(k kind, d *decoder) error {
 	if k == kindWant {
 		t.next = math.MaxInt64
@@ -123,7 +127,9 @@ func (t *targetHashes) take(k kind, d *decoder) error {
 	}
 	first := d.upTo(t.blocks)
 	count := int64(len(d.rest) / hashSize)
-	if k != kindHashes || d.bad || first < t.next || count == 0 || len(d.rest)%hashSize != 0 || first+count > t.blocks {
+	isWellFormed := !d.bad && count > 0 && len(d.rest)%hashSize == 0
+	isInRange := first >= t.next && first+count <= t.blocks
+	if k != kindHashes || !isWellFormed || !isInRange {
 		return malformed("an answer of kind %d isn't the next hashes of a file", k)
 	}
 	t.next, t.hashes = first, d.rest
@@ -132,7 +138,9 @@ func (t *targetHashes) take(k kind, d *decoder) error {
 
 // drop moves on by some hashes of the current frame.
 func (t *targetHashes) drop(count int64) error {
-	if t.next, t.hashes = t.next+count, t.hashes[count*hashSize:]; len(t.hashes) > 0 {
+	t.next += count
+	t.hashes = t.hashes[count*hashSize:]
+	if len(t.hashes) > 0 {
 		return nil
 	}
 	k, d, err := t.answer()
@@ -142,14 +150,23 @@ func (t *targetHashes) drop(count int64) error {
 	return t.take(k, d)
 }
 
-// passTo drops the hashes before a block. With punch, the target is told to make their blocks holes.
-func (t *targetHashes) passTo(block int64, punch bool) error {
+// dropAll reads the rest of the target's answer, and leaves its file as it is.
+func (t *targetHashes) dropAll() error {
+	for t.next < t.blocks {
+		if err := t.drop(int64(len(t.hashes) / hashSize)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// punchUpTo drops the hashes before a block. The source had no data to compare with them, so the target is told to
+// make their blocks holes.
+func (t *targetHashes) punchUpTo(block int64) error {
 	for t.next < block {
 		count := min(block-t.next, int64(len(t.hashes)/hashSize))
-		if punch {
-			if err := t.write(kindHole, encoder{}.number(t.next*blockSize, (t.next+count)*blockSize)); err != nil {
-				return err
-			}
+		if err := t.write(kindHole, encoder{}.number(t.next*blockSize, (t.next+count)*blockSize)); err != nil {
+			return err
 		}
 		if err := t.drop(count); err != nil {
 			return err
@@ -160,7 +177,7 @@ func (t *targetHashes) passTo(block int64, punch bool) error {
 
 // matches reports whether the target has the same data in a block. Blocks that it wasn't called for are holes.
 func (t *targetHashes) matches(block int64, data []byte) (bool, error) {
-	if err := t.passTo(block, true); err != nil || t.next != block {
+	if err := t.punchUpTo(block); err != nil || t.next != block {
 		return false, err
 	}
 	same := bytes.Equal(t.hasher.append(t.own[:0], data), t.hashes[:hashSize])

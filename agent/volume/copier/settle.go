@@ -45,22 +45,25 @@ type settler struct {
 // settle reports whether each later change of a file will change its stamp. A write to a mapped page that is already
 // dirty doesn't, so the file is synced first: that protects its pages against writes again.
 func (s *settler) settle(f *os.File, n inode) (bool, error) {
-	fd, now, quiet := int(f.Fd()), clock(unix.CLOCK_REALTIME_COARSE), n.ctime.time().Add(settleTime)
+	fd := int(f.Fd())
+	now := clock(unix.CLOCK_REALTIME_COARSE)
+	settlesAt := n.ctime.time().Add(settleTime)
 	if n.ctime.nsec == 0 {
-		quiet = quiet.Add(time.Second) // The file system may store whole seconds.
+		settlesAt = settlesAt.Add(time.Second) // The file system may store whole seconds.
 	}
-	if !s.stamps.isReliable(fd, n) || !quiet.Before(now) {
+	if !s.stamps.isReliable(fd, n) || !settlesAt.Before(now) {
 		return false, nil
 	}
 	synced, tried := s.synced[n.dev]
-	if s.count++; s.count > maxSingleSettles && !tried {
-		// An error may concern any file of the file system. The files' own syncs tell.
+	s.count++
+	if s.count > maxSingleSettles && !tried {
+		// An error may concern any file of the file system, so the files are then synced one by one after all.
 		if keepingAlive(s.alive, func() error { return unix.Syncfs(fd) }) == nil {
 			synced = now
 		}
 		s.synced[n.dev] = synced
 	}
-	if quiet.Before(synced) {
+	if settlesAt.Before(synced) { // The sync of the whole file system has covered its last change.
 		return true, nil
 	}
 	switch err := unix.Fdatasync(fd); err {

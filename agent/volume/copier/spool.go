@@ -101,5 +101,7 @@ func (s *spool) close() {
 	if s.file != nil {
 		s.file.Close()
 	}
-	s.mem, s.file, s.end = nil, nil, 0
+	s.mem = nil
+	s.file = nil
+	s.end = 0
 }

@@ -18,16 +18,17 @@ const (
 type syncer struct {
 	top   *folder
 	files []*os.File
-	whole bool
-	dirty int // bytes that the kernel wasn't told to write yet
+	whole bool // the whole file system has to be synced
+	dirty int  // bytes that the kernel wasn't told to write yet
 
 	off     bool // nothing has to be durable
-	hurried bool // not even a hint may block
+	hurried bool // tasks are waiting for the pass, so it skips the hints to the kernel, which may block
 }
 
 // wrote notes a write, so that the disk works while the copy goes on.
 func (s *syncer) wrote(f *os.File, size int) {
-	if s.dirty += size; s.dirty >= writeBehind && !s.hurried {
+	s.dirty += size
+	if s.dirty >= writeBehind && !s.hurried {
 		s.dirty = 0
 		unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // only a hint
 	}
@@ -35,7 +36,10 @@ func (s *syncer) wrote(f *os.File, size int) {
 
 // add takes over a changed file or folder, and closes it sooner or later.
 func (s *syncer) add(f *os.File) error {
-	if s.whole = s.whole || len(s.files) == maxSingleSyncs; s.whole || s.off {
+	if len(s.files) == maxSingleSyncs {
+		s.whole = true
+	}
+	if s.whole || s.off {
 		return failure("write", f.Name(), f.Close())
 	}
 	s.files = append(s.files, f)

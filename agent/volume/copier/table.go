@@ -50,7 +50,8 @@ func (t *table[V]) put(key digest, v V) (known bool, err error) {
 	if !known {
 		t.count++
 	}
-	if _, err := binary.Encode(t.buf[copy(t.buf, key[:]):], binary.LittleEndian, v); err != nil {
+	copy(t.buf, key[:])
+	if _, err := binary.Encode(t.buf[len(key):], binary.LittleEndian, v); err != nil {
 		return false, err
 	}
 	return known, t.spool.write(t.buf, offset)
@@ -58,6 +59,7 @@ func (t *table[V]) put(key digest, v V) (known bool, err error) {
 
 // find reads the key's slot, or the free one that it would get, into t.buf.
 func (t *table[V]) find(key digest) (offset int64, ok bool, err error) {
+	// Keys are uniform hashes, so the high half of this product is a uniform index below t.slots.
 	home, _ := bits.Mul64(binary.LittleEndian.Uint64(key[:]), uint64(t.slots))
 	for i := int64(home); ; i = (i + 1) % t.slots {
 		if err := t.spool.read(t.buf, i*t.slot); err != nil {

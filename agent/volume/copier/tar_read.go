@@ -62,12 +62,13 @@ type endless struct{ io.Reader }
 
 func (e endless) Read(b []byte) (int, error) {
 	n, err := e.Reader.Read(b)
-	if err == io.EOF {
-		if err = errTruncated; n > 0 {
-			err = nil
-		}
+	if err != io.EOF {
+		return n, err
 	}
-	return n, err
+	if n > 0 { // These bytes may complete the archive.
+		return n, nil
+	}
+	return 0, errTruncated
 }
 
 func (t *tarReader) unpack(ctx context.Context, in *bufio.Reader) error {
@@ -86,7 +87,7 @@ func (t *tarReader) unpack(ctx context.Context, in *bufio.Reader) error {
 			return errors.New("the archive has no entries, not even its top folder")
 		} else if err == io.EOF {
 			return t.checkPadding(ctx, in)
-		} else if err != nil && err != tar.ErrInsecurePath {
+		} else if err != nil && err != tar.ErrInsecurePath { // localPath refuses such a path, and names it.
 			return archiveError(err)
 		}
 		if err := t.entry(ctx, h, archive); err != nil {
@@ -183,6 +184,11 @@ func (t *tarReader) entry(ctx context.Context, h *tar.Header, content io.Reader)
 		}
 		return err
 	}
+	return t.createEntry(ctx, rel, h, a, content)
+}
+
+// createEntry unpacks anything but a folder.
+func (t *tarReader) createEntry(ctx context.Context, rel string, h *tar.Header, a attrs, content io.Reader) error {
 	d, err := t.folder(path.Dir(rel))
 	if err != nil {
 		return err
@@ -191,9 +197,11 @@ func (t *tarReader) entry(ctx context.Context, h *tar.Header, content io.Reader)
 	if have, err := d.at(name).stat(); err == nil { // As with tar, the later of two entries counts.
 		if have.isDir() {
 			return fmt.Errorf("%q in the archive is both a folder and a file", h.Name)
-		} else if h.Typeflag == tar.TypeLink && path.Clean(h.Linkname) == rel {
-			return nil
-		} else if err := d.remove(ctx, name); err != nil {
+		}
+		if h.Typeflag == tar.TypeLink && path.Clean(h.Linkname) == rel {
+			return nil // It is a link to itself, so removing the earlier entry would lose the content.
+		}
+		if err := d.remove(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -254,10 +262,9 @@ func (t *tarReader) closeFrom(depth int) {
 }
 
 func (t *tarReader) count(bytes int) {
-	s := &t.stats
-	s.Size += uint64(bytes)
-	if s.Read, s.Sent, s.Done = s.Size, s.Size, s.Size; t.progress != nil {
-		t.progress(*s)
+	t.stats.addArchived(uint64(bytes))
+	if t.progress != nil {
+		t.progress(t.stats)
 	}
 }
 

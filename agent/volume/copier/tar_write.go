@@ -76,8 +76,8 @@ type tarWriter struct {
 
 func (t *tarWriter) count(bytes int64) {
 	s := &t.stats
-	s.Size += uint64(bytes)
-	if s.Read, s.Sent, s.Done = s.Size, s.Size, s.Size; t.progress != nil {
+	s.addArchived(uint64(bytes))
+	if t.progress != nil {
 		now := *s
 		now.Size, now.Files = max(s.Size, t.total.Size), max(s.Files, t.total.Files)
 		t.progress(now)
@@ -102,7 +102,8 @@ func (t *tarWriter) entry(ctx context.Context, d *folder, name string, n inode) 
 	if err == nil {
 		a, err = object.attrs()
 	}
-	if isGone(err) && name != "" || err == nil && name != "" && a.kind() != n.kind() {
+	hasVanished := isGone(err) || (err == nil && a.kind() != n.kind())
+	if hasVanished && name != "" {
 		t.stats.Changed++
 		return nil
 	} else if err != nil {
@@ -114,7 +115,7 @@ func (t *tarWriter) entry(ctx context.Context, d *folder, name string, n inode) 
 	} else if err := t.first.put(n, h.Name); err != nil {
 		return err
 	}
-	if name != "" || d.depth > 0 {
+	if name != "" || d.depth > 0 { // The top folder doesn't count.
 		t.stats.Files++
 		t.count(0)
 	}
@@ -136,7 +137,8 @@ func tarHeader(name string, a attrs) *tar.Header {
 	}
 	switch a.kind() {
 	case unix.S_IFDIR:
-		if h.Name += "/"; name == "." {
+		h.Name += "/"
+		if name == "." {
 			h.Name = "./"
 		}
 	case unix.S_IFCHR, unix.S_IFBLK:
@@ -157,42 +159,60 @@ func (t *tarWriter) writeHeader(h *tar.Header, sparse bool) error {
 		return failure("archive", h.Name, err)
 	}
 	header := b.Bytes()
-	// Each record is "LENGTH KEY=VALUE\n". They are sorted, and those four come first.
-	for i, records := 0, header[tarBlock:]; sparse && i < 4; i++ {
-		digits, key, _ := bytes.Cut(records, []byte(" "))
-		length, _ := strconv.Atoi(string(digits))
-		copy(key, sparsePrefix)
-		records = records[length:]
+	if sparse {
+		renameSparseRecords(header[tarBlock:])
 	}
 	_, err := t.out.Write(header)
 	return err
 }
 
-// writeFile writes a file with holes in GNU's sparse format 1.0: a map of its data, and then only the data.
+// renameSparseRecords gives the four records of markSparse their real names, in place. Each record is
+// "LENGTH KEY=VALUE\n". They are sorted, and those four come first.
+func renameSparseRecords(records []byte) {
+	for range 4 {
+		digits, key, _ := bytes.Cut(records, []byte(" "))
+		length, _ := strconv.Atoi(string(digits))
+		copy(key, sparsePrefix)
+		records = records[length:]
+	}
+}
+
+func (t *tarWriter) markSparse(h *tar.Header, size int64) {
+	h.PAXRecords[sparseDisguise+"major"] = "1"
+	h.PAXRecords[sparseDisguise+"minor"] = "0"
+	h.PAXRecords[sparseDisguise+"name"] = h.Name
+	h.PAXRecords[sparseDisguise+"realsize"] = strconv.FormatInt(size, 10)
+	h.Name = "./GNUSparseFile.0/" + strconv.FormatUint(t.stats.Files, 10) // for programs that don't know the format
+}
+
+// sparseMap returns the parts of a file that have data, and the text that lists them in the archive.
+func sparseMap(f *os.File, size int64) (spans []span, layout []byte) {
+	for s := range dataSpans(f, size) {
+		if len(spans) == maxSparseSpans {
+			spans[len(spans)-1].to = size
+			break
+		}
+		spans = append(spans, s)
+	}
+	spans = append(spans, span{size, size}) // GNU tar takes the file's size from the last one.
+	layout = fmt.Appendf(layout, "%d\n", len(spans))
+	for _, s := range spans {
+		layout = fmt.Appendf(layout, "%d\n%d\n", s.from, s.to-s.from)
+	}
+	return spans, append(layout, zeros[:tarPadding(int64(len(layout)))]...)
+}
+
+// tarPadding returns how many bytes fill up the last block of something of the given size.
+func tarPadding(size int64) int { return int((tarBlock - size%tarBlock) % tarBlock) }
+
+// writeFile writes a regular file. One with holes is in GNU's sparse format 1.0: a map of its data, and then the data.
 func (t *tarWriter) writeFile(ctx context.Context, f *os.File, h *tar.Header, n inode) error {
-	spans, sparse := []span{{0, n.size}}, n.size > 0 && hasHoles(f, n.size)
+	spans := []span{{0, n.size}}
 	var layout []byte
+	sparse := n.size > 0 && hasHoles(f, n.size)
 	if sparse {
-		spans = nil
-		for s := range dataSpans(f, n.size) {
-			if len(spans) == maxSparseSpans {
-				spans[len(spans)-1].to = n.size
-				break
-			}
-			spans = append(spans, s)
-		}
-		spans = append(spans, span{n.size, n.size}) // GNU tar takes the file's size from the last one.
-		layout = fmt.Appendf(layout, "%d\n", len(spans))
-		for _, s := range spans {
-			layout = fmt.Appendf(layout, "%d\n%d\n", s.from, s.to-s.from)
-		}
-		layout = append(layout, zeros[:-len(layout)&(tarBlock-1)]...)
-		for key, value := range map[string]string{
-			"major": "1", "minor": "0", "name": h.Name, "realsize": strconv.FormatInt(n.size, 10),
-		} {
-			h.PAXRecords[sparseDisguise+key] = value
-		}
-		h.Name = "./GNUSparseFile.0/" + strconv.FormatUint(t.stats.Files, 10) // for programs that don't know the format
+		spans, layout = sparseMap(f, n.size)
+		t.markSparse(h, n.size)
 	}
 	h.Size = int64(len(layout))
 	for _, s := range spans {
@@ -222,7 +242,7 @@ func (t *tarWriter) writeFile(ctx context.Context, f *os.File, h *tar.Header, n 
 	if after, err := fileObject(f).stat(); err != nil || after.stamp("") != n.stamp("") {
 		t.stats.Changed++
 	}
-	return t.writeZeros(int(-h.Size & (tarBlock - 1)))
+	return t.writeZeros(tarPadding(h.Size))
 }
 
 func (t *tarWriter) writeZeros(count int) error {

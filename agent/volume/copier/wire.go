@@ -2,12 +2,10 @@ package copier
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 )
 
@@ -16,6 +14,9 @@ const (
 	window   = 1024    // entries that the source may list ahead of their bodies
 	maxFrame = 1 << 20 // bytes
 )
+
+// entriesPerFlush is how many entries or answers a side buffers at most, so that the other can work meanwhile.
+const entriesPerFlush = 128
 
 // farewellTimeout is how long a side that has failed waits for the other to learn why. Tests lengthen it.
 var farewellTimeout = 2 * time.Second
@@ -148,64 +149,4 @@ func (c *conn) flush() error {
 		return &StreamError{err}
 	}
 	return nil
-}
-
-// run runs the two halves of one side of a pass; only main reads. If either fails or ctx ends, it tells the other side
-// why and closes the stream.
-func (c *conn) run(ctx context.Context, main, helper func(context.Context) error) error {
-	pass, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	defer context.AfterFunc(ctx, func() { c.stream.Close() })()
-
-	var group sync.WaitGroup
-	var farewell *time.Timer
-	var once sync.Once
-	failed := func(err error) {
-		once.Do(func() {
-			fail(err)
-			farewell = time.AfterFunc(farewellTimeout, func() { c.stream.Close() })
-			if peer := (*PeerError)(nil); errors.As(err, &peer) {
-				c.stream.Close()
-				return
-			}
-			group.Go(func() {
-				c.write(kindError, encoder(err.Error()))
-				c.flush()
-			})
-		})
-	}
-	group.Go(func() {
-		if err := helper(pass); err != nil {
-			failed(err)
-		}
-	})
-	err := main(pass)
-	if err == nil {
-		group.Wait()
-		if farewell == nil {
-			return nil
-		}
-	}
-	failed(err)
-	// The other side may be blocked in a write, or may have said why it hung up.
-	var peer *PeerError
-	for rest := err; !errors.As(rest, &peer); {
-		if _, _, rest = c.read(); errors.Is(rest, errMalformed) || errors.As(rest, new(*StreamError)) {
-			break
-		}
-	}
-	if peer != nil {
-		c.stream.Close()
-	}
-	group.Wait()
-	farewell.Stop()
-	c.stream.Close()
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	err = context.Cause(pass)
-	if errors.As(err, new(*StreamError)) && peer != nil {
-		return peer
-	}
-	return err
 }
