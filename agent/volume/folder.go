@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"orch/agent/task"
@@ -38,13 +39,15 @@ func (k *Keeper) folder(ctx context.Context, row *api.Volume, generation uint64)
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	h, err := k.examineUntil(ctx, s, row, v)
-	own := row.NodeId == k.cfg.NodeID && (generation == row.Generation || !volumeorders.IsManaged(row))
+	// What the row says about its data doesn't apply to a copy that an operation is filling.
+	isRowsData := row.NodeId == k.cfg.NodeID && (generation == row.Generation || !volumeorders.IsManaged(row))
+	isAdopted := isRowsData && row.Adopted
 	switch {
 	case err != nil:
 		return "", err
-	case h.HostVolume == nil, own && volumeorders.IsGone(row, h.HostVolume):
+	case h.HostVolume == nil, isRowsData && volumeorders.IsGone(row, h.HostVolume):
 		return "", ErrAbsent
-	case h.Unowned && !(own && row.Adopted):
+	case h.Unowned && !isAdopted:
 		return "", fmt.Errorf("no cluster owns Docker's volume %s", v.Place)
 	case v.Opaque != "":
 		return "", fmt.Errorf("orch can't read it, as %s", v.Opaque)
@@ -105,18 +108,16 @@ func (k *Keeper) create(ctx context.Context, row *api.Volume) (created bool, err
 	if err != nil {
 		return false, err
 	}
-	if row.NodeId == k.cfg.NodeID { // the next generation would lack the driver and the options of this one
-		if _, now, err := k.find(ctx, row, row.Generation); err != nil {
+	if row.NodeId == k.cfg.NodeID {
+		_, current, err := k.find(ctx, row, row.Generation)
+		if err != nil {
 			return false, err
-		} else if now != nil && now.Opaque != "" {
-			return false, fmt.Errorf("orch can't write to it, as %s", now.Opaque)
+		}
+		if current != nil && current.Opaque != "" { // The next generation would lack its driver and its options.
+			return false, fmt.Errorf("orch can't write to it, as %s", current.Opaque)
 		}
 	}
-	orders, _ := k.Orders()
-	if nil == k.rows(orders).First(func(now *api.Volume) bool {
-		return now.Key() == row.Key() && now.Busy() && now.Operation.Id == op.GetId() && op.Target == k.cfg.NodeID &&
-			!now.Operation.Committed() && !volumeop.Of(op).KeepsData
-	}) {
+	if !k.isFilling(row) {
 		return false, errors.New("its operation has ended")
 	}
 	defer s.stale.Set()
@@ -132,6 +133,19 @@ func (k *Keeper) create(ctx context.Context, row *api.Volume) (created bool, err
 		return true, s.CreateVolume(ctx, task.Volume{Place: row.Name()})
 	}
 	return true, s.CreateVolume(ctx, task.Volume{ID: row.Id, Generation: op.Generation, OnRemove: row.OnRemove})
+}
+
+// isFilling reports whether the newest orders still have a row's operation write a new copy on this node.
+func (k *Keeper) isFilling(row *api.Volume) bool {
+	op := row.GetOperation()
+	orders, _ := k.Orders()
+	return slices.ContainsFunc(orders.GetVolumes(), func(newest *api.Volume) bool {
+		isSameOperation := newest.Key() == row.Key() && newest.Busy() && newest.Operation.Id == op.GetId()
+		if !isSameOperation || newest.Operation.Committed() {
+			return false
+		}
+		return op.Target == k.cfg.NodeID && !volumeop.Of(op).KeepsData
+	})
 }
 
 // RemoveExternal deletes the external volume that Create has created for a move which then failed.

@@ -1,5 +1,8 @@
 // Package volume is what an agent knows about volumes. Its Keeper has the rows that the engine sends, reports what the
 // node holds, keeps tasks from starting without their data, and deletes what the rows tell it to.
+//
+// A row is the engine's record of a volume, and the orders are the rows that concern this node. A mark identifies a
+// folder on this host, so that one which was deleted and created again isn't taken for the original.
 package volume
 
 import (
@@ -89,12 +92,12 @@ func New(cfg Config) *Keeper {
 func (k *Keeper) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	if k.cfg.File != "" && k.damage == nil {
-		work.Go(func() { k.saves(ctx) })
+	if k.cfg.File != "" && k.damage == nil { // Overwriting a damaged file would hide that its content is lost.
+		work.Go(func() { k.saveLoop(ctx) })
 	}
 	for _, s := range k.stores {
-		work.Go(func() { k.scans(ctx, s) })
-		work.Go(func() { k.purges(ctx, s) })
+		work.Go(func() { k.scanLoop(ctx, s) })
+		work.Go(func() { k.purgeLoop(ctx, s) })
 	}
 }
 

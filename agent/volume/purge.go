@@ -11,9 +11,9 @@ import (
 // purgeTimeout is how long a runtime may take to delete a volume before it is asked again.
 const purgeTimeout = 10 * time.Minute
 
-// purges deletes the volumes of a runtime that the orders say to purge, until ctx ends. Scans wake it for as long as
+// purgeLoop deletes the volumes of a runtime that the orders say to purge, until ctx ends. Scans wake it for as long as
 // they find one, so what fails is tried again.
-func (k *Keeper) purges(ctx context.Context, s *store) {
+func (k *Keeper) purgeLoop(ctx context.Context, s *store) {
 	logged := ""
 	s.dirty.Each(ctx, func() {
 		found, err := list(ctx, s)
@@ -43,7 +43,8 @@ func (k *Keeper) purge(ctx context.Context, s *store, v task.Volume) error {
 		return err
 	}
 	defer unlock()
-	if now, _ := k.Orders(); !k.rows(now).MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) { // it has waited
+	orders, _ = k.Orders() // They may have changed during the two waits above.
+	if !k.rows(orders).MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)

@@ -37,7 +37,8 @@ func (k *Keeper) Answer(ctx context.Context, q *api.VolumeQuery) (*api.Answer, e
 		if err != nil {
 			return nil, err
 		}
-		all = append(append(all, held...), k.filled(ctx, s, q.GetCandidates())...)
+		all = append(all, held...)
+		all = append(all, k.filled(ctx, s, q.GetCandidates())...)
 	}
 	if orders == nil { // an older engine would take them for the cluster's
 		all = slices.DeleteFunc(all, func(h holding) bool { return h.Unowned })
@@ -93,10 +94,13 @@ func size(ctx context.Context, path string) *uint64 {
 	linked := map[[2]uint64]bool{}
 	add := func(info fs.FileInfo) {
 		st := info.Sys().(*syscall.Stat_t)
-		if inode := [2]uint64{uint64(st.Dev), st.Ino}; !linked[inode] {
-			if sum += uint64(st.Blocks) * 512; st.Nlink > 1 && !info.IsDir() {
-				linked[inode] = true
-			}
+		inode := [2]uint64{uint64(st.Dev), st.Ino}
+		if linked[inode] { // It was counted under another name.
+			return
+		}
+		sum += uint64(st.Blocks) * 512
+		if st.Nlink > 1 && !info.IsDir() {
+			linked[inode] = true
 		}
 	}
 	if info, err := os.Stat(path); err == nil && !info.IsDir() {

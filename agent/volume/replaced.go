@@ -44,8 +44,8 @@ func loadReplacements(file string) (all volumeorders.Replacements, err error) {
 	return all, nil
 }
 
-// saves writes the replacements to their file after each change, until ctx ends.
-func (k *Keeper) saves(ctx context.Context) {
+// saveLoop writes the replacements to their file after each change, until ctx ends.
+func (k *Keeper) saveLoop(ctx context.Context) {
 	save := func() {
 		k.mu.Lock()
 		text, err := json.Marshal(k.replacements)
@@ -60,7 +60,7 @@ func (k *Keeper) saves(ctx context.Context) {
 		}
 	}
 	k.unsaved.Each(ctx, save)
-	select {
+	select { // A change just before the end is saved too.
 	case <-k.unsaved.C():
 		save()
 	default:

@@ -21,7 +21,8 @@ func (k *Keeper) Report() *api.VolumeReport {
 	report := &api.VolumeReport{Index: k.orders.Index, Work: sorted(k.ended)}
 	for _, s := range k.stores {
 		if s.scanned == k.orders {
-			report.Runtimes, report.Held = append(report.Runtimes, s.Name()), append(report.Held, s.held...)
+			report.Runtimes = append(report.Runtimes, s.Name())
+			report.Held = append(report.Held, s.held...)
 		}
 	}
 	return report

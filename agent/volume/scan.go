@@ -33,8 +33,8 @@ type holding struct {
 	folder string // empty: unknown
 }
 
-// scans scans a runtime whenever it is stale, and at intervals, until ctx ends.
-func (k *Keeper) scans(ctx context.Context, s *store) {
+// scanLoop scans a runtime whenever it is stale, and at intervals, until ctx ends.
+func (k *Keeper) scanLoop(ctx context.Context, s *store) {
 	for {
 		var due <-chan time.Time
 		if orders, _ := k.Orders(); len(orders.GetVolumes()) > 0 {
@@ -60,11 +60,13 @@ func (k *Keeper) scan(ctx context.Context, s *store, orders *api.VolumeOrders) {
 	all, err := k.holdings(ctx, s, r)
 	if err != nil {
 		k.cfg.Logger.Debug("cannot list volumes", "runtime", s.Name(), "error", err) // the node's facts say why
+		// Reports must leave this runtime out, or the engine would conclude that its volumes are gone.
 		orders = nil
 	}
 	var held []*api.HostVolume
 	for _, h := range all {
-		if held = append(held, h.HostVolume); r.Trashed(h.Id, h.Generation).GetTrash().GetPurge() {
+		held = append(held, h.HostVolume)
+		if r.Trashed(h.Id, h.Generation).GetTrash().GetPurge() {
 			s.dirty.Set()
 		}
 	}
@@ -101,25 +103,23 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 		all = append(all, h)
 	}
 	for i, v := range found {
-		if v.ID != "" && r.GenerationIn(found, v.ID, v.Generation) == &found[i] {
-			if r.MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) {
-				v.Folder = "" // it is held until the runtime has forgotten it, also if its files are gone
-			}
-			h, _ := k.examine(ctx, s, &api.Volume{Id: v.ID, Kind: api.VolumeManaged, Generation: v.Generation}, &v)
-			add(h)
-		}
-	}
-	for _, row := range r.All {
-		if row.Runtime != s.Name() || volumeorders.IsManaged(row) && row.Former == "" && len(row.Formerly) == 0 {
+		// If several volumes claim to be the same generation, only the one that GenerationIn chooses counts.
+		if v.ID == "" || r.GenerationIn(found, v.ID, v.Generation) != &found[i] {
 			continue
 		}
-		v := volumeorders.At(found, row.Name())
-		if volumeorders.IsManaged(row) {
-			v, _ = r.FormerIn(found, row.Id, row.Generation)
-		} else if row.Kind == api.VolumeFolder {
-			if v, err = folderOf(ctx, s, row); err != nil {
-				return nil, err
-			}
+		if r.MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) {
+			v.Folder = "" // It is held until the runtime has forgotten it, even if its files are gone.
+		}
+		h, _ := k.examine(ctx, s, &api.Volume{Id: v.ID, Kind: api.VolumeManaged, Generation: v.Generation}, &v)
+		add(h)
+	}
+	for _, row := range r.All {
+		if row.Runtime != s.Name() {
+			continue
+		}
+		v, err := findByName(ctx, s, r, row, found)
+		if err != nil {
+			return nil, err
 		}
 		h, _ := k.examine(ctx, s, row, v)
 		add(h)
@@ -129,6 +129,24 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 	}
 	slices.SortFunc(all, order)
 	return slices.CompactFunc(all, func(a, b holding) bool { return order(a, b) == 0 }), nil
+}
+
+// findByName returns the volume of a row that the runtime doesn't list under the row's id, or nil. That is a folder,
+// an external volume, or a managed one under a former name.
+func findByName(
+	ctx context.Context, s *store, r volumeorders.Rows, row *api.Volume, found []task.Volume,
+) (*task.Volume, error) {
+	if volumeorders.IsManaged(row) {
+		if row.Former == "" && len(row.Formerly) == 0 {
+			return nil, nil
+		}
+		v, _ := r.FormerIn(found, row.Id, row.Generation)
+		return v, nil
+	}
+	if row.Kind == api.VolumeFolder {
+		return folderOf(ctx, s, row)
+	}
+	return volumeorders.At(found, row.Name()), nil
 }
 
 // folderOf returns the folder of a row in the form of a volume. It may not exist.
@@ -159,7 +177,9 @@ func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v 
 		Id: row.Id, Kind: row.Kind, Generation: row.Generation, Runtime: s.Name(), Place: v.Place,
 	}}
 	if volumeorders.IsManaged(row) {
-		h.Unowned, h.OnRemove, h.OptionsHash = v.Unowned, v.OnRemove, v.OptionsHash
+		h.Unowned = v.Unowned
+		h.OnRemove = v.OnRemove
+		h.OptionsHash = v.OptionsHash
 	}
 	if v.Folder == "" {
 		return h, nil
@@ -173,7 +193,10 @@ func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v 
 		m.mark, m.empty, m.err = Mark(v.Folder)
 		return m
 	})
-	switch err = cmp.Or(err, m.err); {
+	if err == nil {
+		err = m.err
+	}
+	switch {
 	case isAbsent(err):
 		return holding{}, nil
 	case err != nil && !errors.Is(err, fs.ErrPermission):

@@ -30,8 +30,10 @@ func (k *Keeper) createVolumeSnapshot(ctx context.Context, run *api.BackupRun) (
 	orders, _ := k.Orders()
 	row := k.rows(orders).First(func(row *api.Volume) bool {
 		s := row.GetTrash().GetSnapshot()
-		return row.Key() == run.IntoKey && row.NodeId == k.cfg.NodeID && s != nil && s.Run == run.Id &&
-			s.TakenAt == nil && !row.Trash.Purge
+		if s == nil || row.Key() != run.IntoKey || row.NodeId != k.cfg.NodeID {
+			return false
+		}
+		return s.Run == run.Id && s.TakenAt == nil && !row.Trash.Purge
 	})
 	if row == nil {
 		return nil, errors.New("no rollout waits for it any more")

@@ -97,8 +97,11 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 func (c Call) converse(in io.WriteCloser, out *json.Decoder) (m response, err error) {
 	defer in.Close()
 	job, err := json.Marshal(c.Job)
-	if err != nil || out.Decode(&m) != nil {
+	if err != nil {
 		return m, err
+	}
+	if out.Decode(&m) != nil { // The process has died at its start, and its exit status says why.
+		return m, nil
 	}
 	if c.Ready != nil {
 		if err := c.Ready(); err != nil {
@@ -120,7 +123,7 @@ const pipeBuffer = 256 << 10
 // socketFor returns a socket for a child process that is connected to stream. Once the child has ended and the socket
 // is closed, finish passes the rest of its output on, and closes stream.
 func socketFor(ctx context.Context, stream io.ReadWriteCloser) (socket *os.File, finish func(), err error) {
-	if c, ok := stream.(*net.UnixConn); ok {
+	if c, ok := stream.(*net.UnixConn); ok { // The child can use it directly.
 		socket, err = c.File()
 		return socket, func() { c.Close() }, err
 	}

@@ -121,7 +121,8 @@ func (l *Loop[O, S]) follow(orders *O) {
 			continue
 		}
 		s.Steps[id] = w
-		ctx, earlier := l.begin(context.Background(), w), s.Withdrawn(w.Group) // Run cancels it, with a cause
+		ctx := l.begin(context.Background(), w) // Run cancels it, with a cause.
+		earlier := s.Withdrawn(w.Group)
 		go func() {
 			defer l.End(w)
 			for _, other := range earlier {
@@ -148,7 +149,8 @@ func (l *Loop[O, S]) Begin(ctx context.Context, w *Work[O, S]) (context.Context,
 
 func (l *Loop[O, S]) begin(ctx context.Context, w *Work[O, S]) context.Context {
 	ctx, w.Cancel = context.WithCancelCause(ctx)
-	w.Done, l.state.Active[w] = make(chan struct{}), true
+	w.Done = make(chan struct{})
+	l.state.Active[w] = true
 	l.work.Add(1)
 	return ctx
 }
@@ -204,7 +206,8 @@ func (l *Loop[O, S]) tidy(ctx context.Context) {
 		case <-l.untidy.C():
 		case <-again:
 		}
-		if again = nil; l.State().Orders != nil && !l.cfg.Tidy(ctx) {
+		again = nil
+		if l.State().Orders != nil && !l.cfg.Tidy(ctx) {
 			again = time.After(tidyInterval)
 		}
 	}

@@ -23,7 +23,8 @@ func (n *Node) Export(ctx context.Context, t *api.TunnelVolume, stream io.ReadWr
 		return false, err
 	}
 	v := rowOf(n.loop.State().Orders, t.Key)
-	export := &activity{Group: awaited, Allowed: func(o *api.VolumeOrders) error { return keeps(o, n.cfg.NodeID, v) }}
+	allowed := func(o *api.VolumeOrders) error { return checkRetained(o, n.cfg.NodeID, v) }
+	export := &activity{Group: awaited, Allowed: allowed}
 	ctx, err = n.loop.Begin(ctx, export)
 	if err != nil {
 		return false, err
@@ -121,9 +122,12 @@ func (n *Node) unpack(ctx context.Context, r *row, u *upload) (mark string, err 
 		s.Size = 0 // an archive doesn't announce it
 		n.advance(r, s)
 	})
+	end := in.end()
+	hasBroken := end != nil && end != io.EOF
 	// The sender only ends the stream once it has verified all of it, such as the checksum of gzip.
-	if end := in.end(); ctx.Err() != nil || end != io.EOF && (end != nil || err == nil) {
-		err = errInterrupted
+	isUnconfirmed := end == nil && err == nil
+	if ctx.Err() != nil || hasBroken || isUnconfirmed {
+		return mark, errInterrupted
 	}
 	return mark, err
 }

@@ -21,8 +21,8 @@ import (
 )
 
 // claim records that a folder was empty when an operation began to fill it. The copier deletes whatever the source
-// lacks, so it only gets folders with a claim. The time of the claim's file is that up to which changes are the
-// operation's.
+// lacks, so it only gets folders with a claim. The modification time of the claim's file is a lease: changes to the
+// folder up to that time count as the operation's, and may be undone.
 type claim struct {
 	// The row.
 	ID, Kind, Runtime, Operation string
@@ -52,6 +52,14 @@ func readClaim(folder string) (c claim, until time.Time, err error) {
 		err = json.Unmarshal(b, &c)
 	}
 	return c, info.ModTime(), err
+}
+
+func writeClaim(folder string, c claim) error {
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	b, _ := json.Marshal(c) // It has only plain values.
+	return atomicfile.WriteFile(filepath.Join(folder, claimFile), b, 0o600)
 }
 
 // claim returns the folder that a row's operation fills, and its mark. It creates and claims it the first time.
@@ -92,11 +100,7 @@ func (n *Node) claim(ctx context.Context, v *api.Volume) (dir, mark string, err 
 	if c.Owner, err = ownerOf(dir); err != nil {
 		return "", "", err
 	}
-	b, _ := json.Marshal(c) // it has only plain values
-	if err = os.MkdirAll(n.folderOf(v), 0o700); err == nil {
-		err = atomicfile.WriteFile(filepath.Join(n.folderOf(v), claimFile), b, 0o600)
-	}
-	return dir, mark, err
+	return dir, mark, writeClaim(n.folderOf(v), c)
 }
 
 // createGrace is how long the creation of a volume may continue after its step was cancelled.
@@ -119,7 +123,7 @@ func (n *Node) create(ctx context.Context, v *api.Volume) (dir string, created b
 func (n *Node) checkUnused(v *api.Volume, dir, mark string) error {
 	if v.Kind != api.VolumeManaged {
 		orders, _ := n.cfg.Keeper.Orders()
-		if other := rival(orders, n.cfg.NodeID, v); other != nil {
+		if other := occupant(orders, n.cfg.NodeID, v); other != nil {
 			return fmt.Errorf("%s on the target belongs to volume %s: choose another node", v.Name(), other.Id)
 		}
 		if id := writer(n.cfg.Running(), v); id != "" {
@@ -128,7 +132,7 @@ func (n *Node) checkUnused(v *api.Volume, dir, mark string) error {
 		if other := alias(stepOf(v).rows(orders), v, dir); other != nil {
 			return fmt.Errorf("%s and %s are the same folder on the target: give each its own", dir, other.Name())
 		}
-		if mark == v.Mark {
+		if mark == v.Mark { // Both nodes mount the same network file system, for example.
 			return fmt.Errorf("%s is the same folder on both nodes: declare it with pin = False instead "+
 				"(Compose: x-orch-pin: false)", v.Name())
 		}
@@ -176,9 +180,9 @@ func isEmpty(dir string) (bool, error) {
 // leaseInterval is how often the time of a claim is renewed while its folder is written to.
 const leaseInterval = 5 * time.Second
 
-// writing counts changes of a row's claimed folder as its operation's until stop is called, or shortly after the
-// agent's death. If the time can't be set, the folder is only left as it is after a failure.
-func (n *Node) writing(v *api.Volume) (stop func()) {
+// holdLease counts changes of a row's claimed folder as its operation's until stop is called, or shortly after the
+// agent's death. If the time can't be set, the only harm is that the folder isn't emptied after a failure.
+func (n *Node) holdLease(v *api.Volume) (stop func()) {
 	set := func(t time.Time) { _ = os.Chtimes(filepath.Join(n.folderOf(v), claimFile), t, t) }
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

@@ -46,17 +46,28 @@ func (id stepID) rows(orders *api.VolumeOrders) (all []*api.Volume) {
 func stepsOf(orders *api.VolumeOrders, node string) map[string]*activity {
 	all := map[string]*activity{}
 	for _, v := range orders.GetVolumes() {
-		op, id, kind := v.Operation, stepOf(v), volumeop.Of(v.Operation)
-		if !v.Busy() || op.Target != node || op.Run != "" || !kind.Transfers && !kind.Has(api.VolumeReceive) {
-			continue // package backup does the work of runs, and of the other kinds
-		}
-		if isServed(id.step) || id.step == api.VolumeReceive ||
-			id.step == api.VolumePrepare && v.Kind != api.VolumeManaged {
+		if v.Busy() && v.Operation.Target == node && hasWorkForTarget(v) {
+			id := stepOf(v)
 			s := &step{name: id.step, rows: id.rows(orders), uploads: make(chan *upload)}
 			all[id.String()] = &activity{Step: s, Allowed: id.allowed, Group: awaited}
 		}
 	}
 	return all
+}
+
+// hasWorkForTarget reports whether this package has something to do in the current step of a row's operation.
+func hasWorkForTarget(v *api.Volume) bool {
+	op := v.Operation
+	kind := volumeop.Of(op)
+	bringsData := kind.Transfers || kind.Has(api.VolumeReceive)
+	if op.Run != "" || !bringsData {
+		return false // Package backup does the work of runs, and of the other kinds.
+	}
+	if op.Step == api.VolumePrepare {
+		// The only work is to hold the claim's lease. A managed volume needs none, as it is purged after a failure.
+		return v.Kind != api.VolumeManaged
+	}
+	return isServed(op.Step) || op.Step == api.VolumeReceive
 }
 
 // isServed reports whether the target of a move sends requests to the source in a step.
@@ -79,8 +90,10 @@ var errMovedOn = errors.New("the operation was canceled or has failed; `orch eve
 // servable returns the row that a peer requests of a node, or why the node's orders don't allow that.
 func servable(orders *api.VolumeOrders, node, peer string, r request) (*api.Volume, error) {
 	v := rowOf(orders, r.Key)
-	switch op := v.GetOperation(); {
-	case !v.Busy() || v.NodeId != node || !volumeop.Of(op).Transfers || op.Id != r.Operation || op.Target != peer:
+	op := v.GetOperation()
+	isSource := v.Busy() && v.NodeId == node && volumeop.Of(op).Transfers
+	switch {
+	case !isSource || op.Id != r.Operation || op.Target != peer:
 		return nil, errors.New("it has no order to send this volume to this node")
 	case !isServed(r.Step):
 		return nil, fmt.Errorf("it sends nothing in step %q", r.Step)
@@ -90,19 +103,22 @@ func servable(orders *api.VolumeOrders, node, peer string, r request) (*api.Volu
 	return v, nil
 }
 
-// keeps returns an error unless a node is to keep the data that a row once described. A move gives the row to another
+// checkRetained fails unless a node is to keep the data that a row once described. A move gives the row to another
 // node, but leaves the data in the trash, or where it is if it has no generations.
-func keeps(orders *api.VolumeOrders, node string, was *api.Volume) error {
-	if was.GetNodeId() != node {
+func checkRetained(orders *api.VolumeOrders, node string, original *api.Volume) error {
+	if original.GetNodeId() != node {
 		return errors.New("it is no longer on this node")
 	}
-	same := func(v *api.Volume) bool {
-		return v.Id == was.Id && v.NodeId == node && v.Generation == was.Generation && !v.Trash.GetPurge()
+	if original.Kind != api.VolumeManaged {
+		return nil
 	}
-	if was.Kind == api.VolumeManaged && !slices.ContainsFunc(orders.GetVolumes(), same) {
-		return errors.New("it is being purged")
+	for _, v := range orders.GetVolumes() {
+		isSameCopy := v.Id == original.Id && v.NodeId == node && v.Generation == original.Generation
+		if isSameCopy && !v.Trash.GetPurge() {
+			return nil
+		}
 	}
-	return nil
+	return errors.New("it is being purged")
 }
 
 func isInside(path, outer string) bool { return strings.HasPrefix(path, outer+"/") }
@@ -122,12 +138,17 @@ func writer(tasks []*task.Task, v *api.Volume) string {
 	return ""
 }
 
-// rival returns another row on a node that has the folder or the external volume that a row is to get there, or nil.
-func rival(orders *api.VolumeOrders, node string, v *api.Volume) *api.Volume {
+// occupant returns another row on a node that has the folder or the external volume that v is to get there, or nil.
+func occupant(orders *api.VolumeOrders, node string, v *api.Volume) *api.Volume {
 	for _, o := range orders.GetVolumes() {
-		here := o.NodeId == node && !o.InTrash() || o.Busy() && o.Operation.Target == node
-		if here && o.Operation.GetId() != v.Operation.Id && o.Kind == v.Kind &&
-			(o.Name() == v.Name() || isInside(o.Name(), v.Name())) {
+		isHere := o.NodeId == node && !o.InTrash()
+		isArriving := o.Busy() && o.Operation.Target == node
+		if !isHere && !isArriving {
+			continue
+		}
+		isOfSameMove := o.Operation.GetId() == v.Operation.Id
+		overlaps := o.Kind == v.Kind && (o.Name() == v.Name() || isInside(o.Name(), v.Name()))
+		if overlaps && !isOfSameMove {
 			return o
 		}
 	}
@@ -149,10 +170,18 @@ func judge(orders *api.VolumeOrders, node string, claimed *api.Volume) verdict {
 	if v.Busy() && v.Operation.Id == claimed.Operation.Id && !v.Operation.Committed() {
 		return pending
 	}
-	here := func(o *api.Volume) bool { return o.Id == claimed.Id && o.NodeId == node && (o == v || !o.InTrash()) }
 	// The generation of a failed operation has a row in the trash, so the keeper purges it.
-	if claimed.Kind == api.VolumeManaged || slices.ContainsFunc(orders.GetVolumes(), here) {
+	if claimed.Kind == api.VolumeManaged {
 		return keep
+	}
+	for _, o := range orders.GetVolumes() {
+		if o.Id != claimed.Id || o.NodeId != node {
+			continue
+		}
+		// If the claimed row is on this node, the move was committed, even if the row is in the trash by now.
+		if o == v || !o.InTrash() {
+			return keep
+		}
 	}
 	return undo
 }

@@ -38,25 +38,24 @@ var errStalled = errors.New("no progress")
 // retry calls attempt until it returns anything but a transient error, or ctx ends. An attempt is canceled unless it
 // keeps calling alive.
 func (n *Node) retry(ctx context.Context, r *row, attempt func(ctx context.Context, alive func()) error) error {
-	pause, patience, logged := firstPause, stallTimeout, ""
-	var failing time.Time // since when
+	pause := firstPause
+	timeout := stallTimeout
+	var logged string // the last error, so that it isn't logged for each attempt
+	var failingSince time.Time
 	for {
 		r.started = time.Now()
-		during, cancel := context.WithCancelCause(ctx)
-		limit := patience
-		stall := time.AfterFunc(limit, func() { cancel(errStalled) })
-		err := attempt(during, func() { stall.Reset(limit) })
-		stall.Stop()
-		cancel(nil)
-		if err != nil && context.Cause(during) == errStalled {
-			err = transient{fmt.Errorf("the transfer from node %s made no progress for %s", r.NodeName, limit)}
-			patience = min(2*patience, maxStallTimeout)
+		stalled, err := attemptUntilStalled(ctx, timeout, attempt)
+		if stalled {
+			err = transient{fmt.Errorf("the transfer from node %s made no progress for %s", r.NodeName, timeout)}
+			timeout = min(2*timeout, maxStallTimeout)
 		}
-		if failing.IsZero() {
-			failing = time.Now()
+		if !isTransient(err) || ctx.Err() != nil {
+			return err
 		}
-		if !isTransient(err) || ctx.Err() != nil ||
-			r.Operation.Step == api.VolumeCheck && time.Since(failing) >= checkTimeout {
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if r.Operation.Step == api.VolumeCheck && time.Since(failingSince) >= checkTimeout {
 			return err
 		}
 		n.cfg.Keeper.Progress(r.work("", err))
@@ -69,6 +68,18 @@ func (n *Node) retry(ctx context.Context, r *row, attempt func(ctx context.Conte
 		}
 		pause = min(2*pause, maxPause)
 	}
+}
+
+// attemptUntilStalled cancels an attempt that doesn't call alive within timeout, and reports whether that failed it.
+func attemptUntilStalled(
+	ctx context.Context, timeout time.Duration, attempt func(ctx context.Context, alive func()) error,
+) (stalled bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeout, func() { cancel(errStalled) })
+	err = attempt(ctx, func() { timer.Reset(timeout) })
+	timer.Stop()
+	cancel(nil)
+	return err != nil && context.Cause(ctx) == errStalled, err
 }
 
 // watched is a connection that calls alive whenever data arrives.

@@ -39,35 +39,48 @@ func (n *Node) Serve(ctx context.Context, peer string, conn net.Conn) {
 	if err := readMessage(conn, &r); !late.Stop() || err != nil {
 		return // the target retries
 	}
-	refuse := func(err error) { _ = writeMessage(conn, final(copier.Stats{}, err)) } // likewise
 	ctx, v, s, err := n.admit(ctx, peer, r)
 	if err != nil {
-		refuse(err)
+		refuse(conn, err)
 		return
 	}
 	defer n.loop.End(s.activity)
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	j := job{Kind: send, Last: r.Step == api.VolumeLastPass}
-	j.Dir, err = n.cfg.Keeper.Folder(ctx, v, v.Generation)
+	defer context.AfterFunc(ctx, func() { conn.Close() })() // This context also ends when the work is withdrawn.
+	if err := n.serveAdmitted(ctx, r, v, conn); err != nil && !isTransient(err) && ctx.Err() == nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		s.failure = err
+	}
+}
+
+// refuse sends an error to the target. If that fails, the target retries.
+func refuse(conn io.Writer, err error) { _ = writeMessage(conn, final(copier.Stats{}, err)) }
+
+// serveAdmitted responds to a request that the orders allow. It only returns the error of a pass that it has run.
+func (n *Node) serveAdmitted(ctx context.Context, r request, v *api.Volume, conn net.Conn) error {
+	isLast := r.Step == api.VolumeLastPass
+	dir, err := n.cfg.Keeper.Folder(ctx, v, v.Generation)
+	absent := errors.Is(err, volume.ErrAbsent)
 	running := writer(n.cfg.Running(), v)
-	switch absent := errors.Is(err, volume.ErrAbsent); {
-	case j.Last && running != "":
-		refuse(transient{fmt.Errorf("task %s still runs on the volume", running)})
-	case absent && !v.Exists:
+	switch {
+	case isLast && running != "": // What the task writes after the pass would be lost.
+		refuse(conn, transient{fmt.Errorf("task %s still runs on the volume", running)})
+	case absent && !v.Exists: // The volume was never created, so there is nothing to copy.
 		_ = writeMessage(conn, response{Final: true, Absent: true})
 	case err != nil && (absent || r.Step == api.VolumeCheck):
-		refuse(err)
-	case err != nil: // it worked in the step check, so Docker may be restarting
-		refuse(transient{err})
+		refuse(conn, err)
+	case err != nil: // It worked in the step check, so Docker may be restarting.
+		refuse(conn, transient{err})
 	case r.Step == api.VolumeCheck:
-		n.serveCheck(ctx, j.Dir, conn)
-	case writeMessage(conn, response{Final: true}) == nil:
-		if _, err := n.run(ctx, j, conn, nil); err != nil && !isTransient(err) && ctx.Err() == nil {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			s.failure = err
+		n.serveCheck(ctx, dir, conn)
+	default:
+		if writeMessage(conn, response{Final: true}) != nil {
+			return nil // The target retries.
 		}
+		_, err := n.run(ctx, job{Kind: send, Dir: dir, Last: isLast}, conn, nil)
+		return err
 	}
+	return nil
 }
 
 // admit waits for orders that allow a request, and begins to serve it in place of an earlier attempt.
@@ -80,10 +93,11 @@ func (n *Node) admit(
 	}}}
 	waiting, cancel := context.WithTimeout(ctx, ordersTimeout)
 	defer cancel()
-	if !n.loop.Await(waiting, func(now loopState) bool {
+	isAllowed := n.loop.Await(waiting, func(now loopState) bool {
 		v, err = servable(now.Orders, n.cfg.NodeID, peer, r)
 		return err == nil
-	}) {
+	})
+	if !isAllowed {
 		return nil, nil, nil, transient{err}
 	}
 	n.mu.Lock()

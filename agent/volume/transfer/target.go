@@ -52,13 +52,16 @@ func (n *Node) doStep(ctx context.Context, s *step) {
 	if ctx.Err() != nil {
 		return
 	}
+	// A folder inside another one is copied with it, so it is only checked, after the others are done.
 	var outer, inner []*row
 	for _, v := range s.rows {
-		switch r := (&row{Volume: v, started: time.Now()}); {
-		case n.isDone(v):
-		case isNested(v, s.rows):
+		if n.reportIfDone(v) {
+			continue
+		}
+		r := &row{Volume: v, started: time.Now()}
+		if isNested(v, s.rows) {
 			inner = append(inner, r)
-		default:
+		} else {
 			outer = append(outer, r)
 		}
 	}
@@ -101,10 +104,10 @@ func (n *Node) each(ctx context.Context, rows []*row, do func(context.Context, *
 	work.Wait()
 }
 
-// isDone reports whether an earlier run of the agent has done a row's work. If so, it reports the result again.
-func (n *Node) isDone(v *api.Volume) bool {
+// reportIfDone returns whether an earlier run of the agent has done a row's work. If so, it reports the result again.
+func (n *Node) reportIfDone(v *api.Volume) bool {
 	w := v.Operation.Work
-	if w.GetSeq() != v.Operation.Seq {
+	if w.GetSeq() != v.Operation.Seq { // The engine has no result for this step, but one may be saved here.
 		w = &api.VolumeWork{}
 		if !follow.Load(n.resultOf(v), w) || w.Seq != v.Operation.Seq {
 			return false
@@ -143,10 +146,10 @@ func (n *Node) check(ctx context.Context, r *row) *api.VolumeWork {
 	return w
 }
 
-// prepare has no result. Docker may fill an empty volume from the image meanwhile, which counts as the operation's
-// work.
+// prepare holds the claim's lease while tasks are prepared, and has no result. Docker may fill an empty volume from the
+// image meanwhile, and those files must be removed too if the move fails.
 func (n *Node) prepare(ctx context.Context, r *row) *api.VolumeWork {
-	defer n.writing(r.Volume)()
+	defer n.holdLease(r.Volume)()
 	wake.Sleep(ctx, time.Until(r.Operation.Deadline.AsTime()))
 	return nil
 }
@@ -167,7 +170,7 @@ func (n *Node) pass(ctx context.Context, r *row) *api.VolumeWork {
 		if response.Absent {
 			return nil
 		}
-		defer n.writing(r.Volume)()
+		defer n.holdLease(r.Volume)()
 		r.stats, err = n.run(ctx, j, watched{conn, alive}, func(s copier.Stats) {
 			alive()
 			n.advance(r, s)

@@ -33,7 +33,8 @@ func (n *Node) release(ctx context.Context, id string) (complete bool) {
 	complete = true
 	for _, folder := range follow.Paths(n.cfg.Dir) {
 		if err := n.releaseOne(ctx, folder, id); err != nil {
-			if complete = false; ctx.Err() == nil {
+			complete = false
+			if ctx.Err() == nil {
 				n.cfg.Logger.Warn("cannot remove what a failed move has written; retrying", "error", err)
 			}
 		}
@@ -62,16 +63,17 @@ func (n *Node) releaseOne(ctx context.Context, folder, id string) error {
 		}
 		return os.RemoveAll(folder)
 	}
-	switch judge(now.Orders, n.cfg.NodeID, c.row()) {
-	case pending:
+	outcome := judge(now.Orders, n.cfg.NodeID, c.row())
+	if outcome == pending {
 		return nil
-	case undo:
-		if c.Node != n.cfg.NodeID { // the move may have been committed for the node that this host was before
-			break
-		}
-		if err := n.undo(ctx, c, until); isTransient(err) || ctx.Err() != nil {
+	}
+	// If this host has joined again under another id, the move may have been committed for its earlier one.
+	if outcome == undo && c.Node == n.cfg.NodeID {
+		err := n.undo(ctx, c, until)
+		if isTransient(err) || ctx.Err() != nil {
 			return fmt.Errorf("volume %s: %w", c.ID, errors.Join(err, ctx.Err()))
-		} else if err != nil {
+		}
+		if err != nil {
 			n.cfg.Logger.Warn("keeping what a failed move has written; delete it by hand",
 				"volume", c.ID, "reason", err)
 		}
