@@ -67,8 +67,8 @@ const (
 	afterTimeout = 5 * time.Minute
 	// afterGrace is how long it may delay the end of the agent. The next agent runs it again.
 	afterGrace = 5 * time.Second
-	// afterStop is how long it waits for the successor of a task that was stopped for the backup.
-	afterStop = 2 * time.Minute
+	// successorTimeout is how long it waits for the successor of a task that was stopped for the backup.
+	successorTimeout = 2 * time.Minute
 	// maxAfterAttempts is how often it is tried in a running task, if it can't be started or is interrupted.
 	maxAfterAttempts = 10
 )
@@ -83,7 +83,8 @@ func (n *Node) after(ctx context.Context, run *api.BackupRun, expected time.Dura
 	case err != nil:
 		return fmt.Errorf("cannot read which command `after` is due: %w", err)
 	}
-	if err = n.runDue(ctx, d, expected, progress); ctx.Err() != nil { // the run's result may never be reported
+	err = n.runDue(ctx, d, expected, progress)
+	if ctx.Err() != nil { // The run's result may never be reported.
 		n.logFailure(d, err)
 	}
 	return err
@@ -104,7 +105,7 @@ func (n *Node) logFailure(d due, err error) {
 	}
 }
 
-// runDue runs a command, which stays due until it has had its chance.
+// runDue runs a command. It stays due if there is no task for it, or if it is interrupted and has attempts left.
 func (n *Node) runDue(ctx context.Context, d due, expected time.Duration, progress progressFunc) error {
 	id := n.awaitTask(ctx, d, expected, progress)
 	if id == "" {
@@ -114,22 +115,30 @@ func (n *Node) runDue(ctx context.Context, d due, expected time.Duration, progre
 	progress("running the command `after`", 0, 0)
 	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), afterTimeout)
 	defer cancel()
-	defer context.AfterFunc(n.life, func() {
+	stopWatching := context.AfterFunc(n.life, func() {
 		wake.Sleep(running, afterGrace)
 		cancel()
-	})()
+	})
+	defer stopWatching()
 	exit, output, err := n.cfg.Worker.Exec(running, id, d.Command)
 	failure := commandError("the command `after`", id, exit, output, err)
 	isLate := errors.Is(running.Err(), context.DeadlineExceeded)
 	if isLate && failure != nil {
 		failure = fmt.Errorf("after %s, %w", afterTimeout, failure)
 	}
-	// A command that a signal has ended, as with its task, hasn't had its chance.
-	wasInterrupted := !isLate && (err != nil && exit != task.NotFound || exit == killed || exit == terminated)
-	if d.Attempts++; wasInterrupted && d.Attempts < maxAfterAttempts {
+	d.Attempts++
+	if !isLate && wasInterrupted(exit, err) && d.Attempts < maxAfterAttempts {
 		return joined(failure, n.saveDue(d))
 	}
 	return joined(failure, os.Remove(n.dueFile(d.Key)))
+}
+
+// wasInterrupted reports whether a command has failed through no fault of its own, so that it is worth repeating.
+func wasInterrupted(exit int, err error) bool {
+	if exit == killed || exit == terminated { // Its task was stopped, for example.
+		return true
+	}
+	return err != nil && exit != task.NotFound // A program that is missing would be missing again.
 }
 
 // The exit codes after SIGKILL and SIGTERM.
@@ -161,12 +170,24 @@ func (n *Node) isOverdue(d due) bool {
 			return false
 		}
 	}
-	return now.Orders != nil && !slices.ContainsFunc(now.Orders.Orders, func(o *api.BackupOrder) bool {
-		run := o.Run
-		s := now.Steps[run.Id]
-		hasFailed := run.Work.GetError() != "" || s != nil && s.Step.result.Load().GetError() != ""
-		return run.Id == d.Run && !hasFailed && (run.Deadline == nil || time.Now().Before(run.Deadline.AsTime()))
+	if now.Orders == nil { // The agent has just started, and the run may still be going on.
+		return false
+	}
+	// With the consistency "stop", no step is active while the engine stops the tasks, but a later one runs `after`.
+	return !slices.ContainsFunc(now.Orders.Orders, func(o *api.BackupOrder) bool {
+		return o.Run.Id == d.Run && mayContinue(o.Run, now.Steps[d.Run])
 	})
+}
+
+// mayContinue reports whether a run may have further steps. current is its step on this node, or nil.
+func mayContinue(run *api.BackupRun, current *follow.Work[api.BackupOrders, *step]) bool {
+	if run.Work.GetError() != "" {
+		return false
+	}
+	if current != nil && current.Step.result.Load().GetError() != "" { // The engine has yet to learn of it.
+		return false
+	}
+	return run.Deadline == nil || time.Now().Before(run.Deadline.AsTime())
 }
 
 // runOrDrop runs a command if there is a task for it, and gives it up if its volume has left this node.
@@ -178,7 +199,10 @@ func (n *Node) runOrDrop(ctx context.Context, d due) {
 	defer unlock()
 	orders, _ := n.cfg.Keeper.Orders()
 	switch row := n.row(d.Key); {
-	case orders == nil || !n.isOverdue(d):
+	case orders == nil: // It isn't known yet where the volume is.
+		return
+	case !n.isOverdue(d): // A step has started during the wait for the lock.
+		return
 	case row == nil || row.NodeId != n.cfg.NodeID || row.InTrash():
 		gone := errors.New("the command `after` never ran, and the volume has left this node")
 		n.logFailure(d, joined(gone, os.Remove(n.dueFile(d.Key))))

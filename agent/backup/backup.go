@@ -33,12 +33,18 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	case api.BackupLastPass:
 		return n.lastPass(ctx, run, progress)
 	case api.BackupUpload:
-		if err := n.after(ctx, run, afterStop, progress); err != nil {
+		if err := n.after(ctx, run, successorTimeout, progress); err != nil {
 			return nil, err
 		}
 		return n.inTurn(ctx, o, progress, n.withCheck(n.uploadStopped))
-	default: // the first step
+	default:
+		return n.firstStep(ctx, o, progress)
 	}
+}
+
+// firstStep is the whole backup, except with the consistency "stop". The caller holds the volume's lock.
+func (n *Node) firstStep(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
+	run := o.Run
 	n.catchUp(ctx, run.VolumeKey, progress)
 	if _, err := restic.Version(ctx); err != nil { // before any task is disturbed
 		return nil, err
@@ -46,6 +52,7 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	if err := n.checkHasFiles(ctx, run); err != nil {
 		return nil, err
 	}
+	// While a target is down, each retry would freeze the tasks in vain. The first attempt saves this call of restic.
 	if run.Failures > 0 && run.Spec.GetConsistency() == api.ConsistencyPause {
 		if err := n.reach(ctx, o, progress); err != nil {
 			return nil, err
@@ -189,7 +196,7 @@ func (n *Node) upload(
 	if run.Disposable {
 		opt.Tags = append(opt.Tags, disposableTag)
 	}
-	if run.Backup.GetTarget() == run.Target {
+	if run.Backup.GetTarget() == run.Target { // The previous backup can only be the parent in its own repository.
 		opt.Parent = run.Backup.GetId()
 	}
 	s, err := save(repo, opt)

@@ -31,7 +31,8 @@ func rootOf(folder string) (*api.FolderMode, error) {
 	if err := unix.Stat(folder, &st); err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", folder, err)
 	}
-	root, size := &api.FolderMode{Uid: st.Uid, Gid: st.Gid, Mode: st.Mode & 0o7777}, 0
+	root := &api.FolderMode{Uid: st.Uid, Gid: st.Gid, Mode: st.Mode & 0o7777}
+	size := 0
 	for _, name := range slices.Sorted(maps.Keys(xattrs)) {
 		root.Xattrs = append(root.Xattrs, &api.ExtendedAttribute{Name: []byte(name), Value: []byte(xattrs[name])})
 		size += len(name) + len(xattrs[name])
@@ -74,7 +75,10 @@ func allocated(ctx context.Context, folder string, size uint64) uint64 {
 	if err != nil {
 		return 0 // a restore then looks for holes, but doesn't count on them
 	}
-	return max(size, holes+1) - holes
+	if holes >= size {
+		return 1 // 0 would mean that it is unknown.
+	}
+	return size - holes
 }
 
 // roomFor returns how many bytes the restore of a backup needs on this node.
@@ -95,14 +99,16 @@ func restoreFiles(
 			return err
 		}
 	}
-	restore, fillsHoles := repo.Restore, b.Allocated < b.Size
-	if fillsHoles && restic.CanRestoreSparse(ctx) {
-		restore, fillsHoles = repo.RestoreSparse, false
+	mayHaveHoles := b.Allocated < b.Size
+	restoresSparse := mayHaveHoles && restic.CanRestoreSparse(ctx)
+	restore := repo.Restore
+	if restoresSparse {
+		restore = repo.RestoreSparse
 	}
 	if err := restore(ctx, b.Id, folder, progress); err != nil {
 		return fmt.Errorf("cannot read backup %s: %w", b.ShortID(), err)
 	}
-	if fillsHoles {
+	if mayHaveHoles && !restoresSparse {
 		if err := copier.PunchHoles(ctx, folder); err != nil {
 			return err
 		}

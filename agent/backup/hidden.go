@@ -15,9 +15,9 @@ import (
 // mount. What the task writes there isn't in the mounted volume, and is deleted with the task, unless the engine has
 // added a volume for it.
 
-// hiddenData returns an error if a running task has files in a VOLUME that hides a part of a volume. An unused one does
+// checkImageVolumes fails if a running task has files in a VOLUME that hides a part of a volume. An unused one does
 // no harm, as that of PostgreSQL 17 with another PGDATA.
-func hiddenData(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted []string, pid int) error {
+func checkImageVolumes(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted []string, pid int) error {
 	paths := slices.Clone(unmounted)
 	for _, m := range spec.Mounts {
 		if m.FromImage {
@@ -33,7 +33,7 @@ func hiddenData(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted
 			save, back = "run `orch backup run "+run.Subject+"`", "restore with `--backup ID`"
 		}
 		fate := "is deleted with each task"
-		if i >= len(unmounted) {
+		if i >= len(unmounted) { // The engine has added a volume for this path.
 			fate = "isn't in that volume"
 		}
 		return fmt.Errorf("the image's VOLUME %s hides volume %q, so the data there %s: %s, "+
@@ -43,11 +43,11 @@ func hiddenData(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted
 	return nil
 }
 
-// checkNotHidden is hiddenData for the tasks on this node that use the volume of a run.
+// checkNotHidden is checkImageVolumes for the tasks on this node that use the volume of a run.
 func (n *Node) checkNotHidden(run *api.BackupRun, service string) error {
 	for _, t := range n.tasksOf(run.VolumeKey, service) {
 		if row := n.row(run.VolumeKey); t.PID != 0 && row != nil {
-			if err := hiddenData(run, t.Task.Spec, row.Name(), t.Unmounted, t.PID); err != nil {
+			if err := checkImageVolumes(run, t.Task.Spec, row.Name(), t.Unmounted, t.PID); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,8 @@ func (n *Node) checkHasFiles(ctx context.Context, run *api.BackupRun) error {
 func (l *loader) checkLoaded(unmounted []string) error {
 	spec := l.order.Loader.Spec
 	isNested := func(m *api.Mount) bool { return !m.ReadOnly && isInVolume(spec, l.data.Volume, m.Target) }
-	if (len(unmounted) > 0 || slices.ContainsFunc(spec.Mounts, isNested)) && isBlank(l.data.Folder) {
+	hasOtherPlaces := len(unmounted) > 0 || slices.ContainsFunc(spec.Mounts, isNested)
+	if hasOtherPlaces && isBlank(l.data.Folder) {
 		return fmt.Errorf("service %s has loaded the dump, but has written nothing to volume %q: run `orch backup run "+
 			"%s`, as a new task may lose the data, then mount the volume where the service keeps it, and restore with "+
 			"`--backup ID`", l.order.Loader.Service, l.data.Volume, l.order.Run.Subject)
@@ -87,7 +88,7 @@ func isBlank(folder string) bool {
 			return err
 		}
 		if info, err := e.Info(); err != nil || info.Size() > 0 {
-			return fs.ErrExist
+			return fs.ErrExist // Any error ends the walk.
 		}
 		return nil
 	}) == nil

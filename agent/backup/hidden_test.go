@@ -19,7 +19,7 @@ func TestTheVolumeOfAnImageHidesData(t *testing.T) {
 		{Type: api.MountVolume, Source: "kept", Target: inner, FromImage: true},
 	}}
 	check := func(volume string, unmounted ...string) error {
-		return hiddenData(&api.BackupRun{}, spec, volume, unmounted, os.Getpid())
+		return checkImageVolumes(&api.BackupRun{}, spec, volume, unmounted, os.Getpid())
 	}
 	require.NoError(t, check("db"), "it is unused")
 	require.NoError(t, os.WriteFile(filepath.Join(inner, "table"), []byte("rows"), 0o644))

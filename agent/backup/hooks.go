@@ -89,14 +89,16 @@ func (n *Node) commandTask(ctx context.Context, run *api.BackupRun, progress pro
 	return id, nil
 }
 
-// lookAgain is how often a wait for a task looks at it.
-const lookAgain = 100 * time.Millisecond
+// pollInterval is how often a wait for a task looks at it.
+const pollInterval = 100 * time.Millisecond
 
 // awaitTask returns the id of a running task for a command, or "". d.Task, in which `before` has run, needn't be ready,
 // as that may be its very effect. expected is how long to wait for a task that the node doesn't have yet.
 func (n *Node) awaitTask(ctx context.Context, d due, expected time.Duration, progress progressFunc) string {
-	for began := time.Now(); ; {
-		all, running := n.tasksOf(d.Key, d.Service), ""
+	began := time.Now()
+	for {
+		all := n.tasksOf(d.Key, d.Service)
+		running := "" // a task that runs, but isn't ready
 		if slices.ContainsFunc(all, func(t worker.Wanted) bool { return t.Running && t.Task.ID == d.Task }) {
 			return d.Task
 		}
@@ -107,11 +109,14 @@ func (n *Node) awaitTask(ctx context.Context, d due, expected time.Duration, pro
 				running = t.Task.ID
 			}
 		}
-		if waited := time.Since(began); waited >= expected && (len(all) == 0 || waited >= readyTimeout) {
+		waited := time.Since(began)
+		mayArrive := waited < expected
+		mayBecomeReady := len(all) > 0 && waited < readyTimeout
+		if !mayArrive && !mayBecomeReady {
 			return running
 		}
 		progress("waiting for a task of "+d.Service, 0, 0)
-		if !wake.Sleep(ctx, lookAgain) {
+		if !wake.Sleep(ctx, pollInterval) {
 			return ""
 		}
 	}
@@ -128,12 +133,18 @@ func (n *Node) tasksOf(key, service string) []worker.Wanted {
 	})
 }
 
+// mounts reports whether a task or one of its sidecars mounts a row's current generation.
 func mounts(t *task.Task, row *api.Volume) bool {
+	if t.Generation(row.Name()) != row.Generation {
+		return false
+	}
 	isRow := func(m *api.Mount) bool { return m.Type == api.MountVolume && m.Source == row.Name() }
-	return t.Generation(row.Name()) == row.Generation && (slices.ContainsFunc(t.Spec.GetMounts(), isRow) ||
-		slices.ContainsFunc(t.Spec.GetSidecars(), func(s *api.Sidecar) bool {
-			return slices.ContainsFunc(s.Task.GetMounts(), isRow)
-		}))
+	if slices.ContainsFunc(t.Spec.GetMounts(), isRow) {
+		return true
+	}
+	return slices.ContainsFunc(t.Spec.GetSidecars(), func(s *api.Sidecar) bool {
+		return slices.ContainsFunc(s.Task.GetMounts(), isRow)
+	})
 }
 
 // maxQuoted is how many bytes from the end of a command's output an error has.
@@ -141,7 +152,8 @@ const maxQuoted = 1 << 10
 
 // commandError returns the error for the result of a command in a task, or nil if that has succeeded.
 func commandError(what, task string, exit int, output string, err error) error {
-	if output = strings.TrimSpace(output); len(output) > maxQuoted {
+	output = strings.TrimSpace(output)
+	if len(output) > maxQuoted {
 		output = "..." + strings.ToValidUTF8(output[len(output)-maxQuoted:], "")
 	}
 	if output != "" {

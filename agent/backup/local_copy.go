@@ -74,6 +74,7 @@ func (n *Node) lastPass(ctx context.Context, run *api.BackupRun, progress progre
 	}
 	at := timestamppb.Now()
 	stats, err := c.Finish(ctx)
+	// A task may have started during the pass, or the volume may have been replaced, so both are checked again.
 	if err == nil {
 		err = n.checkNoWriter(row)
 	}

@@ -3,6 +3,9 @@
 // It is level-triggered by the node's orders. It does each step of each run once, and ends the work that the orders no
 // longer have. A result is saved before it is reported, so a restarted agent reports it again, while unfinished work
 // starts over. DESIGN.md has the reasons.
+//
+// A row is the engine's record of a volume or a backup. `before` and `after` are the user's commands around a backup.
+// A loader is a temporary task of a service, into which a dump is loaded.
 package backup
 
 import (
@@ -60,10 +63,12 @@ func New(cfg Config) *Node {
 	n.loop = follow.New(follow.Config[api.BackupOrders, *step]{
 		Orders: n.newestOrders, Steps: stepsOf, Do: n.doStep, Tidy: n.tidy,
 	})
-	n.copied, n.copies = map[string]*api.Volume{}, &localcopy.Store{
+	n.copied = map[string]*api.Volume{}
+	n.copies = &localcopy.Store{
 		Dir: filepath.Join(cfg.Dir, copiesFolder), NodeID: cfg.NodeID, Orders: cfg.Keeper.Orders, Logger: cfg.Logger,
 	}
-	n.do, n.leftovers = n.work, len(n.runFolders())+len(n.allDue()) > 0
+	n.do = n.work
+	n.leftovers = len(n.runFolders())+len(n.allDue()) > 0
 	return n
 }
 
@@ -101,7 +106,10 @@ func (n *Node) newestOrders() (*api.BackupOrders, <-chan struct{}) {
 
 // hasWork reports whether a run waits for its node.
 func hasWork(run *api.BackupRun) bool {
-	return run.Open() && run.Step != api.BackupStop && !run.Worked() && run.Work.GetError() == ""
+	if !run.Open() || run.Step == api.BackupStop { // Stopping the writers is the engine's work.
+		return false
+	}
+	return !run.Worked() && run.Work.GetError() == ""
 }
 
 // Changed returns a channel that receives a value when Report may have changed.

@@ -53,8 +53,9 @@ func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progres
 // was empty when the run first saw it: a cluster that was restored may give out a generation a second time.
 func (n *Node) claimIncoming(ctx context.Context, run *api.BackupRun) (folder, mark string, err error) {
 	row := n.row(run.VolumeKey)
-	if op := row.GetOperation(); !row.Busy() || op.Id != run.Operation || op.Step != api.VolumeRestoring ||
-		op.Generation != run.Generation {
+	op := row.GetOperation()
+	isRestoring := row.Busy() && op.Step == api.VolumeRestoring
+	if !isRestoring || op.Id != run.Operation || op.Generation != run.Generation {
 		return "", "", errors.New("its operation has ended; `orch events` shows why")
 	}
 	if folder, _, err = n.cfg.Keeper.Create(ctx, row); err != nil {
@@ -83,9 +84,11 @@ func (n *Node) fill(
 	ctx context.Context, o *api.BackupOrder, space *scratch.Space, folder string, progress progressFunc,
 ) error {
 	b, repo := o.Run.Backup, n.repositoryOf(o)
-	repo.RepairsIndex = o.Run.Kind != api.RunVerify // a volume that is lost gets no backup that would
+	// A verification leaves a damaged index to the next backup. A restore can't: a lost volume gets no more backups.
+	repo.RepairsIndex = o.Run.Kind != api.RunVerify
 	if b.GetSpec().GetConsistency() == api.ConsistencyDump {
-		return (&loader{o, repo, space, dataOf(o, folder), progress}).run(ctx)
+		l := &loader{order: o, repo: repo, space: space, data: dataOf(o, folder), progress: progress}
+		return l.run(ctx)
 	}
 	progress("restoring", 0, b.Size)
 	advance := func(p restic.Progress) { progress("restoring", min(p.Done, b.Size), b.Size) }
@@ -118,7 +121,8 @@ func syncing(ctx context.Context, folder string, write func() error) error {
 	})
 	err = write()
 	stop()
-	if syncs.Wait(); err != nil {
+	syncs.Wait()
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(failed, unix.Syncfs(int(f.Fd()))); err != nil {

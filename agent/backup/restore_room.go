@@ -51,7 +51,8 @@ func withRoom(ctx context.Context, folder string, b *api.Backup, write func(cont
 	})
 	err = write(writing)
 	stop()
-	if watch.Wait(); err != nil && (full || isFull()) {
+	watch.Wait()
+	if err != nil && (full || isFull()) { // The disk may have filled up since the last reading.
 		return fmt.Errorf("the disk of %s has less than %s free: %s", folder, bytesize.Format(int64(reserve)), advice)
 	}
 	return err

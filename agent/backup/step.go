@@ -92,13 +92,21 @@ func stepsOf(orders *api.BackupOrders) map[string]*follow.Work[api.BackupOrders,
 // allowed returns an error unless the orders still ask for the step.
 func (s *step) allowed(orders *api.BackupOrders) error {
 	for _, o := range orders.Orders {
-		// A target that was replaced may be elsewhere now, or refuse the old credentials.
-		if o.Run.Id == s.order.Run.Id && o.Run.Step == s.order.Run.Step && hasWork(o.Run) &&
-			(s.result.Load() != nil || o.Repository == nil || proto.Equal(o.Repository, s.order.Repository)) {
+		isSameStep := o.Run.Id == s.order.Run.Id && o.Run.Step == s.order.Run.Step
+		if isSameStep && hasWork(o.Run) && !s.needsRestart(o) {
 			return nil
 		}
 	}
 	return errWithdrawn
+}
+
+// needsRestart reports whether a newer order has replaced the target of an unfinished step. That may be elsewhere, or
+// refuse the old credentials.
+func (s *step) needsRestart(newer *api.BackupOrder) bool {
+	if s.result.Load() != nil || newer.Repository == nil {
+		return false
+	}
+	return !proto.Equal(newer.Repository, s.order.Repository)
 }
 
 // advance is the step's progressFunc.
@@ -120,7 +128,8 @@ func (n *Node) doStep(ctx context.Context, s *step) {
 	run := s.order.Run
 	result := n.savedResult(run, run.Step)
 	if result == nil {
-		if result = n.attempt(ctx, s); result == nil {
+		result = n.attempt(ctx, s)
+		if result == nil {
 			return
 		}
 		if err := follow.Save(n.resultFile(run, run.Step), result, atomicfile.WriteFile); err != nil {
@@ -141,19 +150,15 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 		defer cancel()
 	}
 	var w *api.BackupWork
-	volumes, _ := n.cfg.Keeper.Orders()
-	err := ctx.Err()
-	switch {
-	case err != nil:
-	case s.order.Error != "":
-		err = errors.New(s.order.Error)
-	case isPurged(volumes, n.cfg.NodeID, run):
-		err = errPurged
-	default:
+	err := n.checkCanStart(ctx, s.order)
+	if err == nil {
 		w, err = n.do(ctx, s.order, s.advance)
 	}
 	cause := context.Cause(ctx)
-	if cause == errWithdrawn || n.life.Err() != nil && err != nil {
+	if cause == errWithdrawn {
+		return nil
+	}
+	if err != nil && n.life.Err() != nil { // The agent is stopping. A saved failure would keep the next from retrying.
 		return nil
 	}
 	if w == nil {
@@ -163,7 +168,8 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 		w.Took = durationpb.New(time.Since(began))
 	}
 	if err != nil {
-		w.Error, w.Snapshot = task.NewConcealer(s.order.Loader, s.order.Job).Conceal(explain(err, cause)), ""
+		w.Error = task.NewConcealer(s.order.Loader, s.order.Job).Conceal(explain(err, cause))
+		w.Snapshot = "" // With the consistency "live", `after` may fail when the upload is done.
 		w.ErrorCode = repository.ErrorCode(err)
 		w.Refuted = w.Refuted && cause == nil // a check that was interrupted shows nothing about the backup
 		w.Unreadable = (run.Kind == api.RunVerify || run.Kind == api.RunRestore) && restic.IsUnreadable(err)
@@ -171,21 +177,37 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 	return labeled(w, run)
 }
 
+func (n *Node) checkCanStart(ctx context.Context, o *api.BackupOrder) error {
+	volumes, _ := n.cfg.Keeper.Orders()
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case o.Error != "": // The engine couldn't complete the order.
+		return errors.New(o.Error)
+	case isPurged(volumes, n.cfg.NodeID, o.Run):
+		return errPurged
+	}
+	return nil
+}
+
 // explain returns the text of an error, with the cause if its work was canceled. The text is never empty, and is valid
 // UTF-8, or the report couldn't be sent.
 func explain(err, cause error) string {
-	text := err.Error()
+	var text string
 	switch {
 	case cause == nil || errors.Is(err, cause):
+		text = err.Error()
 	case err == context.Canceled || err == context.DeadlineExceeded:
 		text = cause.Error()
 	default:
-		text = cause.Error() + ": " + text
+		text = cause.Error() + ": " + err.Error()
 	}
 	return cmp.Or(strings.ToValidUTF8(text, "\uFFFD"), "it failed")
 }
 
 func labeled(w *api.BackupWork, run *api.BackupRun) *api.BackupWork {
-	w.Subject, w.Run, w.Step = run.Subject, run.Id, run.Step
+	w.Subject = run.Subject
+	w.Run = run.Id
+	w.Step = run.Step
 	return w
 }

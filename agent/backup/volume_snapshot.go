@@ -57,7 +57,7 @@ func (n *Node) volumeSnapshotPaused(
 	switch cause := errors.Unwrap(err); {
 	case errors.As(err, new(*freeze.ExpiredError)):
 		return nil, tooSlow(run)
-	case cause != nil: // the rollout's reason names the volume
+	case cause != nil: // Take's wrapper only names the volume, which the rollout's reason does too.
 		return nil, cause
 	}
 	return &api.BackupWork{

@@ -81,7 +81,10 @@ func (f *Freezer) Run(ctx context.Context) {
 	f.close(errors.New("the agent is shutting down"))
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
-	for f.isPausing() && wake.Sleep(ctx, firstRetry) {
+	for f.isPausing() {
+		if !wake.Sleep(ctx, firstRetry) {
+			return
+		}
 	}
 }
 
@@ -159,6 +162,7 @@ func (f *Freezer) hold(p *Pause, o order) {
 		return
 	}
 	if err := f.watchdog.hold(p.ctx, o, p.note); err != nil {
+		// The watchdog has died or never started, so the pause fails, and this process thaws the tasks.
 		p.note(newEvent(thawed, err))
 		thawAll(context.Background(), f.runtimes, o)
 	}

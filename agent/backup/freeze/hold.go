@@ -36,13 +36,13 @@ type event struct {
 }
 
 var (
-	errExpired = errors.New("the pause has reached its limit")
-	errAsked   = errors.New("the tasks were thawed on request")
+	errExpired       = errors.New("the pause has reached its limit")
+	errThawRequested = errors.New("the tasks were thawed on request")
 )
 
 // newEvent returns an event of a pause that has ended for a cause.
 func newEvent(kind string, cause error) event {
-	if cause == errAsked {
+	if cause == errThawRequested {
 		return event{Kind: kind}
 	}
 	return event{Kind: kind, Error: cause.Error(), Expired: cause == errExpired}
@@ -52,42 +52,23 @@ func newEvent(kind string, cause error) event {
 // all are thawed, however long that takes. report must not block.
 func hold(ctx context.Context, runtimes []Runtime, o order, report func(event)) {
 	pause, end := context.WithCancelCause(context.Background())
-	defer context.AfterFunc(ctx, func() { end(errAsked) })()
+	defer context.AfterFunc(ctx, func() { end(errThawRequested) })()
 	began := time.Now()
 	defer time.AfterFunc(o.MaxPause, func() { end(errExpired) }).Stop()
 
 	var work sync.WaitGroup
-	var left atomic.Int64
-	left.Store(int64(len(o.Tasks)))
-	all, broken := make(chan struct{}), make([]error, len(o.Tasks))
+	h := &holder{end: end, allFrozen: make(chan struct{})}
+	h.pending.Store(int64(len(o.Tasks)))
 	if len(o.Tasks) == 0 {
-		close(all)
+		close(h.allFrozen)
 	}
 	// Each task is on its own, so that a runtime that hangs keeps no other's task frozen.
+	broken := make([]error, len(o.Tasks))
 	for i, t := range o.Tasks {
-		work.Go(func() {
-			r := runtimeOf(runtimes, t)
-			if r == nil {
-				end(fmt.Errorf("cannot freeze task %q: runtime %q doesn't support that", t.ID, t.Runtime))
-				return
-			}
-			err := r.Freeze(pause, t.ID)
-			if err != nil && !errors.Is(err, task.ErrEnded) {
-				end(err)
-			} else if left.Add(-1) == 0 {
-				close(all)
-			}
-			if errors.Is(err, task.ErrEnded) || errors.Is(err, task.ErrPaused) {
-				return
-			}
-			<-pause.Done()
-			if !thaw(context.Background(), r, t.ID) {
-				broken[i] = fmt.Errorf("task %q did not stay frozen: it was stopped or thawed during the pause", t.ID)
-			}
-		})
+		work.Go(func() { broken[i] = h.holdTask(pause, runtimeOf(runtimes, t), t) })
 	}
 	select {
-	case <-all:
+	case <-h.allFrozen:
 		report(event{Kind: frozen})
 	case <-pause.Done():
 	}
@@ -95,13 +76,52 @@ func hold(ctx context.Context, runtimes []Runtime, o order, report func(event)) 
 	cause := context.Cause(pause)
 	report(newEvent(ending, cause))
 	work.Wait()
-	if err := errors.Join(broken...); err != nil && cause == errAsked {
+	if err := errors.Join(broken...); err != nil && cause == errThawRequested {
 		cause = err
 	}
 	last := newEvent(thawed, cause)
 	last.Paused = time.Since(began)
 	forget(o.Record)
 	report(last)
+}
+
+// holder is what the goroutines for the tasks of one pause share.
+type holder struct {
+	end       context.CancelCauseFunc // ends the pause
+	pending   atomic.Int64            // tasks that may still write
+	allFrozen chan struct{}           // closed when there is none
+}
+
+// holdTask freezes a task until the pause ends, and returns an error unless the task was still frozen then. If it can't
+// freeze the task, it ends the pause. r may be nil.
+func (h *holder) holdTask(pause context.Context, r Runtime, t Task) error {
+	if r == nil {
+		h.end(fmt.Errorf("cannot freeze task %q: runtime %q doesn't support that", t.ID, t.Runtime))
+		return nil
+	}
+	switch err := r.Freeze(pause, t.ID); {
+	case err == nil:
+		h.countFrozen()
+	case errors.Is(err, task.ErrEnded): // It can't write, and there is nothing to thaw.
+		h.countFrozen()
+		return nil
+	case errors.Is(err, task.ErrPaused): // Someone else has paused it, so it must stay paused.
+		h.end(err)
+		return nil
+	default: // The request may have taken effect all the same, so the task is thawed.
+		h.end(err)
+	}
+	<-pause.Done()
+	if !thaw(context.Background(), r, t.ID) {
+		return fmt.Errorf("task %q did not stay frozen: it was stopped or thawed during the pause", t.ID)
+	}
+	return nil
+}
+
+func (h *holder) countFrozen() {
+	if h.pending.Add(-1) == 0 {
+		close(h.allFrozen)
+	}
 }
 
 const (
@@ -117,10 +137,10 @@ const (
 func thaw(ctx context.Context, r Runtime, id string) bool {
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		was, err := r.Thaw(attempt, id)
+		wasFrozen, err := r.Thaw(attempt, id)
 		cancel()
 		if err == nil {
-			return was
+			return wasFrozen
 		}
 		if !wake.Sleep(ctx, wait) {
 			return false

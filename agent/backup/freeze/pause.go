@@ -34,19 +34,19 @@ const thawTimeout = 30 * time.Second
 // Thaw thaws the tasks, and returns how long they were paused. It fails unless all of them were frozen until now. It
 // may be called more than once.
 func (p *Pause) Thaw() (time.Duration, error) {
-	p.end(errAsked)
+	p.end(errThawRequested)
 	cause := context.Cause(p.ctx)
 	select {
 	case <-p.over:
 	case <-time.After(thawTimeout):
 		const stuck = "the runtime has not confirmed within %s that the tasks are thawed, and orch keeps trying: " +
 			"see `orch doctor`"
-		if cause != errAsked {
+		if cause != errThawRequested {
 			return 0, fmt.Errorf("%v; "+stuck, cause, thawTimeout)
 		}
 		return 0, fmt.Errorf(stuck, thawTimeout)
 	}
-	if cause != errAsked {
+	if cause != errThawRequested {
 		return p.last.Paused, cause
 	}
 	return p.last.Paused, p.errorOf(p.last)

@@ -57,10 +57,10 @@ const connectTimeout = 30 * time.Second
 func connect(ctx context.Context, runtimes []Runtime, tasks []Task) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	asked := map[Runtime]bool{nil: true}
+	connected := map[Runtime]bool{}
 	for _, t := range tasks {
-		if r := runtimeOf(runtimes, t); !asked[r] {
-			asked[r] = true
+		if r := runtimeOf(runtimes, t); r != nil && !connected[r] {
+			connected[r] = true
 			if _, err := r.Inspect(ctx, t.ID); err != nil {
 				return err
 			}
@@ -92,7 +92,8 @@ func (w *Watchdog) hold(ctx context.Context, o order, report func(event)) error 
 	for events := json.NewDecoder(out); e.Kind != thawed && events.Decode(&e) == nil; {
 		report(e)
 	}
-	if err = p.Wait(); e.Kind == thawed {
+	err = p.Wait()
+	if e.Kind == thawed { // Its work is done, however it has exited.
 		return nil
 	}
 	return fmt.Errorf("the watchdog of the pause failed: %v", err)
@@ -124,7 +125,8 @@ func (w *Watchdog) records(log *slog.Logger) (all []order) {
 		o := order{Record: filepath.Join(w.Dir, e.Name())}
 		text, err := os.ReadFile(o.Record)
 		switch {
-		case errors.Is(err, os.ErrNotExist): // its watchdog has just finished
+		case errors.Is(err, os.ErrNotExist):
+			continue // Its watchdog has just finished.
 		case err != nil:
 			log.Warn("cannot tell whether tasks were left frozen", "error", err)
 		case json.Unmarshal(text, &o.Tasks) != nil: // it was cut short, so nothing was frozen

@@ -1,6 +1,7 @@
 // Package localcopy makes local copies of volumes as they were at one moment, and manages those that backups read.
 //
-// Passes run in child processes. So a program that uses a Copy, also a test, must call Main first if Is returns true.
+// Passes run in child processes of the kind child.LocalCopy, so a program that uses a Copy, even a test, must run Main
+// for those. A warm pass runs while tasks may write, and the last pass while they can't.
 package localcopy
 
 import (
@@ -44,7 +45,11 @@ const (
 // isWorthRepeating reports whether another pass is likely to leave less for the last one. before is the duration of the
 // previous pass, or 0.
 func isWorthRepeating(s Stats, took, before time.Duration) bool {
-	return s.Read+s.Cloned > 0 && took > quickPass && (before == 0 || took < before*3/4)
+	if s.Read+s.Cloned == 0 || took <= quickPass {
+		return false
+	}
+	// If the passes hardly get shorter, tasks write about as fast as the copier copies.
+	return before == 0 || took < before*3/4
 }
 
 // Warm copies while tasks may write, at a low priority, and repeats that while the passes get shorter. It fails if the
@@ -83,7 +88,9 @@ func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error)
 			return Stats{}, err
 		}
 	}
-	j.From, j.To, j.Memory = c.From, c.To, c.Memory
+	j.From = c.From
+	j.To = c.To
+	j.Memory = c.Memory
 	call := copyjob.Call{Child: child.LocalCopy, Kind: j.Kind, Job: j, Ready: ready}
 	if c.Progress != nil {
 		call.Progress = func(s Stats) { c.Progress(s.Done, s.Size) }

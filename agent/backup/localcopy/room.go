@@ -45,7 +45,7 @@ func checkRoom(ctx context.Context, from, to string) error {
 	cloned := copier.CanClone(from, to)
 	space := func(dir string) (uint64, error) {
 		s, err := copier.Measure(ctx, dir)
-		if cloned {
+		if cloned { // Clones share all blocks, so only their inodes and names take space.
 			return s.Files * perFile / 4, err
 		}
 		return s.Size + s.Files*perFile, err
@@ -54,8 +54,10 @@ func checkRoom(ctx context.Context, from, to string) error {
 	if err != nil || need+reserve(d) <= d.Free {
 		return err
 	}
-	has, _ := space(to) // what it couldn't measure counts as missing
-	if need -= min(need, has); need+reserve(d) <= d.Free {
+	// The earlier copy is updated in place, so its space counts, as far as it can be measured.
+	has, _ := space(to)
+	need -= min(need, has)
+	if need+reserve(d) <= d.Free {
 		return nil
 	}
 	return noRoom{to, fmt.Sprintf("it needs %s and leaves %s to tasks, but only %s is free",

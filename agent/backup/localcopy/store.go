@@ -90,15 +90,25 @@ func (s *Store) open(entry, from string) (string, error) {
 	return dir, os.Chtimes(dir, now, now)
 }
 
-// create creates an entry. Only Docker's volumes have a place on their own file system that no task sees.
-func (s *Store) create(entry, from string) error {
+// belongsBesideVolume reports whether the copy of a folder is better kept next to it than in s.Dir.
+func (s *Store) belongsBesideVolume(from string) bool {
+	if filepath.Base(from) != "_data" { // Only Docker's volumes have a place there that no task sees.
+		return false
+	}
+	if copier.CanClone(from, s.Dir) {
+		return false
+	}
 	beside := filepath.Dir(from)
-	if filepath.Base(from) != "_data" || copier.CanClone(from, s.Dir) ||
-		!copier.CanClone(from, beside) && !hasMoreRoom(beside, s.Dir) {
+	return copier.CanClone(from, beside) || hasMoreRoom(beside, s.Dir)
+}
+
+// create creates an entry for the copy of the folder from.
+func (s *Store) create(entry, from string) error {
+	if !s.belongsBesideVolume(from) {
 		return os.Mkdir(entry, 0o700)
 	}
 	// The name is new, as an earlier copy may be being deleted. The link comes first, so that no folder is forgotten.
-	dir := filepath.Join(beside, besideDocker+"-"+rand.Text()[:8])
+	dir := filepath.Join(filepath.Dir(from), besideDocker+"-"+rand.Text()[:8])
 	if err := os.Symlink(dir, entry); err != nil {
 		return err
 	}
@@ -109,7 +119,11 @@ func (s *Store) create(entry, from string) error {
 func hasMoreRoom(dir, other string) bool {
 	a, errA := diskspace.Of(dir)
 	b, errB := diskspace.Of(other)
-	return errA == nil && errB == nil && a.Size != b.Size && a.Free > b.Free
+	if errA != nil || errB != nil {
+		return false
+	}
+	isOtherDisk := a.Size != b.Size // On one disk, the free space may differ between two readings.
+	return isOtherDisk && a.Free > b.Free
 }
 
 // discard takes an entry out of use in one step, so that no backup reads a copy that is half deleted.

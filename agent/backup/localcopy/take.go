@@ -48,6 +48,7 @@ func (t Taker) take(ctx context.Context, row *api.Volume, c Copy, maxPause time.
 	}
 	pass, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// The tasks are only frozen once the child process has started, so that its start is no part of the pause.
 	var pause *freeze.Pause
 	stats, err := c.run(pass, job{Kind: last}, func() (err error) {
 		if pause, err = t.Worker.FreezeWriters(ctx, row, maxPause); err == nil {
@@ -57,9 +58,10 @@ func (t Taker) take(ctx context.Context, row *api.Volume, c Copy, maxPause time.
 		return err
 	})
 	if pause != nil {
-		var broken error // it explains why the pass has failed, if that has
-		if taken.Paused, broken = pause.Thaw(); broken != nil {
-			err = broken
+		paused, thawErr := pause.Thaw()
+		taken.Paused = paused
+		if thawErr != nil { // It voids a pass that has succeeded, and explains one that has failed.
+			err = thawErr
 		}
 	}
 	if err != nil {

@@ -26,18 +26,20 @@ const (
 
 // Run deletes the copies that aren't worth their space until ctx ends.
 func (s *Store) Run(ctx context.Context) {
-	started, logged := time.Now(), ""
+	started := time.Now()
+	var logged string // the last error, so that it isn't logged each time
 	for ctx.Err() == nil {
 		orders, replaced := s.Orders()
-		kept, err := s.tidy(ctx, func(name string, wasUsed bool) bool {
-			return s.isUnwanted(name, orders, !wasUsed && time.Since(started) < resumeTimeout)
+		hasCopies, err := s.tidy(ctx, func(name string, wasUsed bool) bool {
+			mayResume := !wasUsed && time.Since(started) < resumeTimeout
+			return s.isUnwanted(name, orders, mayResume)
 		})
 		if err != nil && ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
 			s.Logger.Warn("cannot delete a local snapshot that is no longer needed", "error", err)
 		}
 		var again <-chan time.Time
-		if kept {
+		if hasCopies {
 			again = time.After(wake.Aligned(tidyInterval))
 		}
 		select {
@@ -100,7 +102,8 @@ func (s *Store) usedAt(name string) time.Time {
 // isUnwanted reports whether an entry should be deleted. mayResume says that a backup may be about to ask for it.
 func (s *Store) isUnwanted(name string, orders *api.VolumeOrders, mayResume bool) bool {
 	isHere := func(v *api.Volume) bool { return entryOf(v) == name && v.NodeId == s.NodeID && !v.InTrash() }
-	if orders != nil && !slices.ContainsFunc(orders.Volumes, isHere) || time.Since(s.usedAt(name)) > maxIdle {
+	hasLeft := orders != nil && !slices.ContainsFunc(orders.Volumes, isHere)
+	if hasLeft || time.Since(s.usedAt(name)) > maxIdle {
 		return true
 	}
 	d, err := diskspace.Of(filepath.Join(s.Dir, name))
@@ -124,7 +127,7 @@ func removeEntry(ctx context.Context, entry string) error {
 		if !strings.HasPrefix(filepath.Base(target), besideDocker) {
 			return os.Remove(entry) // orch didn't create what it leads to
 		}
-		paths = []string{target, entry}
+		paths = []string{target, entry} // The link goes last, so that an interruption leaves no folder forgotten.
 	}
 	if err := copier.Clear(ctx, paths[0]); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -23,60 +23,106 @@ type Data struct {
 // isolated returns the task of an assignment, without all that connects it to its stack or its host, and with other
 // folders for what it writes to.
 func (s *Space) isolated(as *api.Assignment, data Data) (*task.Task, error) {
-	spec := proto.CloneOf(as.Spec)
-	spec.Networks, spec.HostPorts, spec.Dns, spec.DnsSearch, spec.Sidecars = nil, nil, nil, nil, nil
-	spec.Pid, spec.Ipc, spec.Devices, spec.Liveness, spec.Roles, spec.Mounts = "", "", nil, nil, nil, nil
-	spec.Log = nil // its output is for errors, and not for the service's log collector
-	if spec.Env == nil {
-		spec.Env = map[string]string{}
-	}
+	spec := disconnected(as.Spec)
 	// It has no labels of its service either, by which other programs would discover it.
 	t := &task.Task{
 		ID: s.taskID(), Cluster: s.r.cfg.Cluster, Stack: as.Stack, Service: as.Service, Version: as.Version,
 		Job: as.Mode == api.ModeJob, Spec: spec, Files: as.Files, SecretEnv: as.SecretEnv, Secrets: as.SecretValues,
 		Claims: map[string]task.Claim{}, ImageRights: as.ImageRights,
 	}
-	isDocker := spec.Runtime == api.RuntimeDocker
-	if isDocker {
+	if spec.Runtime == api.RuntimeDocker {
 		t.Networks = []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "none", External: true}}}
-		if spec.ExtraHosts = nil; spec.Hostname != "" {
+		spec.ExtraHosts = nil
+		if spec.Hostname != "" { // Without a network, the container couldn't resolve its own name.
 			spec.ExtraHosts = map[string]string{spec.Hostname: "127.0.0.1"}
 		}
 	}
-	folders := map[string]string{data.Volume: data.Folder}
+	r := mountReplacer{t: t, as: as, data: data, folders: map[string]string{data.Volume: data.Folder}}
 	for i, m := range as.Spec.Mounts {
-		m = proto.CloneOf(m)
-		var err error
-		switch spare := filepath.Join(s.temporary(), strconv.Itoa(i)); {
-		case m.Type == api.MountBind:
-			if m.Source, err = replaceBind(m, spare); m.Source == "" && err == nil {
-				continue
-			}
-		case m.Type != api.MountVolume:
-		case m.Source == data.Volume:
-			m.ReadOnly, spec.Env[task.DataVariable] = false, data.Folder
-			if isDocker {
-				spec.Env[task.DataVariable] = m.Target
-			}
-		case folders[m.Source] == "":
-			folders[m.Source], err = spare, makeFolder(spare, ownerOf(as, m.Source))
-		}
-		switch {
-		case err != nil:
+		spare := filepath.Join(s.temporary(), strconv.Itoa(i))
+		if err := r.add(proto.CloneOf(m), spare); err != nil {
 			return nil, fmt.Errorf("cannot replace the mount at %q: %w", m.Target, err)
-		case m.Type != api.MountVolume:
-		case isDocker:
-			m.Type, m.Source = api.MountBind, folders[m.Source]
-		case t.Claims[m.Source].Folder == "": // it stays a volume, for the variable with its path
-			t.Claims[m.Source] = task.Claim{Folder: folders[m.Source]}
-			t.Volumes = append(t.Volumes, &api.VolumeSpec{Name: m.Source})
 		}
-		spec.Mounts = append(spec.Mounts, m)
 	}
 	if spec.Env[task.DataVariable] == "" {
 		return nil, fmt.Errorf("it doesn't mount volume %q", data.Volume)
 	}
 	return t, t.CheckSecrets()
+}
+
+// disconnected returns a copy of a spec without its mounts, and without all else that reaches beyond the task.
+func disconnected(original *api.TaskSpec) *api.TaskSpec {
+	spec := proto.CloneOf(original)
+	spec.Networks = nil
+	spec.HostPorts = nil
+	spec.Dns = nil
+	spec.DnsSearch = nil
+	spec.Sidecars = nil
+	spec.Pid = ""
+	spec.Ipc = ""
+	spec.Devices = nil
+	spec.Liveness = nil
+	spec.Roles = nil
+	spec.Mounts = nil
+	spec.Log = nil // Its output is for errors, and not for the service's log collector.
+	if spec.Env == nil {
+		spec.Env = map[string]string{}
+	}
+	return spec
+}
+
+// mountReplacer gives a scratch task substitutes for the mounts of its assignment.
+type mountReplacer struct {
+	t       *task.Task
+	as      *api.Assignment
+	data    Data
+	folders map[string]string // by volume, so that all mounts of one volume get the same folder
+}
+
+// add changes a mount into its substitute, and adds it to the task. It may create a file or a folder at spare.
+func (r *mountReplacer) add(m *api.Mount, spare string) error {
+	if m.Type == api.MountBind {
+		source, err := replaceBind(m, spare)
+		if err != nil || source == "" {
+			return err
+		}
+		m.Source = source
+	} else if m.Type == api.MountVolume {
+		if err := r.replaceVolume(m, spare); err != nil {
+			return err
+		}
+	}
+	r.t.Spec.Mounts = append(r.t.Spec.Mounts, m)
+	return nil
+}
+
+// replaceVolume points the mount of a volume to the data or, for any other volume, to an empty folder.
+func (r *mountReplacer) replaceVolume(m *api.Mount, spare string) error {
+	volume := m.Source
+	isDocker := r.t.Spec.Runtime == api.RuntimeDocker
+	if volume == r.data.Volume {
+		m.ReadOnly = false
+		r.t.Spec.Env[task.DataVariable] = r.data.Folder
+		if isDocker {
+			r.t.Spec.Env[task.DataVariable] = m.Target
+		}
+	} else if r.folders[volume] == "" {
+		if err := makeFolder(spare, ownerOf(r.as, volume)); err != nil {
+			return err
+		}
+		r.folders[volume] = spare
+	}
+	if isDocker {
+		m.Type = api.MountBind
+		m.Source = r.folders[volume]
+		return nil
+	}
+	// For a process it stays a volume, because the process finds the path in that volume's variable.
+	if r.t.Claims[volume].Folder == "" {
+		r.t.Claims[volume] = task.Claim{Folder: r.folders[volume]}
+		r.t.Volumes = append(r.t.Volumes, &api.VolumeSpec{Name: volume})
+	}
+	return nil
 }
 
 func ownerOf(as *api.Assignment, volume string) string {

@@ -81,7 +81,8 @@ func (r *Runner) tidy(ctx context.Context) (failed error) {
 	for _, e := range entries {
 		briefly, cancel := context.WithTimeout(ctx, lockTimeout)
 		unlock, err := r.open.Lock(briefly, e.Name())
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			failed = errors.Join(failed, r.space(e.Name()).remove(ctx))
 			unlock()
 		}
@@ -124,7 +125,8 @@ func (s *Space) Data() string { return filepath.Join(s.dir, "data") }
 // Close removes the space with its task and its data. What it can't remove, Run does later.
 func (s *Space) Close() {
 	err := s.remove(context.Background())
-	if s.unlock(); err != nil {
+	s.unlock() // This comes first, or tidy would take the space to be open.
+	if err != nil {
 		s.r.untidy.Set()
 	}
 }

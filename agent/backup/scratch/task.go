@@ -53,6 +53,7 @@ func (s *Space) Start(ctx context.Context, as *api.Assignment, data Data, progre
 	if err != nil {
 		return nil, err
 	}
+	// The marker precedes the task, so that the next agent finds the task if this one is killed.
 	if err := atomicfile.WriteFile(s.marker(runtime.Name()), nil, 0o600); err != nil {
 		return nil, err
 	}
@@ -158,10 +159,18 @@ func (t *Task) Stop(ctx context.Context) error {
 	case o.ExitCode == killed && o.Error == "":
 		return fmt.Errorf("it was killed, as it didn't stop in time: check its stop_signal, or raise its stop_grace%s",
 			t.output(ctx))
-	case o.Phase != task.Exited || o.Error != "" || o.ExitCode != 0 && !slices.Contains(signalCodes, o.ExitCode):
+	case !hasStoppedCleanly(o):
 		return errors.New(t.ending(ctx, o))
 	}
 	return nil
+}
+
+// hasStoppedCleanly reports whether a task that was told to stop has exited with 0, or with the code of a signal.
+func hasStoppedCleanly(o task.Observed) bool {
+	if o.Phase != task.Exited || o.Error != "" {
+		return false
+	}
+	return o.ExitCode == 0 || slices.Contains(signalCodes, o.ExitCode)
 }
 
 // ending says how the task has ended.
@@ -199,7 +208,8 @@ func (t *Task) output(ctx context.Context) string {
 func tail(output string) string {
 	var lines []string
 	for line := range strings.Lines(output) {
-		if line = strings.Join(strings.Fields(line), " "); len(line) > maxTailLine {
+		line = strings.Join(strings.Fields(line), " ")
+		if len(line) > maxTailLine {
 			line = strings.ToValidUTF8(line[:maxTailLine], "") + task.Ellipsis
 		}
 		if line != "" {
