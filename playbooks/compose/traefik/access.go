@@ -35,16 +35,18 @@ func (a *authServer) isSame(other *authServer) bool {
 // X-Forwarded headers, whatever trustForwardHeader says, and pass all of the server's cookies on.
 func (im *Project) forwardAuth(c *candidate, d *definition, options *setting) {
 	a := &authServer{spec: &api.ForwardAuth{
-		CopyHeaders: commaList(im.settled(options.get("authresponseheaders"))), Timeout: durationpb.New(time.Second),
+		CopyHeaders: commaList(im.fixedValue(options.get("authresponseheaders"))), Timeout: durationpb.New(time.Second),
 	}}
 	if why := im.locate(a, options.get("address")); why != "" {
 		c.lacks("the address of its middleware %s %s", d.name, why)
 		return
 	}
 	isChanged := slices.ContainsFunc(c.requestHeaders, func(h Label) bool {
-		return !c.isTLS || h.Name != "X-Forwarded-Proto" || h.Value != "https"
+		isSetAnyway := c.isTLS && h.Name == "X-Forwarded-Proto" && h.Value == "https"
+		return !isSetAnyway
 	})
-	switch _, problem := spec.ForwardAuthProblem(a.spec); {
+	_, problem := spec.ForwardAuthProblem(a.spec)
+	switch {
 	case problem != "":
 		c.lacks("its middleware %s can't become a forward_auth (%s)", d.name, problem)
 	case c.authServer != nil && !c.authServer.isSame(a):
@@ -58,19 +60,16 @@ func (im *Project) forwardAuth(c *candidate, d *definition, options *setting) {
 
 // locate finds the server at an address. If routes can't reach it, locate returns the end of a sentence that says so.
 func (im *Project) locate(a *authServer, address *setting) (why string) {
-	if _, known := im.Resolve(cmp.Or(address, &setting{}).value); !known {
+	if _, known := im.Resolve(address.text()); !known {
 		return "has a variable without a value"
 	}
-	u, err := url.Parse(im.settled(address))
+	u, err := url.Parse(im.fixedValue(address))
 	if err != nil || u.Hostname() == "" || u.User != nil {
 		return "isn't a URL without a password"
 	}
 	host := strings.ToLower(u.Hostname())
-	ip, notIP := netip.ParseAddr(host)
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
-	all := slices.DeleteFunc(slices.Clone(im.Services), func(s *Service) bool {
-		return !slices.ContainsFunc(s.Names, func(n string) bool { return strings.EqualFold(im.current(n), host) })
-	})
+	all := im.servicesNamed(host)
 	switch {
 	case len(all) > 1:
 		return "may mean several services"
@@ -79,14 +78,39 @@ func (im *Project) locate(a *authServer, address *setting) (why string) {
 		if u.Scheme != "http" || !s.IsReachable || s.Proxy != nil {
 			return "isn't the plain HTTP port of a service that always runs on the project's networks"
 		}
-		a.service, a.spec.Service, a.spec.Port, a.spec.Path = s, s.As, uint32(port), u.RequestURI()
-	case notIP == nil && !ip.IsGlobalUnicast(), strings.HasSuffix(host, ".docker.internal"),
-		strings.HasSuffix(host, ".localhost"), notIP != nil && !strings.Contains(host, "."):
+		a.service = s
+		a.spec.Service = s.As
+		a.spec.Port = uint32(port)
+		a.spec.Path = u.RequestURI()
+	case isLocalHost(host):
 		return fmt.Sprintf("names %s, which isn't a service of the project", host)
 	default:
 		a.spec.Url = u.String()
 	}
 	return ""
+}
+
+// servicesNamed returns the services that Docker's DNS knows by a name.
+func (im *Project) servicesNamed(host string) (found []*Service) {
+	isHost := func(name string) bool { return strings.EqualFold(im.current(name), host) }
+	for _, s := range im.Services {
+		if slices.ContainsFunc(s.Names, isHost) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// isLocalHost reports whether a name or address only has its meaning in Traefik's container, like a loopback address or
+// the name of another project's container.
+func isLocalHost(host string) bool {
+	if strings.HasSuffix(host, ".docker.internal") || strings.HasSuffix(host, ".localhost") {
+		return true
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return !ip.IsGlobalUnicast()
+	}
+	return !strings.Contains(host, ".")
 }
 
 // checkCopies refuses a candidate that changes a header which it also copies from its authentication server.
@@ -105,11 +129,11 @@ func (a *authServer) call() Value {
 	if a == nil {
 		return nil
 	}
-	made := fn("forward_auth").with("url", a.spec.Url)
+	call := fn("forward_auth").with("url", a.spec.Url)
 	if a.service != nil {
-		made = fn("forward_auth", a.spec.Service, a.spec.Path).with("port", int(a.spec.Port))
+		call = fn("forward_auth", a.spec.Service, a.spec.Path).with("port", int(a.spec.Port))
 	}
-	return made.withIf(len(a.spec.CopyHeaders) > 0, "copy_headers", a.spec.CopyHeaders)
+	return call.withIf(len(a.spec.CopyHeaders) > 0, "copy_headers", a.spec.CopyHeaders)
 }
 
 // rate is the limit of a rateLimit middleware. The zero value limits nothing.
@@ -120,21 +144,21 @@ type rate struct {
 
 // rateLimit follows New in pkg/middlewares/ratelimiter/rate_limiter.go.
 func (im *Project) rateLimit(c *candidate, d *definition, options *setting) {
-	whole := func(key string) int {
-		n, err := strconv.ParseInt(cmp.Or(im.settled(options.get(key)), "0"), 10, 32)
+	intOption := func(key string) int {
+		n, err := strconv.ParseInt(cmp.Or(im.fixedValue(options.get(key)), "0"), 10, 32)
 		if err != nil {
 			c.lacks("the option %s of its middleware %s isn't a number", key, d.name)
 		}
 		return int(n)
 	}
-	period := cmp.Or(im.settled(options.get("period")), "0")
+	period := cmp.Or(im.fixedValue(options.get("period")), "0")
 	if _, err := strconv.Atoi(period); err == nil { // github.com/traefik/paerser, types/duration.go
 		period += "s"
 	}
 	per, err := time.ParseDuration(period)
-	r := rate{whole("average"), max(whole("burst"), 1), cmp.Or(per, time.Second)}
+	r := rate{requests: intOption("average"), burst: max(intOption("burst"), 1), per: cmp.Or(per, time.Second)}
 	if r.requests <= 0 {
-		return
+		return // Traefik limits nothing without an average
 	}
 	_, problem := spec.RateLimitProblem(&api.RateLimit{
 		Requests: uint32(r.requests), Burst: uint32(r.burst), Per: durationpb.New(r.per),
@@ -142,7 +166,7 @@ func (im *Project) rateLimit(c *candidate, d *definition, options *setting) {
 	switch {
 	case err != nil || problem != "":
 		c.lacks("routes can't have the rate of its middleware %s", d.name)
-	case whole("sourcecriterion.ipstrategy.depth") != 0 || c.entry.settings.get("proxyprotocol") != nil:
+	case intOption("sourcecriterion.ipstrategy.depth") != 0 || c.entry.settings.get("proxyprotocol") != nil:
 		c.lacks("its middleware %s counts the addresses that a load balancer reports, which needs "+
 			"`orch route settings --trusted-proxy`", d.name)
 	case c.rate != rate{} && c.rate != r:
@@ -168,18 +192,21 @@ const corsOptions = `accesscontrolallowcredentials accesscontrolallowheaders acc
 func (im *Project) cors(c *candidate, d *definition, options *setting) {
 	isSet := false
 	for key := range options.leaves {
-		isSet = isSet || key != "addvaryheader" && isAmong(key, corsOptions)
+		if key != "addvaryheader" && isAmong(key, corsOptions) {
+			isSet = true
+		}
 	}
 	if !isSet {
 		return
 	}
-	values := func(key string) []string { return commaList(im.settled(options.get("accesscontrol" + key))) }
+	values := func(key string) []string { return commaList(im.fixedValue(options.get("accesscontrol" + key))) }
 	o := &api.Cors{
 		Origins: values("alloworiginlist"), Methods: values("allowmethods"), Headers: values("allowheaders"),
-		Expose: values("exposeheaders"), Credentials: im.isOn(options.get("accesscontrolallowcredentials"), false),
+		Expose: values("exposeheaders"), Credentials: im.isOn(options.get("accesscontrolallowcredentials")),
 	}
 	_, problem := spec.CorsProblem(o)
-	switch isPattern := func(origin string) bool { return origin != "*" && strings.Contains(origin, "*") }; {
+	isPattern := func(origin string) bool { return origin != "*" && strings.Contains(origin, "*") }
+	switch {
 	case c.hasCors:
 		problem = "an earlier middleware answers the preflight requests"
 	case c.login != nil || c.authServer != nil:
@@ -189,15 +216,16 @@ func (im *Project) cors(c *candidate, d *definition, options *setting) {
 	case slices.ContainsFunc(o.Origins, isPattern):
 		problem = `Traefik takes the "*" in its origins literally, whereas a route doesn't`
 	}
-	if c.hasCors = true; problem != "" {
+	c.hasCors = true
+	if problem != "" {
 		c.note("the CORS headers of Traefik's middleware %s are left out: %s", d.name, problem)
 		return
 	}
 	// Without these two, a route would allow all methods and headers.
-	made := fn("cors", o.Origins).with("methods", o.Methods).with("headers", o.Headers)
-	made.withIf(len(o.Expose) > 0, "expose", o.Expose).withIf(o.Credentials, "credentials", true)
-	if seconds, err := strconv.ParseUint(im.settled(options.get("accesscontrolmaxage")), 10, 31); err == nil {
-		made.with("max_age", fmt.Sprintf("%ds", seconds))
+	call := fn("cors", o.Origins).with("methods", o.Methods).with("headers", o.Headers)
+	call.withIf(len(o.Expose) > 0, "expose", o.Expose).withIf(o.Credentials, "credentials", true)
+	if seconds, err := strconv.ParseUint(im.fixedValue(options.get("accesscontrolmaxage")), 10, 31); err == nil {
+		call.with("max_age", fmt.Sprintf("%ds", seconds))
 	}
-	c.cors = made
+	c.cors = call
 }

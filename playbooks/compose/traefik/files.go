@@ -68,6 +68,7 @@ func (im *Project) proxyFolder(p *proxy, dir string) (files []string, err error)
 	if outer == nil && p.IsCustom {
 		return nil, fmt.Errorf("%s isn't mounted from the project", dir)
 	}
+	// The files come from the mount that contains the folder, and from all files and folders that are mounted into it.
 	for i, m := range p.Mounts {
 		root := m.Target
 		switch {
@@ -108,11 +109,11 @@ var (
 // (pkg/provider/file/file.go), of which only the function env is evaluated.
 func (im *Project) fileProvider(p *proxy, provider *setting) (all []*setting, err error) {
 	var files []string
-	if dir := im.settled(provider.get("directory")); dir != "" {
+	if dir := im.fixedValue(provider.get("directory")); dir != "" {
 		if files, err = im.proxyFolder(p, dir); err != nil {
 			return nil, err
 		}
-	} else if file := im.settled(provider.get("filename")); file != "" {
+	} else if file := im.fixedValue(provider.get("filename")); file != "" {
 		files = []string{file}
 	}
 	for _, file := range files {
@@ -129,7 +130,7 @@ func (im *Project) fileProvider(p *proxy, provider *setting) (all []*setting, er
 		if otherTemplate.MatchString(content) {
 			return nil, fmt.Errorf("%s is a template that orch can't fill in", file)
 		}
-		root, err := im.parseSettings(file, content, p.s.At)
+		root, err := im.parseSettings(file, content, p.service.At)
 		if err != nil {
 			return nil, err
 		}

@@ -1,9 +1,6 @@
 package traefik
 
-import (
-	"cmp"
-	"strings"
-)
+import "strings"
 
 // Route is a route to a port of a service.
 type Route struct {
@@ -30,7 +27,8 @@ func fn(name string, values ...Value) *Call { return &Call{name, make([]string, 
 // with adds an argument by name, unless the value is nil.
 func (c *Call) with(name string, value Value) *Call {
 	if value != nil {
-		c.Names, c.Values = append(c.Names, name), append(c.Values, value)
+		c.Names = append(c.Names, name)
+		c.Values = append(c.Values, value)
 	}
 	return c
 }
@@ -56,11 +54,12 @@ func (im *Project) route(c *candidate) *Call {
 			"for HTTPS, add the router's label tls=true")
 	}
 	route.withIf(c.stripsPath, "strip_path", true).withIf(c.isTLS, "hsts", c.hsts)
-	if allow := cmp.Or(c.reach, c.allow); allow != nil {
+	if allow := c.allowedClients(); allow != nil {
 		route.with("allow", allow.written)
 	}
 	secretOf := func(name, value string) Value { return im.Secret(c.at, c.target.Name+name, value, true) }
 	if l := c.login; l != nil {
+		// Routes share the secret for unknown users, so that it only has to be created once.
 		if l.isKnown || l.secret == nil {
 			l.secret = im.Secret(c.at, c.target.Name+"_users", strings.Join(l.users, "\n"), l.isKnown)
 		}

@@ -2,10 +2,10 @@ package traefik
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -21,70 +21,6 @@ type definition struct {
 	login     *login   // of a basicAuth middleware, once it is read
 }
 
-// candidate is what one router does for one hostname and path on one entry point. It may become a route.
-type candidate struct {
-	router   *definition
-	proxy    *proxy
-	entry    *entryPoint
-	at       []string
-	rule     alternative
-	host     string // of the rule, as routes spell it
-	path     string // of the rule, without a slash at its end
-	prefix   string // the rule's path as Traefik compares it
-	priority int
-	target   *Service
-	port     string
-	isTLS    bool
-	movedTo  string // the port of its route, if the entry point has another one
-
-	guards
-	reach      *networks // allow, narrowed by the rule's ClientIP
-	tlsOptions string
-	// skipsDefault means that its TLS options replace default ones that ask for client certificates.
-	skipsDefault bool
-
-	applied                 int // middlewares so far
-	stripsPath              bool
-	hasStripped, hasCors    bool // it has passed a stripPrefix middleware, and one with CORS headers
-	hsts, maxBody           Value
-	printedMaxBody          string
-	cors, compress          Value
-	cookie                  *setting // of its sticky service
-	taskTLS                 *taskTLS
-	headers, requestHeaders []Label
-	notes, todos            []string // for its route
-
-	why        string // it can't become a route, and what to do about that
-	isRepeated bool   // another candidate has the route for its path
-	isWide     bool   // its route also matches within a segment, as PathPrefix does
-}
-
-// guards decide who may send requests.
-type guards struct {
-	allow      *networks
-	login      *login
-	clientCA   string
-	authServer *authServer
-	rate       rate
-	redirects  bool // to HTTPS
-	hasOthers  bool // there may be more, which routes lack
-}
-
-// refuse records that a candidate can't become a route.
-func (c *candidate) refuse(format string, args ...any) {
-	c.why = cmp.Or(c.why, fmt.Sprintf(format, args...))
-}
-
-// lacks records that a candidate has something that may be a guard and can't be carried over.
-func (c *candidate) lacks(format string, args ...any) {
-	c.hasOthers = true
-	c.refuse(format+"; protect the service another way, then add its route in a playbook", args...)
-}
-
-func (c *candidate) note(format string, args ...any) {
-	c.notes = append(c.notes, fmt.Sprintf(format, args...))
-}
-
 // lookup returns the definition that a reference such as auth@file means. Without @, it means one from the same
 // provider (pkg/server/provider/provider.go).
 func (p *proxy) lookup(kind, reference, from string) *definition {
@@ -95,44 +31,52 @@ func (p *proxy) lookup(kind, reference, from string) *definition {
 	return p.defined[kind+" "+name+"@"+cmp.Or(provider, from)]
 }
 
-// candidates returns those of all routers that a Traefik has.
+// definitionKinds are the sections of the dynamic configuration that have definitions.
+var definitionKinds = []string{
+	"http.routers", "http.middlewares", "http.services", "http.serverstransports", "tls.options",
+}
+
+// define adds the definitions in a container's labels, or in a file, to p. It returns the routers among them.
+func (im *Project) define(p *proxy, root *setting, provider string, container *Service) (routers []*definition) {
+	for _, kind := range definitionKinds {
+		for _, s := range root.get(kind).all() {
+			d := &definition{setting: s, provider: provider, container: container}
+			key := kind + " " + s.name + "@" + provider
+			if first := p.defined[key]; first == nil {
+				p.defined[key] = d
+			} else if im.signature(first.setting) != im.signature(s) {
+				first.conflicts = true
+				d.conflicts = true
+			}
+			if kind == "http.routers" {
+				routers = append(routers, d)
+			}
+		}
+	}
+	return routers
+}
+
+// candidates returns the candidates of all routers that a Traefik has. It reads all definitions first, because a router
+// may refer to those of any container or file.
 func (im *Project) candidates(p *proxy) (all []*candidate) {
 	p.defined = map[string]*definition{}
 	var routers []*definition
-	define := func(root *setting, provider string, c *Service) {
-		for _, kind := range []string{
-			"http.routers", "http.middlewares", "http.services", "http.serverstransports", "tls.options",
-		} {
-			for _, s := range root.get(kind).all() {
-				d, key := &definition{setting: s, provider: provider, container: c}, kind+" "+s.name+"@"+provider
-				if first := p.defined[key]; first == nil {
-					p.defined[key] = d
-				} else if im.signature(first.setting) != im.signature(s) {
-					first.conflicts, d.conflicts = true, true
-				}
-				if kind == "http.routers" {
-					routers = append(routers, d)
-				}
+	for _, s := range im.Services {
+		if why := im.whyIgnored(p, s); why != "" {
+			if ignored := s.settings.get("http.routers").all(); ignored != nil && s.Proxy == nil {
+				im.Todo(ignored[0].at, "it gets no route, as Traefik doesn't serve it: "+why+
+					"; change that if you want it served")
 			}
+			continue
 		}
-	}
-	for _, c := range im.Services {
-		own := c.settings.get("http.routers").all()
-		switch why := im.ignores(p, c); {
-		case why == "":
-			define(c.settings, "docker", c)
-			if own == nil && c.Proxy == nil && (im.isOn(c.settings.get("enable"), false) ||
-				c.settings.get("http.services") != nil) && c.settings.get("tcp") == nil {
-				im.Note(c.below("labels"), "Traefik's default rule is left out; for a route, add a router "+
-					"with a Host rule")
-			}
-		case own != nil && c.Proxy == nil:
-			im.Todo(own[0].at, "it gets no route, as Traefik doesn't serve it: "+why+
-				"; change that if you want it served")
+		routers = append(routers, im.define(p, s.settings, "docker", s)...)
+		if im.reliesOnDefaultRule(s) {
+			im.Note(s.below("labels"), "Traefik's default rule is left out; for a route, add a router "+
+				"with a Host rule")
 		}
 	}
 	for _, root := range p.files {
-		define(root, "file", nil)
+		routers = append(routers, im.define(p, root, "file", nil)...)
 	}
 	for _, r := range routers {
 		all = append(all, im.routerCandidates(p, r)...)
@@ -140,67 +84,113 @@ func (im *Project) candidates(p *proxy) (all []*candidate) {
 	return all
 }
 
+// reliesOnDefaultRule reports whether a service's labels ask Traefik to serve it over HTTP, but define no router.
+func (im *Project) reliesOnDefaultRule(s *Service) bool {
+	if s.settings.get("http.routers").all() != nil || s.Proxy != nil {
+		return false
+	}
+	isExposed := im.isOn(s.settings.get("enable")) || s.settings.get("http.services") != nil
+	return isExposed && s.settings.get("tcp") == nil
+}
+
 // routerOptions are those that are carried over or harmless (Router in pkg/config/dynamic/http_config.go).
 const routerOptions = `rule rulesyntax entrypoints middlewares service priority observability tls.certresolver
 	tls.domains tls.options`
 
+// routerCandidates returns a candidate for each entry point of a router and each alternative of its rule.
 func (im *Project) routerCandidates(p *proxy, r *definition) (all []*candidate) {
-	switch im.settled(r.get("service")) {
+	switch im.fixedValue(r.get("service")) {
 	case "api@internal", "dashboard@internal", "ping@internal", "prometheus@internal":
-		return nil // they go with Traefik
+		return nil // Traefik's own pages disappear with it
 	}
-	base := candidate{router: r, proxy: p, at: cmp.Or(r.get("rule"), r.setting).at}
-	rule := cmp.Or(r.get("rule"), &setting{}).value
-	rules, err := readRule(rule)
-	current, known := im.Resolve(rule)
-	if known && (err != nil || strings.Count(current, "`") != strings.Count(rule, "`")) {
-		rules, err = readRule(im.settled(r.get("rule"))) // a variable holds more than one value
+	base := candidate{router: r, proxy: p, at: r.at}
+	if rule := r.get("rule"); rule != nil {
+		base.at = rule.at
 	}
-	base.priority = len(im.current(rule)) // pkg/muxer/http/mux.go
-	switch {
-	case rule == "":
-		im.Todo(base.at, fmt.Sprintf("the router %s gets no route, as it has no rule; add one with Host", r.name))
+	rules, defaultPriority, err := im.routerRule(r)
+	if err != nil {
+		im.Todo(base.at, fmt.Sprintf("the router %s gets no route, as %v", r.name, err))
 		return nil
-	case err != nil && known:
-		im.Todo(base.at, fmt.Sprintf("the router %s gets no route, as %v: %s; correct it", r.name, err, current))
-		return nil
-	case err != nil:
-		rules, base.priority = []alternative{{other: "a variable without a value"}}, math.MaxInt
 	}
-	if priority := im.settled(r.get("priority")); priority != "" && priority != "0" {
-		if base.priority, err = strconv.Atoi(priority); err != nil {
-			base.priority = math.MaxInt
-			base.refuse("its priority %s isn't a number; correct it", priority)
-		}
-	}
+	im.applyPriority(&base, defaultPriority)
 	im.checkRouter(&base)
-	for _, e := range im.routerEntryPoints(p, r) {
-		for _, a := range rules {
+	for _, entry := range im.routerEntryPoints(p, r) {
+		for _, rule := range rules {
 			c := base
-			c.entry, c.rule = e, a
-			im.applyRule(&c)
-			im.applyEntryPoint(&c)
-			im.applyMiddlewares(&c, r.get("middlewares"), r.provider, nil)
-			im.applyService(&c)
-			im.applyClients(&c)
-			c.checkCopies()
-			if c.redirects && p.s == nil && e.name == "" {
-				c.isTLS = true // only an entry point with TLS gets past the redirect
-			}
-			if c.redirects = c.redirects && !c.isTLS; c.redirects {
-				c.refuse("it only redirects to HTTPS; add a router with tls=true")
-			}
+			c.entry = entry
+			c.rule = rule
+			im.completeCandidate(&c)
 			all = append(all, &c)
 		}
 	}
 	return all
 }
 
+// unknownPriority outranks all others, so that the guards of a router count wherever it may match.
+const unknownPriority = math.MaxInt
+
+// routerRule returns the alternatives of a router's rule, and the priority that Traefik derives from the rule.
+func (im *Project) routerRule(r *definition) (rules []alternative, priority int, err error) {
+	rule := r.get("rule").text()
+	rules, err = readRule(rule)
+	current, known := im.Resolve(rule)
+	// A variable can only stay a param within one quoted value. Here it may hold several, or a whole matcher.
+	if known && (err != nil || strings.Count(current, "`") != strings.Count(rule, "`")) {
+		rules, err = readRule(im.fixedValue(r.get("rule")))
+	}
+	priority = len(im.current(rule)) // pkg/muxer/http/mux.go
+	switch {
+	case rule == "":
+		return nil, 0, errors.New("it has no rule; add one with Host")
+	case err != nil && known:
+		return nil, 0, fmt.Errorf("%w: %s; correct it", err, current)
+	case err != nil:
+		return []alternative{{other: "a variable without a value"}}, unknownPriority, nil
+	}
+	return rules, priority, nil
+}
+
+func (im *Project) applyPriority(c *candidate, defaultPriority int) {
+	text := im.fixedValue(c.router.get("priority"))
+	if text == "" || text == "0" {
+		c.priority = defaultPriority
+		return
+	}
+	priority, err := strconv.Atoi(text)
+	if err != nil {
+		priority = unknownPriority
+		c.refuse("its priority %s isn't a number; correct it", text)
+	}
+	c.priority = priority
+}
+
+// completeCandidate applies everything that a request passes in Traefik, in the same order: the middlewares of the
+// entry point come before the router's, and the service's come last.
+func (im *Project) completeCandidate(c *candidate) {
+	im.applyRule(c)
+	im.applyEntryPoint(c)
+	im.applyMiddlewares(c, c.router.get("middlewares"), c.router.provider, nil)
+	im.applyService(c)
+
+	// The remaining steps need the result of all middlewares.
+	im.applyClients(c)
+	c.checkCopies()
+	if c.redirects && !c.proxy.isInProject() && c.entry.name == "" {
+		c.isTLS = true // of the unknown default entry points, only one with TLS gets past the redirect
+	}
+	if c.isTLS {
+		c.redirects = false // its requests use HTTPS already
+	}
+	if c.redirects {
+		c.refuse("it only redirects to HTTPS; add a router with tls=true")
+	}
+}
+
 // checkRouter checks what is the same for all candidates of a router.
 func (im *Project) checkRouter(c *candidate) {
 	p, r := c.proxy, c.router
 	if p.err != nil {
-		c.hasOthers = true
+		c.hasUnknownGuards = true
 		c.refuse("orch can't read Traefik's configuration, which may protect it: %v; put the configuration into the "+
 			"project, or add the route in a playbook", p.err)
 	}
@@ -213,9 +203,10 @@ func (im *Project) checkRouter(c *candidate) {
 		c.refuse("it is defined in a file of Traefik; add the route in a playbook")
 		return
 	}
-	// Version 2 and later ignore other labels, except for invalid ones in traefik.http.
-	if label := r.container.unknown; label != "" && (p.s == nil || r.container.settings.get("http").other(
-		"routers middlewares services") != "") {
+	// Version 2 and later ignore other labels, except for invalid ones in traefik.http. A Traefik outside the project
+	// may have any version.
+	hasInvalidLabel := !r.container.settings.get("http").hasOnly("routers middlewares services")
+	if label := r.container.unknown; label != "" && (!p.isInProject() || hasInvalidLabel) {
 		c.lacks("orch doesn't know the label %s", label)
 	}
 	if r.container.HasLabelFile {
@@ -226,27 +217,41 @@ func (im *Project) checkRouter(c *candidate) {
 	}
 }
 
+// routerEntryPoints returns the entry points that a router names, or else the default ones. There is always at least
+// one, so that every router has a candidate whose refusal can be reported.
 func (im *Project) routerEntryPoints(p *proxy, r *definition) (all []*entryPoint) {
-	names := commaList(im.settled(r.get("entrypoints")))
-	isUnknown := p.s == nil || p.err != nil
+	names := commaList(im.fixedValue(r.get("entrypoints")))
+	if len(names) == 0 {
+		return p.defaultEntryPoints()
+	}
 	for _, name := range names {
-		if i := slices.IndexFunc(p.entries, func(e *entryPoint) bool { return e.name == name }); isUnknown {
-			all = append(all, assumedEntryPoint(name))
-		} else if i >= 0 {
-			all = append(all, p.entries[i])
-		} else {
-			all = append(all, &entryPoint{name: name, hidden: "doesn't exist"})
-		}
+		all = append(all, p.entryPointNamed(name))
+	}
+	return all
+}
+
+func (p *proxy) entryPointNamed(name string) *entryPoint {
+	if !p.hasKnownConfig() {
+		return assumedEntryPoint(name)
 	}
 	for _, e := range p.entries {
-		if names == nil && e.isDefault {
+		if e.name == name {
+			return e
+		}
+	}
+	return &entryPoint{name: name, hidden: "doesn't exist"}
+}
+
+func (p *proxy) defaultEntryPoints() (all []*entryPoint) {
+	for _, e := range p.entries {
+		if e.isDefault {
 			all = append(all, e)
 		}
 	}
-	switch {
-	case all != nil:
+	if len(all) > 0 {
 		return all
-	case isUnknown:
+	}
+	if !p.hasKnownConfig() {
 		return []*entryPoint{assumedEntryPoint("")}
 	}
 	return []*entryPoint{{name: "for routers that name none", hidden: "doesn't exist"}}
@@ -257,108 +262,37 @@ func (im *Project) applyRule(c *candidate) {
 	if a.other != "" {
 		c.refuse("its rule has %s, which routes can't match; use only Host, PathPrefix and ClientIP", a.other)
 	}
-	c.host, c.prefix = im.current(a.host), im.current(a.path)
+	im.applyHost(c)
+	c.prefix = im.current(a.path)
 	c.path = strings.TrimSuffix(c.prefix, "/")
-	if _, known := im.Resolve(a.host); a.host == "" {
-		c.refuse("its rule has no hostname; add Host to it")
-	} else if ascii, problem := spec.RouteHost(c.host); known && problem != "" {
-		c.host = cmp.Or(c.host, "invalid")
-		c.refuse("its hostname can't have a route: %s", problem)
-	} else if known {
-		c.host = ascii
-	}
-	if _, known := im.Resolve(a.path); known && c.path != "" &&
-		(path.Clean("/"+c.path) != c.path || strings.ContainsAny(c.path, "?#% ")) {
+	if _, known := im.Resolve(a.path); known && !isRoutePath(c.path) {
 		c.refuse(`a route's path must look like "/shop"; correct the rule`)
 	}
 }
 
-// entryPointOptions are those that are carried over or harmless (pkg/config/static/entrypoints.go).
-const entryPointOptions = `address asdefault reuseport allowacmebypass transport http2 http3 udp observability
-	forwardedheaders proxyprotocol http.middlewares http.redirections http.maxheaderbytes http.encodequerysemicolons
-	http.sanitizepath http.tls.certresolver http.tls.domains http.tls.options`
-
-// applyEntryPoint adds what an entry point gives to its routers (applyModel in pkg/server/aggregator.go).
-func (im *Project) applyEntryPoint(c *candidate) {
-	e := c.entry
-	if e.hidden != "" {
-		c.refuse("its entry point %s %s, whereas a route is open on every address of every node; add the route in "+
-			"a playbook, with allow = [...]", e.name, e.hidden)
-	}
-	for key, s := range e.settings.leaves {
-		allows := isAmong(key, "http.encodedcharacters") && im.isOn(s, false)
-		if key != "http" && key != "http.tls" && !allows && !isAmong(key, entryPointOptions) {
-			c.lacks("routes have nothing like the option %s of its entry point %s", key, e.name)
-		}
-	}
-	own, shared := c.router.get("tls"), e.settings.get("http.tls")
-	c.isTLS = im.hasSection(own) || im.hasSection(shared)
-	c.redirects = e.settings.get("http.redirections") != nil
-	if im.hasSection(own) {
-		im.applyTLSOptions(c, im.settled(own.get("options")), c.router.provider)
-	}
-	// A router's own tls section replaces the entry point's. Unless it names options, its author still expects those.
-	if name := im.settled(shared.get("options")); im.hasSection(shared) && own.get("options") == nil &&
-		(name != "" || !im.hasSection(own)) {
-		im.applyTLSOptions(c, name, "internal")
-	}
-	im.applyMiddlewares(c, e.settings.get("http.middlewares"), "internal", nil)
-	if c.proxy.s == nil {
-		c.note("Traefik isn't in the project, so orch assumes that it serves the routers on public ports and adds " +
-			"no TLS, password or other protection beyond the labels; check that, or add Traefik to the project")
-	} else if usual := map[bool]string{false: "80", true: "443"}[c.isTLS]; e.port != usual {
-		c.movedTo = usual
-		c.note("its route is served on port %s, not on the port of Traefik's entry point %s", usual, e.name)
-	}
-}
-
-// harmlessServiceOptions only tune the load balancer (pkg/config/dynamic/http_config.go).
-const harmlessServiceOptions = `loadbalancer.sticky loadbalancer.healthcheck loadbalancer.passivehealthcheck
-	loadbalancer.passhostheader loadbalancer.responseforwarding loadbalancer.strategy loadbalancer.server.weight`
-
-// applyService finds the router's target (BuildRouterConfiguration in pkg/provider/configuration.go).
-func (im *Project) applyService(c *candidate) {
-	from := c.router.container
-	if from == nil {
+func (im *Project) applyHost(c *candidate) {
+	c.host = im.current(c.rule.host)
+	if c.rule.host == "" {
+		c.refuse("its rule has no hostname; add Host to it")
 		return
 	}
-	reference, own := im.settled(c.router.get("service")), from.settings.get("http.services").all()
-	name, provider, _ := strings.Cut(reference, "@")
-	isLabel := provider == "" || provider == "docker" || provider == "swarm"
-	i := slices.IndexFunc(own, func(s *setting) bool { return s.name == name })
-	var options *setting
-	switch other := c.proxy.lookup("http.services", reference, "docker"); {
-	case reference == "" && len(own) > 1:
-		c.refuse("it doesn't say which of Traefik's services it uses; add its label service")
-	case reference == "" && len(own) == 1:
-		options = own[0]
-	case isLabel && i >= 0:
-		options = own[i]
-	case isLabel && other != nil:
-		options, from = other.setting, other.container
-	case reference == "", isLabel && own == nil && im.StackName(name) == im.StackName(from.Name+"-"+im.Name):
-	default:
-		c.hasOthers = true // such as noop@internal, which keeps requests from other routers
-		c.refuse("no labels in the project define its service %s; add the route in a playbook", reference)
+	if _, known := im.Resolve(c.rule.host); !known {
+		return // route() checks it once the param has a value
 	}
-	c.target = from
-	if from.Proxy != nil || from.IsJob {
-		c.refuse("%s doesn't become a service that can have routes; move the labels to one that does", from.Name)
-	}
-	c.cookie = options.get("loadbalancer.sticky.cookie")
-	im.applyTransport(c, options.get("loadbalancer"))
-	for key, s := range options.leaves {
-		switch {
-		case key == "loadbalancer.server.port":
-			c.port = s.value
-		case key == "middlewares":
-			im.applyMiddlewares(c, s, "docker", nil)
-		case key == "loadbalancer.server.scheme", key == "loadbalancer.serverstransport":
-		case key == "loadbalancer.sticky.cookie", isAmong(key, stickyOptions):
-		case isAmong(key, harmlessServiceOptions):
-			c.note("%s of Traefik is left out: requests are balanced without it", key)
-		default:
-			c.lacks("routes have nothing like the option %s of its service", key)
+	ascii, problem := spec.RouteHost(c.host)
+	if problem != "" {
+		if c.host == "" { // a variable is empty; without a hostname, the candidate would compete on every site
+			c.host = "invalid"
 		}
+		c.refuse("its hostname can't have a route: %s", problem)
+		return
 	}
+	c.host = ascii
+}
+
+func isRoutePath(p string) bool {
+	if p == "" {
+		return true
+	}
+	return path.Clean("/"+p) == p && !strings.ContainsAny(p, "?#% ")
 }

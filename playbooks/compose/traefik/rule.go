@@ -39,7 +39,8 @@ func readRule(rule string) ([]alternative, error) {
 	return alternatives(e)
 }
 
-func alternatives(e ast.Expr) (all []alternative, err error) {
+// alternatives expands a rule into its disjunctive normal form, which has at least one alternative.
+func alternatives(e ast.Expr) ([]alternative, error) {
 	switch e := ast.Unparen(e).(type) {
 	case *ast.UnaryExpr:
 		if e.Op == token.NOT {
@@ -55,30 +56,48 @@ func alternatives(e ast.Expr) (all []alternative, err error) {
 			return nil, err
 		}
 		right, err := alternatives(e.Y)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case e.Op == token.LOR && isOnlyClients(left) && isOnlyClients(right):
-			return []alternative{{clients: slices.Concat(left[0].clients, right[0].clients)}}, nil
-		case e.Op == token.LOR && len(left)+len(right) <= maxAlternatives:
-			return append(left, right...), nil
-		case e.Op == token.LAND && len(left)*len(right) <= maxAlternatives:
-			for _, a := range left {
-				for _, b := range right {
-					all = append(all, a.and(b))
-				}
-			}
-			return all, nil
-		case e.Op == token.LOR || e.Op == token.LAND:
-			return []alternative{{other: "too many alternatives"}}, nil
+		}
+		switch e.Op {
+		case token.LOR:
+			return eitherOf(left, right), nil
+		case token.LAND:
+			return bothOf(left, right), nil
 		}
 	}
 	return nil, errSyntax
 }
 
+// eitherOf returns the alternatives of left || right.
+func eitherOf(left, right []alternative) []alternative {
+	// A path has only one route, so ClientIP(`a`) || ClientIP(`b`) has to become one allow list.
+	if isOnlyClients(left) && isOnlyClients(right) {
+		return []alternative{{clients: slices.Concat(left[0].clients, right[0].clients)}}
+	}
+	if len(left)+len(right) > maxAlternatives {
+		return []alternative{{other: "too many alternatives"}}
+	}
+	return append(left, right...)
+}
+
+// bothOf returns the alternatives of left && right.
+func bothOf(left, right []alternative) (all []alternative) {
+	if len(left)*len(right) > maxAlternatives {
+		return []alternative{{other: "too many alternatives"}}
+	}
+	for _, a := range left {
+		for _, b := range right {
+			all = append(all, a.and(b))
+		}
+	}
+	return all
+}
+
 func isOnlyClients(all []alternative) bool {
 	a := all[0]
-	return len(all) == 1 && a.clients != nil && a.host == "" && a.path == "" && a.other == ""
+	hasOtherConditions := a.host != "" || a.path != "" || a.other != ""
+	return len(all) == 1 && a.clients != nil && !hasOtherConditions
 }
 
 func (a alternative) and(b alternative) alternative {
@@ -89,7 +108,10 @@ func (a alternative) and(b alternative) alternative {
 	if a.path == "" {
 		both.path, both.isExact = b.path, b.isExact
 	}
-	if a.host != "" && b.host != "" || a.path != "" && b.path != "" || a.clients != nil && b.clients != nil {
+	hasTwoHosts := a.host != "" && b.host != ""
+	hasTwoPaths := a.path != "" && b.path != ""
+	hasTwoClientLists := a.clients != nil && b.clients != nil
+	if hasTwoHosts || hasTwoPaths || hasTwoClientLists {
 		both.other = cmp.Or(both.other, "two conditions of the same kind")
 	}
 	return both
@@ -149,8 +171,17 @@ func hostFilter(pattern string) func(host string) bool {
 	end := strings.LastIndex(pattern, "}")
 	suffix := strings.ToLower(pattern[end+1:])
 	return func(host string) bool {
-		return strings.Contains(host+pattern, "${") || strings.HasSuffix(host, suffix) ||
-			err != nil && end < 0 || err == nil && re.MatchString(host)
+		if strings.Contains(host+pattern, "${") {
+			return true // a variable without a value may be anything
+		}
+		if strings.HasSuffix(host, suffix) {
+			return true // it has the text after a template's last placeholder
+		}
+		if err != nil {
+			isTemplate := end >= 0
+			return !isTemplate // a pattern that can't be read in either way may match anything
+		}
+		return re.MatchString(host)
 	}
 }
 

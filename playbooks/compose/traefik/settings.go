@@ -33,6 +33,14 @@ func (s *setting) get(key string) *setting {
 	return s
 }
 
+// text returns the value with the runes of its variables, or "" if the setting isn't set.
+func (s *setting) text() string {
+	if s == nil {
+		return ""
+	}
+	return s.value
+}
+
 // all returns the settings directly below s.
 func (s *setting) all() []*setting {
 	if s == nil {
@@ -46,7 +54,8 @@ func (s *setting) add(name string, at []string) *setting {
 	if s.byName == nil {
 		s.byName = map[string]*setting{}
 	}
-	s.children, s.byName[strings.ToLower(name)] = append(s.children, child), child
+	s.children = append(s.children, child)
+	s.byName[strings.ToLower(name)] = child
 	return child
 }
 
@@ -76,8 +85,10 @@ func (s *setting) leaves(yield func(string, *setting) bool) {
 	}
 }
 
-// other returns the first key below s that isn't among the known ones, or "".
-func (s *setting) other(known string) string {
+// hasOnly reports whether all keys below s are among the known ones.
+func (s *setting) hasOnly(known string) bool { return s.firstUnknownKey(known) == "" }
+
+func (s *setting) firstUnknownKey(known string) string {
 	for key := range s.leaves {
 		if !isAmong(key, known) {
 			return key
@@ -89,7 +100,11 @@ func (s *setting) other(known string) string {
 // isAmong reports whether a key is one of those in a list separated by spaces, or is below one of them.
 func isAmong(key, keys string) bool {
 	for k := range strings.FieldsSeq(keys) {
-		if rest, ok := strings.CutPrefix(key, k); ok && (rest == "" || rest[0] == '.' || rest[0] == '[') {
+		rest, ok := strings.CutPrefix(key, k)
+		if !ok {
+			continue
+		}
+		if rest == "" || rest[0] == '.' || rest[0] == '[' {
 			return true
 		}
 	}
@@ -114,9 +129,10 @@ func (im *Project) current(t string) string {
 	return im.Source(t)
 }
 
-// settled returns the value of a setting that can't be a param. A variable without a value stays as it is written, so
-// it names nothing that Traefik has and is neither true nor false.
-func (im *Project) settled(s *setting) string {
+// fixedValue returns the value of a setting that can't be a param, and tells the importer that its variables are
+// substituted. A variable without a value stays as it is written, so it names nothing that Traefik has and is neither
+// true nor false.
+func (im *Project) fixedValue(s *setting) string {
 	if s == nil {
 		return ""
 	}
@@ -126,24 +142,22 @@ func (im *Project) settled(s *setting) string {
 	return strings.TrimSpace(im.Fix(s.at, s.value))
 }
 
-// isOn reads a switch. If it isn't set, it has the given value; if it is invalid, it is off.
-func (im *Project) isOn(s *setting, unset bool) bool {
-	if s == nil {
-		return unset
-	}
-	on, _ := strconv.ParseBool(im.settled(s))
+// isOn reads a switch that is off by default. An invalid value counts as off.
+func (im *Project) isOn(s *setting) bool {
+	on, _ := strconv.ParseBool(im.fixedValue(s))
 	return on
 }
 
 // hasSection reports whether a section such as tls is there: it has options, or is set to anything but false.
 func (im *Project) hasSection(s *setting) bool {
-	return s != nil && (len(s.children) > 0 || !strings.EqualFold(im.settled(s), "false"))
+	return s != nil && (len(s.children) > 0 || !strings.EqualFold(im.fixedValue(s), "false"))
 }
 
 // commaList returns the elements of a list.
 func commaList(list string) (all []string) {
 	for s := range strings.SplitSeq(list, ",") {
-		if s = strings.TrimSpace(s); s != "" {
+		s = strings.TrimSpace(s)
+		if s != "" {
 			all = append(all, s)
 		}
 	}
@@ -179,6 +193,7 @@ func (im *Project) parseSettings(name, content string, at []string) (*setting, e
 func (s *setting) fill(v any) {
 	switch v := v.(type) {
 	case nil:
+		return // a key without a value, such as "tls:"
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(v)) {
 			s.add(name, s.at).fill(v[name])

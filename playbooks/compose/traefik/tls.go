@@ -9,33 +9,67 @@ import (
 const harmlessTLSOptions = `maxversion ciphersuites curvepreferences snistrict alpnprotocols disablesessiontickets
 	preferserverciphersuites`
 
-func (im *Project) applyTLSOptions(c *candidate, name, from string) {
-	standard := c.proxy.lookup("tls.options", "default", "file")
-	d := c.proxy.lookup("tls.options", name, from)
+// applyTLS carries over the tls sections of the router and its entry point.
+func (im *Project) applyTLS(c *candidate) {
+	routerTLS := c.router.get("tls")
+	entryTLS := c.entry.settings.get("http.tls")
+	c.isTLS = im.hasSection(routerTLS) || im.hasSection(entryTLS)
+	if im.hasSection(routerTLS) {
+		im.applyTLSOptions(c, im.fixedValue(routerTLS.get("options")), c.router.provider)
+	}
+	entryOptions := im.fixedValue(entryTLS.get("options"))
+	if !im.hasSection(entryTLS) || routerTLS.get("options") != nil {
+		return
+	}
+	// In Traefik, a router's own tls section replaces the entry point's. But this one names no options, so its author
+	// still expects those that the entry point names, which may ask for client certificates.
+	if entryOptions != "" || !im.hasSection(routerTLS) {
+		im.applyTLSOptions(c, entryOptions, "internal")
+	}
+}
+
+// applyTLSOptions carries over the TLS options that a name means in a provider.
+func (im *Project) applyTLSOptions(c *candidate, name, provider string) {
+	defaults := c.proxy.lookup("tls.options", "default", "file")
+	d := c.proxy.lookup("tls.options", name, provider)
 	if name == "" || name == "default" {
-		if d, name = standard, "default"; d == nil {
-			return
+		if defaults == nil {
+			return // Traefik's built-in options guard nothing
 		}
+		d = defaults
+		name = "default"
 	}
 	if d == nil || d.conflicts || d.provider != "file" {
 		c.lacks("its TLS options %s, which may ask for client certificates, aren't defined once in the project", name)
 		return
 	}
 	c.tlsOptions = cmp.Or(c.tlsOptions, d.name)
-	c.skipsDefault = c.skipsDefault || c.tlsOptions != "default" && standard != nil && standard.get("clientauth") != nil
+	if c.tlsOptions != "default" && defaults != nil && defaults.get("clientauth") != nil {
+		c.skipsDefault = true
+	}
 	for key, s := range d.leaves {
 		switch {
 		case key == "clientauth.cafiles", key == "clientauth.clientauthtype":
+			continue // applyClientAuth reads them
 		case key == "minversion" && s.value <= "VersionTLS12":
+			continue // routes require TLS 1.2 anyway
 		case isAmong(key, harmlessTLSOptions):
 			c.note("the TLS option %s of Traefik is left out", key)
 		default:
 			c.lacks("routes have nothing like its TLS option %s", key)
 		}
 	}
-	files := commaList(im.settled(d.get("clientauth.cafiles")))
-	switch kind := im.settled(d.get("clientauth.clientauthtype")); {
-	case kind == "NoClientCert", kind == "" && files == nil:
+	im.applyClientAuth(c, d)
+}
+
+// applyClientAuth carries over the client certificates that a set of TLS options requires.
+func (im *Project) applyClientAuth(c *candidate, d *definition) {
+	files := commaList(im.fixedValue(d.get("clientauth.cafiles")))
+	kind := im.fixedValue(d.get("clientauth.clientauthtype"))
+	if kind == "NoClientCert" || (kind == "" && files == nil) {
+		return
+	}
+	switch {
 	case kind == "RequestClientCert", kind == "VerifyClientCertIfGiven":
 		c.note("Traefik's optional client certificates are left out")
 	case files != nil && (kind == "" || kind == "RequireAndVerifyClientCert"): // pkg/tls/tlsmanager.go
@@ -53,10 +87,11 @@ func (im *Project) applyTLSOptions(c *candidate, name, from string) {
 func (im *Project) certificates(c *candidate, files []string, of string) string {
 	var all []string
 	for _, file := range files {
-		content, err := file, error(nil)
-		if !strings.HasPrefix(file, "-----BEGIN") {
-			content, err = im.proxyFile(c.proxy, file)
+		if strings.HasPrefix(file, "-----BEGIN") {
+			all = append(all, strings.TrimSpace(file))
+			continue
 		}
+		content, err := im.proxyFile(c.proxy, file)
 		if err != nil {
 			c.lacks("the CA of %s is unknown: %v", of, err)
 		}

@@ -4,6 +4,9 @@
 // harmless. Each router yields a candidate for each of its entry points, hostnames and paths (router.go,
 // middlewares.go); then those are chosen that take no requests from a stricter one (choose.go). Paths such as pkg/rules
 // name the source of Traefik 3.7.
+//
+// A guard is anything that decides who may send requests, such as a password or an allow list. A candidate's rivals are
+// the candidates that may match the same hostname. An option is carried over if the route gets an equivalent.
 package traefik
 
 import (
@@ -74,14 +77,18 @@ func Routes(im *Project) (routes []*Route, isReplaced bool) {
 	if !isReplaced {
 		return nil, false
 	}
-	own := slices.DeleteFunc(slices.Clone(im.Services), func(s *Service) bool { return s.Proxy == nil })
 	var all []*candidate
-	for _, s := range own {
+	hasProxy := false
+	for _, s := range im.Services {
+		if s.Proxy == nil {
+			continue
+		}
+		hasProxy = true
 		im.Note(s.At, "it is left out, as every node serves the routes on ports 80 and 443; "+
 			"`orch route settings` has what its own settings say")
 		all = append(all, im.candidates(im.readProxy(s))...)
 	}
-	if len(own) == 0 {
+	if !hasProxy { // the labels are for a Traefik that runs outside the project
 		all = im.candidates(&proxy{Container: &Container{}})
 	}
 	im.cookies = map[string]*Service{}
@@ -108,20 +115,20 @@ func (im *Project) readLabels(s *Service) {
 	}
 }
 
-// ignores says why a Traefik doesn't read a container's labels, or returns "" (pkg/provider/docker/config.go).
-func (im *Project) ignores(p *proxy, c *Service) string {
+// whyIgnored says why a Traefik doesn't read a container's labels, or returns "" (pkg/provider/docker/config.go).
+func (im *Project) whyIgnored(p *proxy, c *Service) string {
 	enable := c.settings.get("enable")
 	switch {
-	case enable != nil && !im.isOn(enable, false):
+	case enable != nil && !im.isOn(enable):
 		return "traefik.enable isn't true"
-	case p.s == nil || p.err != nil:
+	case !p.hasKnownConfig():
 		return ""
 	case p.provider == nil:
-		return p.s.Name + " has no Docker provider"
-	case enable == nil && !im.isOn(p.provider.get("exposedbydefault"), true):
-		return p.s.Name + " serves only services with traefik.enable=true"
+		return p.service.Name + " has no Docker provider"
+	case enable == nil && !im.isExposedByDefault(p.provider):
+		return p.service.Name + " serves only services with traefik.enable=true"
 	}
-	constraints := im.settled(p.provider.get("constraints"))
+	constraints := im.fixedValue(p.provider.get("constraints"))
 	if constraints == "" {
 		return ""
 	}
@@ -134,5 +141,5 @@ func (im *Project) ignores(p *proxy, c *Service) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("its labels don't meet the constraints of %s, %s", p.s.Name, constraints)
+	return fmt.Sprintf("its labels don't meet the constraints of %s, %s", p.service.Name, constraints)
 }
