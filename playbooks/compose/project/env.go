@@ -72,11 +72,12 @@ func readEnv(
 	f compose.File, format string, values map[string]string, lookup func(string) (string, bool), g gaps,
 ) (*compose.Env, error) {
 	content := f.Content
-	before, asked := maps.Clone(values), map[string]bool{}
+	before := maps.Clone(values)
+	lookedUp := map[string]bool{} // by the parser, which ignores a $NAME in single quotes or in a comment
 	switch format {
 	case "":
 		err := dotenv.ParseWithFormat(bytes.NewReader(content), f.Path, values, func(name string) (string, bool) {
-			asked[name] = true
+			lookedUp[name] = true
 			return lookup(name)
 		}, format)
 		if err != nil {
@@ -87,35 +88,40 @@ func readEnv(
 	default:
 		return nil, fmt.Errorf("there is no format %s: use raw, or leave it out", strconv.Quote(format))
 	}
-	env, seen := &compose.Env{}, map[string]bool{}
-	mapping := func(name string) (string, bool) {
+	// The parser keeps neither order nor places, so a second pass over the lines finds them.
+	env := &compose.Env{}
+	seen := map[string]bool{} // assigned by an earlier line
+	valueAtLine := func(name string) (string, bool) {
 		if value, ok := lookup(name); ok {
 			return value, true
 		}
-		value, ok := before[name]
 		if seen[name] {
-			value, ok = values[name], true
+			return values[name], true
 		}
+		value, ok := before[name]
 		return value, ok
 	}
-	for i, line := range strings.Split(string(content), "\n") { // the parser keeps neither order nor places
-		m := envName.FindStringSubmatch(line)
-		if m == nil {
+	for i, line := range strings.Split(string(content), "\n") {
+		match := envName.FindStringSubmatch(line)
+		if match == nil {
 			continue
 		}
+		name := match[1]
 		at := compose.Place{File: f.Path, Line: i + 1}
-		if _, isOverridden := lookup(m[1]); g != nil && !isOverridden {
-			g.record(assignment{m[1], values[m[1]]}, line, at, mapping)
+		if _, isOverridden := lookup(name); g != nil && !isOverridden {
+			g.record(assignment{name, values[name]}, line, at, valueAtLine)
 		}
-		for _, u := range usesIn(line, mapping) {
-			if asked[u.Name] {
-				env.Substituted = append(env.Substituted, compose.Substituted{Use: u, Place: at, Entry: m[1]})
+		for _, u := range usesIn(line, valueAtLine) {
+			if lookedUp[u.Name] {
+				env.Substituted = append(env.Substituted, compose.Substituted{Use: u, Place: at, Entry: name})
 			}
 		}
-		if _, set := values[m[1]]; set && !seen[m[1]] {
-			seen[m[1]], env.Names = true, append(env.Names, m[1])
+		if _, set := values[name]; set && !seen[name] {
+			seen[name] = true
+			env.Names = append(env.Names, name)
 		}
 	}
+	// Assignments that the parser has found, but envName hasn't, come last.
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if old, had := before[name]; !seen[name] && (!had || old != values[name]) {
 			env.Names = append(env.Names, name)

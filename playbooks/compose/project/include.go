@@ -70,18 +70,28 @@ func (ix *index) checkIncludedEnv(own []string) error {
 		if err != nil {
 			return err
 		}
-		text, err := textfile.Unmark(saved)
-		bad := &textfile.Error{Line: 1}
-		switch {
-		case errors.As(err, &bad):
-		case !bytes.Equal(text, bytes.TrimPrefix(saved, []byte("\ufeff"))):
-			bad.Text = "include can't read variables in UTF-16: save the file as UTF-8"
-		case !bytes.Equal(text, textfile.MendEnv(text)) && !slices.Contains(own, file):
-			bad.Text = "include can't read variables whose lines end in CR alone: save the file with LF or CRLF"
-		default:
-			continue
+		if bad := includedEnvProblem(file, saved, own); bad != nil {
+			return textError(nameIn(ix.dir, file), bad)
 		}
-		return textError(nameIn(ix.dir, file), bad)
+	}
+	return nil
+}
+
+// includedEnvProblem returns why compose-go would misread the bytes of a file of variables, or nil.
+func includedEnvProblem(file string, saved []byte, own []string) *textfile.Error {
+	text, err := textfile.Unmark(saved)
+	if bad, ok := errors.AsType[*textfile.Error](err); ok {
+		return bad
+	}
+	isUTF8 := bytes.Equal(text, bytes.TrimPrefix(saved, []byte("\ufeff")))
+	if !isUTF8 {
+		return &textfile.Error{Line: 1, Text: "include can't read variables in UTF-16: save the file as UTF-8"}
+	}
+	// The project's own files have been read correctly, and those values win over what compose-go makes of them.
+	if !bytes.Equal(text, textfile.MendEnv(text)) && !slices.Contains(own, file) {
+		return &textfile.Error{
+			Line: 1, Text: "include can't read variables whose lines end in CR alone: save the file with LF or CRLF",
+		}
 	}
 	return nil
 }

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v3"
@@ -22,13 +20,13 @@ import (
 // index has the places of all keys of a project's files, as Compose's parser drops them. It also reports the keys that
 // the Compose Specification doesn't have.
 type index struct {
-	dir      string
-	names    []string // of the files, as messages show them
-	places   map[string]compose.Place
-	seen     map[string]bool // files, by absolute path
-	joined   bool            // one includes another, or extends its services
-	visits   int
-	problems []compose.Note
+	dir           string
+	names         []string // of the files, as messages show them
+	places        map[string]compose.Place
+	seen          map[string]bool // files, by absolute path
+	hasReferences bool            // one includes another, or extends its services
+	visits        int
+	problems      []compose.Note
 
 	includedEnv [][]string // the files of variables of each included project, by absolute path
 
@@ -40,12 +38,22 @@ type index struct {
 	nameVaries bool                     // the project's name has a variable
 }
 
-func newIndex(dir string) *index {
-	return &index{
+// readIndex reads the Compose files of the project in dir, and refuses those with unknown keys.
+func readIndex(dir string, files []string) (*index, error) {
+	ix := &index{
 		dir: dir, places: map[string]compose.Place{}, seen: map[string]bool{}, texts: map[string][]byte{},
 		variables: map[string]compose.Place{}, extensions: map[tree.Path]bool{}, inherited: map[string]bool{},
 		entries: map[string]bool{},
 	}
+	for _, file := range files {
+		if err := ix.add(file); err != nil {
+			return nil, err
+		}
+	}
+	if len(ix.problems) > 0 {
+		return nil, &compose.Error{Problems: ix.problems}
+	}
+	return ix, nil
 }
 
 // place returns the place of a path, or of the nearest one above it that has a place.
@@ -70,6 +78,9 @@ func nameIn(dir, file string) string {
 // maxVisits limits the values of a project's files, which aliases may repeat.
 const maxVisits = 200_000
 
+// maxDepth ends the walk through an anchor that contains its own alias.
+const maxDepth = 100
+
 // add reads a file, and those that it names.
 func (ix *index) add(file string) error {
 	abs, err := filepath.Abs(file)
@@ -88,33 +99,25 @@ func (ix *index) add(file string) error {
 		return textError(name, bad)
 	}
 	ix.texts[abs] = text
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil {
-		if cause := textfile.YAMLCause(text, err); cause != nil {
-			return textError(name, cause)
-		}
-		if alias := unknownAlias(text, err); alias != nil {
-			return textError(name, alias)
-		}
-		return ix.syntax(name, err)
+	root, err := parseFile(name, text)
+	if err != nil {
+		return err
 	}
-	if len(root.Content) == 0 {
-		return &compose.Error{Problems: []compose.Note{{Place: compose.Place{File: name}, Text: "the file is empty"}}}
-	}
-	if root.Content[0].Kind != yaml.MappingNode {
-		return &compose.Error{Problems: []compose.Note{{Place: compose.Place{File: name, Line: 1},
-			Text: "a Compose file starts with keys such as services:"}}}
-	}
-	ix.walk(name, root.Content[0], nil)
+	ix.walk(name, root, nil)
 	if ix.visits > maxVisits {
 		return fmt.Errorf("%s: the project has more than %d values, with aliases expanded: "+
 			"repeat less, or split it into several stacks", name, maxVisits)
 	}
-	ix.includedEnv = append(ix.includedEnv, includedEnvFiles(filepath.Dir(abs), root.Content[0])...)
-	for _, other := range others(root.Content[0]) {
-		ix.joined = true
+	ix.includedEnv = append(ix.includedEnv, includedEnvFiles(filepath.Dir(abs), root)...)
+	return ix.addReferenced(file, root)
+}
+
+// addReferenced reads the files that a file includes, or whose services it extends.
+func (ix *index) addReferenced(file string, root *yaml.Node) error {
+	for _, other := range referencedFiles(root) {
+		ix.hasReferences = true
 		if strings.ContainsAny(other, "$:") {
-			continue // only Compose's parser knows it
+			continue // it has a variable or is a URL, which is left to Compose's parser
 		}
 		if !filepath.IsAbs(other) {
 			other = filepath.Join(filepath.Dir(file), other)
@@ -129,52 +132,10 @@ func (ix *index) add(file string) error {
 	return nil
 }
 
-// textError returns an error in the way that a file was saved, with its place.
-func textError(name string, err *textfile.Error) error {
-	at := compose.Place{File: name, Line: err.Line, Col: err.Col}
-	return &compose.Error{Problems: []compose.Note{{Place: at, Text: err.Text}}}
-}
-
-var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
-
-// unknownAlias returns the place of the alias that an error of the YAML parser is about, or nil. That error has no
-// line, and it repeats the alias, which may be a password that starts with an asterisk.
-func unknownAlias(text []byte, err error) *textfile.Error {
-	anchor := unknownAnchor.FindStringSubmatch(err.Error())
-	if anchor == nil {
-		return nil
-	}
-	beforeAlias := regexp.MustCompile(`^([^#]*?)\*` + regexp.QuoteMeta(anchor[1]) + `($|[^\w-])`)
-	for i, line := range strings.Split(string(text), "\n") {
-		if match := beforeAlias.FindStringSubmatch(line); match != nil {
-			return &textfile.Error{
-				Line: i + 1, Col: utf8.RuneCountInString(match[1]) + 1,
-				Text: "unknown anchor: define it with & further up, or if this is a plain value, put it in quotes",
-			}
-		}
-	}
-	return nil
-}
-
-var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)
-
-// syntax returns an error of the YAML parser with its place.
-func (ix *index) syntax(name string, err error) error {
-	place, text := compose.Place{File: name}, strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := yamlLine.FindStringSubmatch(text); m != nil {
-		place.Line, _ = strconv.Atoi(m[1])
-		text = m[2]
-	}
-	// The parser only says this inside a quoted value (yaml_parser_scan_flow_scalar in its scannerc.go).
-	if text == "found unexpected end of stream" {
-		text += ": a quoted value is never closed; add the missing quote"
-	}
-	return &compose.Error{Problems: []compose.Note{{Place: place, Text: text}}}
-}
-
 // walk records the places of a node and of all below it. The last file that has a key wins.
 func (ix *index) walk(file string, n *yaml.Node, path []string) {
-	if ix.visits++; ix.visits > maxVisits || len(path) > 100 {
+	ix.visits++
+	if ix.visits > maxVisits || len(path) > maxDepth {
 		return
 	}
 	switch n.Kind {
@@ -183,38 +144,51 @@ func (ix *index) walk(file string, n *yaml.Node, path []string) {
 	case yaml.ScalarNode:
 		ix.scalar(file, n, path)
 	case yaml.SequenceNode:
-		for i, x := range n.Content {
-			ix.note(file, x, append(slices.Clip(path), strconv.Itoa(i)))
-			ix.walk(file, x, append(slices.Clip(path), strconv.Itoa(i)))
-			if name, _, hasValue := strings.Cut(x.Value, "="); len(path) > 0 && path[len(path)-1] == "environment" {
-				ix.inherited[x.Value], ix.entries[x.Value] = !hasValue, strings.Contains(name, "$")
-			}
-		}
+		ix.walkSequence(file, n, path)
 	case yaml.MappingNode:
-		for i := 0; i+1 < len(n.Content); i += 2 {
-			if n.Content[i].Value == "<<" {
-				for _, from := range merged(n.Content[i+1]) {
-					ix.walk(file, from, path)
-				}
+		ix.walkMapping(file, n, path)
+	}
+}
+
+func (ix *index) walkSequence(file string, n *yaml.Node, path []string) {
+	isEnvironment := len(path) > 0 && path[len(path)-1] == "environment"
+	for i, element := range n.Content {
+		at := append(slices.Clip(path), strconv.Itoa(i))
+		ix.recordPlace(file, element, at)
+		ix.walk(file, element, at)
+		if isEnvironment {
+			name, _, hasValue := strings.Cut(element.Value, "=")
+			ix.inherited[element.Value] = !hasValue
+			ix.entries[element.Value] = strings.Contains(name, "$")
+		}
+	}
+}
+
+func (ix *index) walkMapping(file string, n *yaml.Node, path []string) {
+	// The keys that << merges come first, because the mapping's own keys override them wherever they stand.
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		if n.Content[i].Value == "<<" {
+			for _, from := range merged(n.Content[i+1]) {
+				ix.walk(file, from, path)
 			}
 		}
-		for i := 0; i+1 < len(n.Content); i += 2 {
-			key, value := n.Content[i], n.Content[i+1]
-			if key.Value == "<<" {
-				continue
-			}
-			at := append(slices.Clip(path), key.Value)
-			ix.note(file, key, at)
-			if hint, ok := compose.Unknown(at); ok {
-				text := fmt.Sprintf("Compose has no key %q here", key.Value)
-				if hint != "" {
-					text += ": " + hint
-				}
-				ix.problems = append(ix.problems, compose.Note{Place: place(file, key), Text: text})
-				continue
-			}
-			ix.walk(file, value, at)
+	}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key, value := n.Content[i], n.Content[i+1]
+		if key.Value == "<<" {
+			continue
 		}
+		at := append(slices.Clip(path), key.Value)
+		ix.recordPlace(file, key, at)
+		if hint, ok := compose.Unknown(at); ok {
+			text := fmt.Sprintf("Compose has no key %q here", key.Value)
+			if hint != "" {
+				text += ": " + hint
+			}
+			ix.problems = append(ix.problems, compose.Note{Place: place(file, key), Text: text})
+			continue
+		}
+		ix.walk(file, value, at)
 	}
 }
 
@@ -229,14 +203,16 @@ func (ix *index) scalar(file string, n *yaml.Node, path []string) {
 	if p := extensionPath(path); p != "" {
 		ix.extensions[p] = true
 	}
-	ix.nameVaries = ix.nameVaries || len(path) == 1 && path[0] == "name"
+	if len(path) == 1 && path[0] == "name" {
+		ix.nameVaries = true
+	}
 }
 
 func place(file string, n *yaml.Node) compose.Place {
 	return compose.Place{File: file, Line: n.Line, Col: n.Column}
 }
 
-func (ix *index) note(file string, n *yaml.Node, path []string) {
+func (ix *index) recordPlace(file string, n *yaml.Node, path []string) {
 	ix.places[strings.Join(path, compose.Separator)] = place(file, n)
 }
 
@@ -248,8 +224,8 @@ func merged(n *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{n}
 }
 
-// others returns the files that a file includes, or whose services it extends.
-func others(root *yaml.Node) (all []string) {
+// referencedFiles returns the files that a file includes, or whose services it extends.
+func referencedFiles(root *yaml.Node) (all []string) {
 	for _, x := range value(root, "include").Content {
 		if x.Kind == yaml.ScalarNode {
 			all = append(all, x.Value)

@@ -27,19 +27,28 @@ func open(dir, path string) *compose.Found {
 		return nil
 	}
 	if !info.IsDir() {
-		f, ok := read(full, path)
-		if !ok {
-			found := &compose.Found{Dir: true, More: true}
-			if info.Size() > maxSize {
-				limit := sizelimit.Limit{Max: maxSize, Hint: "put large files into a volume or the image"}
-				found.TooLarge = &sizelimit.Error{Limit: limit, Name: path, Size: info.Size()}
-			}
-			return found
-		}
+		return openFile(full, path, info.Size())
+	}
+	return openFolder(full, path)
+}
+
+func openFile(full, path string, size int64) *compose.Found {
+	if f, ok := read(full, path); ok {
 		return &compose.Found{Files: []compose.File{f}}
 	}
+	// A special, unreadable or large file can't become a config, so it is described like a folder that has too much.
+	found := &compose.Found{Dir: true, More: true}
+	if size > maxSize {
+		limit := sizelimit.Limit{Max: maxSize, Hint: "put large files into a volume or the image"}
+		found.TooLarge = &sizelimit.Error{Limit: limit, Name: path, Size: size}
+	}
+	return found
+}
+
+// openFolder reads a folder in two forms: Tree has its links and subfolders, and Files only has the contents of files.
+func openFolder(full, path string) *compose.Found {
 	found := &compose.Found{Dir: true, Tree: readTree(full, path)}
-	err = filepath.WalkDir(full, func(at string, d os.DirEntry, err error) error {
+	err := filepath.WalkDir(full, func(at string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -60,7 +69,9 @@ func open(dir, path string) *compose.Found {
 		found.Files = append(found.Files, f)
 		return nil
 	})
-	if found.More = err != nil; found.Tree == nil && (found.More || len(found.Files) > 0) {
+	found.More = err != nil
+	isEmpty := !found.More && len(found.Files) == 0
+	if found.Tree == nil && !isEmpty {
 		found.Limit = fmt.Sprintf("at most %d files, each readable and no larger than %d MiB, and %d entries in all",
 			maxFiles, maxSize>>20, maxEntries)
 	}

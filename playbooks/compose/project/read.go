@@ -1,5 +1,10 @@
 // Package project reads Compose projects from disk: all files, merged as Compose does it. Its functions may be called
 // from any goroutine.
+//
+// A use is one occurrence of a variable, such as ${TAG:-latest}. In a marked string, each use is replaced by a single
+// rune (compose.UseRune). A slot is a place in the model that gets the marked string, so that the importer can turn the
+// variable into a param or a secret; everywhere else, it is substituted. A cast is compose-go's hook for converting the
+// string at a path, and slots are built on it. A gap is an unset variable from which an env file has built another.
 package project
 
 import (
@@ -33,7 +38,7 @@ type Options struct {
 }
 
 // defaultNames are the files that Compose looks for, with those that it adds to them.
-var defaultNames = [][2]string{
+var defaultNames = []struct{ file, override string }{
 	{"compose.yaml", "compose.override.yaml"}, {"compose.yml", "compose.override.yml"},
 	{"docker-compose.yml", "docker-compose.override.yml"}, {"docker-compose.yaml", "docker-compose.override.yaml"},
 }
@@ -41,18 +46,9 @@ var defaultNames = [][2]string{
 // Read reads a project. Errors in its files are a *compose.Error.
 func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	logrus.SetOutput(io.Discard) // what the parser warns about is among the importer's notes
-	files := o.Files
-	if len(files) == 0 {
-		var err error
-		if files, err = Named(".", o.EnvFiles, o.Shell); err != nil {
-			return nil, err
-		}
-		if files == nil {
-			files = Usual(".")
-		}
-		if files == nil {
-			return nil, errors.New("there is no docker-compose.yml here: name the file, by -f FILE")
-		}
+	files, err := o.composeFiles()
+	if err != nil {
+		return nil, err
 	}
 	abs, err := filepath.Abs(files[0])
 	if err != nil {
@@ -64,14 +60,9 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	if err != nil {
 		return nil, err
 	}
-	index := newIndex(dir)
-	for _, file := range files {
-		if err := index.add(file); err != nil {
-			return nil, err
-		}
-	}
-	if len(index.problems) > 0 {
-		return nil, &compose.Error{Problems: index.problems}
+	index, err := readIndex(dir, files)
+	if err != nil {
+		return nil, err
 	}
 	if err := index.checkIncludedEnv(o.EnvFiles); err != nil {
 		return nil, err
@@ -85,12 +76,13 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	given := values[projectVariable]
 	initial := maps.Clone(values) // loading adds the project's name
 	model, err := load(ctx, index, files, values, s)
-	if s.finish(); err != nil || len(s.problems) > 0 {
+	s.finish()
+	if err != nil || len(s.problems) > 0 {
 		return nil, s.explain(index, err)
 	}
 	s.unmark(model, index, values)
-	if index.joined {
-		relative(model, dir+string(filepath.Separator))
+	if index.hasReferences {
+		makePathsRelative(model, dir+string(filepath.Separator))
 	}
 	named, _ := model["name"].(string)
 	p := &compose.Project{
@@ -105,15 +97,26 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		}
 	}
 	values[projectVariable] = normalized(p.Name)
-	if index.nameVaries {
-		named = ""
-	}
-	if o.Shell[projectVariable] != "" {
-		own, _, _ := environment(dir, o.EnvFiles, nil, nil) // it has been read before
-		given = own[projectVariable]
-	}
-	p.FormerName = cmp.Or(given, named, normalized(filepath.Base(dir)))
+	p.FormerName = formerName(o, index, given, named)
 	return p, nil
+}
+
+// composeFiles returns the files to read: those that were given, those in COMPOSE_FILE, or the usual ones.
+func (o Options) composeFiles() ([]string, error) {
+	if len(o.Files) > 0 {
+		return o.Files, nil
+	}
+	files, err := Named(".", o.EnvFiles, o.Shell)
+	if err != nil {
+		return nil, err
+	}
+	if len(files) == 0 {
+		files = Usual(".")
+	}
+	if len(files) == 0 {
+		return nil, errors.New("there is no docker-compose.yml here: name the file, by -f FILE")
+	}
+	return files, nil
 }
 
 const projectVariable = "COMPOSE_PROJECT_NAME"
@@ -124,10 +127,11 @@ func normalized(name string) string { return loader.NormalizeProjectName(name) }
 // explain returns the errors of a project that couldn't be loaded. err may be nil.
 func (s *substitution) explain(ix *index, err error) error {
 	all := &compose.Error{Problems: s.problems}
-	if len(all.Problems) == 0 && !errors.As(ix.locate(err), &all) {
-		return err
-	}
-	if len(s.problems) == 0 { // a variable without a value may be the cause
+	if len(s.problems) == 0 { // otherwise err may only be their consequence
+		if !errors.As(ix.locate(err), &all) {
+			return err
+		}
+		// A variable without a value may be the cause.
 		all.Problems = append(all.Problems, compose.UnsetVariables(s.substituted)...)
 	}
 	for i := range all.Problems {
@@ -154,7 +158,7 @@ func Named(dir string, envFiles []string, shell map[string]string) ([]string, er
 // Usual returns the files that Compose reads in a folder if none is named, or nil.
 func Usual(dir string) []string {
 	for _, names := range defaultNames {
-		file := filepath.Join(dir, names[0])
+		file := filepath.Join(dir, names.file)
 		if _, err := os.Stat(file); err == nil {
 			return WithOverride(file)
 		}
@@ -166,7 +170,7 @@ func Usual(dir string) []string {
 func WithOverride(file string) []string {
 	dir, name := filepath.Split(file)
 	for _, names := range defaultNames {
-		if override := dir + names[1]; name == names[0] {
+		if override := dir + names.override; name == names.file {
 			if _, err := os.Stat(override); err == nil {
 				return []string{file, override}
 			}
@@ -194,11 +198,20 @@ func load(
 	}
 	given := values[projectVariable]
 	return loader.LoadModelWithContext(ctx, details, func(o *loader.Options) {
-		o.SkipNormalization, o.SkipDefaultValues, o.SkipConsistencyCheck, o.ResolvePaths = true, true, true, false
+		// The importer needs the model as it was written, without Compose's defaults or this machine's paths.
+		o.SkipNormalization = true
+		o.SkipDefaultValues = true
+		o.SkipConsistencyCheck = true
+		o.ResolvePaths = false
 		o.MaxNodeVisits = maxVisits
 		o.Interpolate.Substitute = s.substitute
 		o.Interpolate.TypeCastMapping = s.casts(o.Interpolate.TypeCastMapping, ix.extensions)
-		o.SetProjectName(cmp.Or(normalized(cmp.Or(given, filepath.Base(ix.dir))), "app"), given != "")
+		name := normalized(cmp.Or(given, filepath.Base(ix.dir)))
+		if name == "" { // it has no valid character
+			name = "app"
+		}
+		overridesFiles := given != ""
+		o.SetProjectName(name, overridesFiles)
 	})
 }
 
@@ -208,29 +221,33 @@ var hostPaths = []tree.Path{
 	"configs.*.file", "secrets.*.file",
 }
 
-// relative gives a model paths from the project's folder. compose-go makes those in other files absolute.
-func relative(model map[string]any, dir string) {
-	var change func(v any, keys []string) any
-	change = func(v any, keys []string) any {
-		switch v := v.(type) {
-		case string:
-			if rest, ok := strings.CutPrefix(v, dir); ok && len(keys) == 0 {
-				return "./" + rest
-			}
-		case map[string]any:
-			for key, x := range v {
-				if len(keys) > 0 && (keys[0] == key || keys[0] == tree.PathMatchAll) {
-					v[key] = change(x, keys[1:])
-				}
-			}
-		case []any:
-			for i := 0; i < len(v) && len(keys) > 0; i++ {
-				v[i] = change(v[i], keys[1:])
-			}
+// makePathsRelative gives a model paths from the project's folder. compose-go makes those in other files absolute.
+func makePathsRelative(model map[string]any, dir string) {
+	for _, path := range hostPaths {
+		makeRelativeAt(model, path.Parts(), dir)
+	}
+}
+
+// makeRelativeAt returns v with "./" instead of dir in the strings that keys lead to. Maps and lists change in place.
+func makeRelativeAt(v any, keys []string, dir string) any {
+	if len(keys) == 0 {
+		path, _ := v.(string)
+		if rest, ok := strings.CutPrefix(path, dir); ok {
+			return "./" + rest
 		}
 		return v
 	}
-	for _, path := range hostPaths {
-		change(model, path.Parts())
+	switch v := v.(type) {
+	case map[string]any:
+		for key, x := range v {
+			if keys[0] == key || keys[0] == tree.PathMatchAll {
+				v[key] = makeRelativeAt(x, keys[1:], dir)
+			}
+		}
+	case []any:
+		for i, x := range v {
+			v[i] = makeRelativeAt(x, keys[1:], dir)
+		}
 	}
+	return v
 }

@@ -17,7 +17,7 @@ import (
 
 // A slot is a place where a variable may become a param or a secret. It returns the value for the model, and the part
 // of the marked string that is in it. If that is empty, the place gets the substituted string.
-type slot func(s *substitution, marked string) (value any, kept string)
+type slot func(s *substitution, marked string) (value any, stillMarked string)
 
 // slots are the slots of a service, by their paths. compose-go doesn't look into these values, except for ports and
 // volumes, which are given to it in a form that it reads in the same way. A * also matches the elements of a list.
@@ -39,27 +39,14 @@ var slots = []struct {
 type casts = map[tree.Path]interpolation.Cast
 
 // casts returns compose-go's casts together with the slots. ignored are the paths in extensions, such as x-defaults.
-func (s *substitution) casts(own casts, ignored map[tree.Path]bool) casts {
-	all := maps.Clone(own)
-	add := func(path tree.Path, slot slot) {
-		// compose-go uses any one cast that matches, so ours replaces its own, and calls that where it keeps nothing.
-		all[path] = func(value string) (any, error) {
-			if c := s.current; len(c.uses) > 0 && c.marked != "" {
-				if v, kept := slot(s, c.marked); kept != "" {
-					c.kept = kept
-					return v, nil
-				}
-			}
-			if own[path] != nil {
-				return own[path](value)
-			}
-			return value, nil
-		}
-	}
+func (s *substitution) casts(builtin casts, ignored map[tree.Path]bool) casts {
+	all := maps.Clone(builtin)
+	add := func(path tree.Path, slot slot) { all[path] = s.slotCast(slot, builtin[path]) }
 	for _, group := range slots {
 		for _, p := range strings.Fields(group.paths) {
+			// compose-go uses any one cast that matches, so ours must replace its own, however it spells the path.
 			path := tree.Path("services.*." + p)
-			for other := range own {
+			for other := range builtin {
 				if path.Matches(other) {
 					path = other
 				}
@@ -69,7 +56,7 @@ func (s *substitution) casts(own casts, ignored map[tree.Path]bool) casts {
 	}
 	add("configs.*.content", whole)
 	add("volumes.*.driver_opts.*", whole)
-	s.watchSources(all)
+	s.watchSources(all) // it wraps the casts above
 	for path := range ignored {
 		all[path] = func(value string) (any, error) {
 			s.current.ignored = true
@@ -77,6 +64,23 @@ func (s *substitution) casts(own casts, ignored map[tree.Path]bool) casts {
 		}
 	}
 	return all
+}
+
+// slotCast returns a cast that offers the current string to a slot. If that keeps no variable, the substituted value
+// goes to compose-go's own cast, which may be nil.
+func (s *substitution) slotCast(slot slot, builtin interpolation.Cast) interpolation.Cast {
+	return func(value string) (any, error) {
+		if c := s.current; len(c.uses) > 0 && c.marked != "" {
+			if v, stillMarked := slot(s, c.marked); stillMarked != "" {
+				c.stillMarked = stillMarked
+				return v, nil
+			}
+		}
+		if builtin != nil {
+			return builtin(value)
+		}
+		return value, nil
+	}
 }
 
 func whole(_ *substitution, marked string) (any, string) { return marked, marked }
@@ -91,12 +95,12 @@ func environmentEntry(s *substitution, marked string) (any, string) {
 
 // shortPort keeps the variables that are the numbers of [IP:][PUBLISHED:]TARGET[/PROTOCOL].
 func shortPort(s *substitution, marked string) (any, string) {
-	const example = "1"
+	const example = "1" // stands in for a required param, so that the rest can be parsed
 	parsed, err := types.ParsePortConfig(s.resolve(marked, example))
 	if err != nil || len(parsed) != 1 {
 		return nil, ""
 	}
-	p, kept := parsed[0], ""
+	p := parsed[0]
 	port := map[string]any{"target": int(p.Target), "protocol": p.Protocol, "mode": p.Mode}
 	if p.HostIP != "" {
 		port["host_ip"] = p.HostIP
@@ -104,18 +108,26 @@ func shortPort(s *substitution, marked string) (any, string) {
 	if p.Published != "" {
 		port["published"] = p.Published
 	}
+	if strings.Contains(p.Published, "-") {
+		return nil, "" // a range isn't a number
+	}
 	numbers, _, _ := strings.Cut(marked, "/")
 	parts := strings.Split(numbers, ":")
-	slices.Reverse(parts)
-	for i, key := range []string{"target", "published"}[:min(2, len(parts))] {
-		if s.resolve(parts[i], example) != fmt.Sprint(port[key]) || strings.Contains(p.Published, "-") {
+	slices.Reverse(parts) // the optional parts are on the left
+	stillMarked := ""
+	for i, key := range []string{"target", "published"} {
+		if i == len(parts) {
 			break
 		}
+		if s.resolve(parts[i], example) != fmt.Sprint(port[key]) {
+			break // a variable holds more than this number, as in PORT=127.0.0.1:80
+		}
 		if strings.ContainsFunc(parts[i], compose.IsUse) {
-			port[key], kept = parts[i], kept+parts[i]
+			port[key] = parts[i]
+			stillMarked += parts[i]
 		}
 	}
-	return port, kept
+	return port, stillMarked
 }
 
 // absolute makes a marked path look absolute to compose-go. unmark removes it.
@@ -133,7 +145,7 @@ func hostPath(s *substitution, marked string) (any, string) {
 // shortVolume keeps the variables in the source of SOURCE:TARGET[:OPTIONS], if that is a path on the host.
 func shortVolume(s *substitution, marked string) (any, string) {
 	source, rest, ok := strings.Cut(marked, ":")
-	if _, kept := hostPath(s, source); !ok || kept == "" || strings.Contains(s.resolve(source, ""), ":") {
+	if _, stillMarked := hostPath(s, source); !ok || stillMarked == "" || strings.Contains(s.resolve(source, ""), ":") {
 		return nil, ""
 	}
 	return absolute + source + ":" + s.resolve(rest, ""), source
@@ -143,7 +155,8 @@ func shortVolume(s *substitution, marked string) (any, string) {
 // reads the variables there, unlike those in orch's own extensions.
 func extensionPath(keys []string) tree.Path {
 	at := slices.IndexFunc(keys, func(key string) bool { return strings.HasPrefix(key, "x-") })
-	if at != 0 && at != 2 || strings.HasPrefix(keys[at], "x-orch-") {
+	isExtension := at == 0 || at == 2 // x-defaults, or services.web.x-notes
+	if !isExtension || strings.HasPrefix(keys[at], "x-orch-") {
 		return ""
 	}
 	var p tree.Path

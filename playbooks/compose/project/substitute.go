@@ -3,7 +3,6 @@ package project
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
@@ -33,12 +32,12 @@ type substitution struct {
 
 // substituted is a string of a Compose file.
 type substituted struct {
-	source  string
-	marked  string // with a rune for each use of a variable; "": it has no such form
-	uses    []compose.Use
-	kept    string // the part of marked that a cast has kept
-	ignored bool   // nothing reads it
-	mapping template.Mapping
+	source      string
+	marked      string // with a rune for each use of a variable; "": it has no such form
+	uses        []compose.Use
+	stillMarked string // the part of marked that a cast has kept
+	ignored     bool   // nothing reads it
+	mapping     template.Mapping
 }
 
 // substitute is compose-go's Substitute.
@@ -58,15 +57,17 @@ func (s *substitution) substitute(source string, all template.Mapping) (string, 
 		var err error
 		value, err = template.Substitute(source, mapping)
 		var required *template.MissingRequiredError
-		if err != nil && !errors.As(err, &required) { // that may become a param or a secret
+		// A missing ${NAME:?} is no error yet, because it may become a param or a secret.
+		if err != nil && !errors.As(err, &required) {
 			s.problem(source, substitutionError(err, s.places[source]))
 			return source, nil
 		}
-		marked, again := s.mark(c)
+		marked, piecewise := s.mark(c)
 		if err != nil {
-			value = again
+			value = piecewise
 		}
-		if again == value {
+		// The marked string is only safe to use if splitting it into uses gives the same value as compose-go.
+		if piecewise == value {
 			c.marked = marked
 		}
 	}
@@ -118,7 +119,8 @@ func (s *substitution) rune(u compose.Use) rune {
 			s.problem("", fmt.Sprintf("the project uses variables in more than %d ways", compose.MaxUses))
 		}
 		r = compose.UseRune(len(s.uses))
-		s.runes[u], s.uses = r, append(s.uses, u)
+		s.runes[u] = r
+		s.uses = append(s.uses, u)
 	}
 	return r
 }
@@ -141,112 +143,23 @@ func (s *substitution) resolve(marked, missing string) string {
 
 // isRequired reports whether a rune stands for a value that somebody has yet to give.
 func (s *substitution) isRequired(r rune) bool {
+	if s.run {
+		return false // an unset variable is empty
+	}
 	i := compose.UseIndex(r)
-	return !s.run && compose.IsUse(r) && i < len(s.uses) && s.uses[i].Unset != ""
+	return compose.IsUse(r) && i < len(s.uses) && s.uses[i].Unset != ""
 }
 
 // finish records the uses in the last string that no cast has kept.
 func (s *substitution) finish() {
 	c := s.current
-	if s.current = nil; c == nil || c.ignored {
+	s.current = nil
+	if c == nil || c.ignored {
 		return
 	}
 	for _, u := range c.uses {
-		if !strings.ContainsRune(c.kept, s.runes[u]) {
+		if !strings.ContainsRune(c.stillMarked, s.runes[u]) {
 			s.substituted = append(s.substituted, compose.Substituted{Use: u, Place: s.places[c.source]})
 		}
 	}
-}
-
-var reference = regexp.MustCompile(`^\$\{?([A-Za-z_][A-Za-z0-9_]*)(:?[-+?])?`)
-
-// pieces splits a string into literal text and uses of variables.
-func pieces(s string) func(yield func(piece string, isUse bool) bool) {
-	return func(yield func(string, bool) bool) {
-		for s != "" {
-			n, piece, isUse := strings.IndexByte(s, '$'), "", false
-			switch {
-			case n < 0:
-				n, piece = len(s), s
-			case n > 0:
-				piece = s[:n]
-			case strings.HasPrefix(s, "$$"):
-				n, piece = 2, "$"
-			default:
-				if n = useLength(s); n == 0 {
-					n, piece = 1, "$"
-				} else {
-					piece, isUse = s[:n], true
-				}
-			}
-			if s = s[n:]; !yield(piece, isUse) {
-				return
-			}
-		}
-	}
-}
-
-// useLength returns the length of the use of a variable at the start of s, or 0.
-func useLength(s string) int {
-	m := reference.FindStringSubmatch(s)
-	if m == nil {
-		return 0
-	} else if s[1] != '{' {
-		return 1 + len(m[1])
-	}
-	depth := 0
-	for i := range len(s) {
-		switch s[i] {
-		case '{':
-			depth++
-		case '}':
-			if depth--; depth == 0 {
-				return i + 1
-			}
-		}
-	}
-	return 0
-}
-
-// use asks compose-go what a use of a variable stands for.
-func use(source string, mapping template.Mapping) compose.Use {
-	m := reference.FindStringSubmatch(source)
-	u := compose.Use{Source: source, Name: m[1], Op: m[2]}
-	var set bool
-	u.Own, set = mapping(u.Name)
-	if set && u.Own == "" && strings.HasPrefix(u.Op, ":") {
-		set = false
-	}
-	var err error
-	if u.Value, err = template.Substitute(source, mapping); err != nil {
-		u.Failure = substitutionError(err, compose.Place{})
-	}
-	if u.Op == "" || strings.HasSuffix(u.Op, "?") {
-		if !set {
-			u.Unset = u.Name
-		}
-		return u
-	}
-	word, isAlternative := source[len(m[0]):len(source)-1], strings.HasSuffix(u.Op, "+")
-	if isAlternative {
-		u.Word, _ = template.Substitute(word, mapping)
-	}
-	var nested []string
-	for _, inner := range usesIn(word, mapping) {
-		nested = append(nested, inner.Name, inner.Nested)
-		if set == isAlternative && u.Unset == "" {
-			u.Unset = inner.Unset
-		}
-	}
-	u.Nested = strings.Join(strings.Fields(strings.Join(nested, " ")), " ")
-	return u
-}
-
-func usesIn(s string, mapping template.Mapping) (all []compose.Use) {
-	for piece, isUse := range pieces(s) {
-		if isUse {
-			all = append(all, use(piece, mapping))
-		}
-	}
-	return all
 }

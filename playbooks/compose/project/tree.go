@@ -12,9 +12,11 @@ const maxEntries = 256
 
 // readTree returns all that is in a folder, or nil if that is too much, can't be read, or includes no file.
 func readTree(full, path string) *compose.Tree {
-	tree, entries, files := &compose.Tree{Links: map[string]string{}, Folders: map[string]os.FileMode{}}, 0, 0
+	tree := &compose.Tree{Links: map[string]string{}, Folders: map[string]os.FileMode{}}
+	var entries, files int
 	err := filepath.WalkDir(full, func(at string, d os.DirEntry, err error) error {
-		if entries++; err != nil || entries > maxEntries+1 {
+		entries++
+		if err != nil || entries > maxEntries+1 { // the walk also visits the folder itself
 			return errTooMany
 		}
 		rel, err := filepath.Rel(full, at)
@@ -29,11 +31,13 @@ func readTree(full, path string) *compose.Tree {
 			return err
 		}
 		f, isRead := read(at, filepath.ToSlash(filepath.Join(path, rel)))
-		// A link that leads out of the folder to a file stands for that file, which a task wouldn't find otherwise.
-		if target, err := os.Readlink(at); err == nil && rel != "." &&
-			(!isRead || !filepath.IsAbs(target) && filepath.IsLocal(filepath.Join(filepath.Dir(rel), target))) {
-			tree.Links[filepath.ToSlash(rel)] = target
-			return nil
+		if target, err := os.Readlink(at); err == nil && rel != "." {
+			// A link that leads out of the folder to a file stands for that file, which a task wouldn't find otherwise.
+			staysInside := !filepath.IsAbs(target) && filepath.IsLocal(filepath.Join(filepath.Dir(rel), target))
+			if staysInside || !isRead {
+				tree.Links[filepath.ToSlash(rel)] = target
+				return nil
+			}
 		}
 		if !isPlaceholder(d.Name()) {
 			files++

@@ -3,6 +3,7 @@ package project
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,8 @@ func (s *substitution) unmark(model map[string]any, ix *index, values map[string
 				mapOf(v)["source"] = strings.TrimPrefix(source, absolute)
 			}
 		}
+		// compose-go has merged the lists by their marked strings, so it has missed elements that are only equal once
+		// their variables are substituted.
 		if ports, ok := service["ports"].([]any); ok {
 			service["ports"] = lastOfEach(ports, s.portKey)
 		}
@@ -34,29 +37,38 @@ func (s *substitution) unmark(model map[string]any, ix *index, values map[string
 			for i, x := range entries {
 				entry, _ := x.(string)
 				if strings.ContainsFunc(entry, compose.IsUse) {
-					entries[i] = s.assignment(entry, ix.place(
-						append([]string{"services", name}, strings.Split(path+"."+strconv.Itoa(i), ".")...)))
-					continue
-				}
-				variable, value, ok := strings.Cut(entry, "=")
-				own, set := values[variable]
-				if ok && set && own == value && path == "environment" && ix.inherited[variable] {
-					entries[i] = variable // compose-go has filled it in, but it may become a param
+					at := slices.Concat([]string{"services", name}, strings.Split(path, "."), []string{strconv.Itoa(i)})
+					entries[i] = s.assignment(entry, ix.place(at))
+				} else if path == "environment" && ix.isFilledIn(entry, values) {
+					entries[i] = entryName(entry) // so that it may become a param
 				}
 			}
-			parent[key] = lastOfEach(entries, func(x any) string {
-				name, _, _ := strings.Cut(fmt.Sprint(x), "=")
-				return name
-			})
+			parent[key] = lastOfEach(entries, entryName)
 		}
 	}
+}
+
+// entryName returns the NAME of NAME=VALUE.
+func entryName(entry any) string {
+	name, _, _ := strings.Cut(fmt.Sprint(entry), "=")
+	return name
+}
+
+// isFilledIn reports whether compose-go has made NAME=VALUE from a bare NAME and the project's variables.
+func (ix *index) isFilledIn(entry string, values map[string]string) bool {
+	name, value, hasValue := strings.Cut(entry, "=")
+	if !hasValue || !ix.inherited[name] {
+		return false
+	}
+	projectValue, isSet := values[name]
+	return isSet && projectValue == value
 }
 
 // assignment substitutes the variables of NAME=VALUE, except for those in the value.
 func (s *substitution) assignment(marked string, at compose.Place) string {
 	name, _, _ := strings.Cut(marked, "=")
 	if strings.Contains(s.resolve(name, ""), "=") {
-		name = marked
+		name = marked // a variable holds both the name and the start of the value, so everything is substituted
 	}
 	for _, r := range name {
 		if i := compose.UseIndex(r); compose.IsUse(r) && i < len(s.uses) {
@@ -85,7 +97,8 @@ func lastOfEach(all []any, key func(any) string) []any {
 		if i, seen := at[k]; seen {
 			unique[i] = x
 		} else {
-			at[k], unique = len(unique), append(unique, x)
+			at[k] = len(unique)
+			unique = append(unique, x)
 		}
 	}
 	return unique

@@ -32,10 +32,7 @@ func (s *substitution) watchSources(all casts) {
 				source, rest = s.cutSource(source)
 			}
 			for _, u := range s.current.uses {
-				gap, lacks := s.gaps.behind(u, s.current.mapping)
-				if u.Unset != "" && s.run { // otherwise it becomes a required param
-					gap, lacks = compose.Substituted{Use: u, Place: s.places[s.current.source]}, true
-				}
+				gap, lacks := s.unsetVariable(u)
 				if !lacks || !strings.ContainsRune(source, s.runes[u]) {
 					continue
 				}
@@ -51,6 +48,14 @@ func (s *substitution) watchSources(all casts) {
 			return cast(value)
 		}
 	}
+}
+
+// unsetVariable returns the unset variable that leaves a use in the current string incomplete, if there is one.
+func (s *substitution) unsetVariable(u compose.Use) (compose.Substituted, bool) {
+	if u.Unset != "" && s.run { // otherwise it becomes a required param
+		return compose.Substituted{Use: u, Place: s.places[s.current.source]}, true
+	}
+	return s.gaps.behind(u, s.current.mapping)
 }
 
 // cutSource splits a marked SOURCE:TARGET[:OPTIONS] before its first colon, which may be in the value of a variable.
@@ -77,9 +82,12 @@ func (s *substitution) unsetSources(
 		return nil, s.explain(ix, err)
 	}
 	found := map[compose.SourceKey]compose.Substituted{}
-	look := func(key compose.SourceKey, source any) {
+	recordTracer := func(key compose.SourceKey, source any) {
 		number, isTracer := strings.CutPrefix(fmt.Sprint(source), tracer)
-		if i, err := strconv.Atoi(number); isTracer && err == nil && i >= 0 && i < len(s.unset) {
+		if !isTracer {
+			return
+		}
+		if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < len(s.unset) {
 			found[key] = s.unset[i]
 		}
 	}
@@ -87,12 +95,12 @@ func (s *substitution) unsetSources(
 		mounts, _ := mapOf(service)["volumes"].([]any)
 		for _, m := range mounts {
 			target := path.Clean(fmt.Sprint(mapOf(m)["target"]))
-			look(compose.SourceKey{Service: name, Key: target}, mapOf(m)["source"])
+			recordTracer(compose.SourceKey{Service: name, Key: target}, mapOf(m)["source"])
 		}
 	}
 	for name, v := range mapOf(model["volumes"]) { // compose-go has turned external.name into name
-		look(compose.SourceKey{Volume: name, Key: "name"}, mapOf(v)["name"])
-		look(compose.SourceKey{Volume: name, Key: "device"}, mapOf(mapOf(v)["driver_opts"])["device"])
+		recordTracer(compose.SourceKey{Volume: name, Key: "name"}, mapOf(v)["name"])
+		recordTracer(compose.SourceKey{Volume: name, Key: "device"}, mapOf(mapOf(v)["driver_opts"])["device"])
 	}
 	return found, nil
 }

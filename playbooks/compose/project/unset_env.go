@@ -20,12 +20,17 @@ type assignment struct{ name, value string }
 // behind returns the unset variable that an env file has built into the value of a use, if there is one.
 func (g gaps) behind(u compose.Use, mapping template.Mapping) (compose.Substituted, bool) {
 	_, isSet := mapping(u.Name)
-	isSet = isSet && (u.Own != "" || !strings.HasPrefix(u.Op, ":"))
-	if gap, ok := g[assignment{u.Name, u.Own}]; ok && isSet && !strings.HasSuffix(u.Op, "+") {
+	if u.Own == "" && strings.HasPrefix(u.Op, ":") {
+		isSet = false // with a colon, an empty variable counts as unset
+	}
+	isAlternative := strings.HasSuffix(u.Op, "+") // ${NAME+word} never stands for the variable's own value
+	if gap, ok := g[assignment{u.Name, u.Own}]; ok && isSet && !isAlternative {
 		return gap, true
 	}
-	if u.Nested != "" && isSet == strings.HasSuffix(u.Op, "+") { // its word stands for it
-		for _, inner := range usesIn(u.Source[len("${"+u.Name+u.Op):len(u.Source)-1], mapping) {
+	usesWord := isSet == isAlternative
+	if usesWord && u.Nested != "" {
+		word := u.Source[len("${"+u.Name+u.Op) : len(u.Source)-1]
+		for _, inner := range usesIn(word, mapping) {
 			if gap, ok := g.behind(inner, mapping); ok {
 				return gap, true
 			}
@@ -43,7 +48,10 @@ func (g gaps) record(a assignment, line string, at compose.Place, mapping templa
 	if m == nil {
 		return
 	}
-	for _, u := range usesIn(strings.ReplaceAll(strings.ReplaceAll(m[1], `\\`, ""), `\$`, "")+m[2], mapping) {
+	// In double quotes, \$ starts no variable, but \\$ does.
+	doubleQuoted := strings.ReplaceAll(strings.ReplaceAll(m[1], `\\`, ""), `\$`, "")
+	unquoted := m[2]
+	for _, u := range usesIn(doubleQuoted+unquoted, mapping) {
 		if u.Unset != "" {
 			g[a] = compose.Substituted{Use: u, Place: at, Entry: a.name}
 			return
@@ -53,7 +61,7 @@ func (g gaps) record(a assignment, line string, at compose.Place, mapping templa
 			return
 		}
 	}
-	delete(g, a)
+	delete(g, a) // this line overrides any earlier one that had a gap
 }
 
 // addIncluded adds the env files of included projects, which compose-go reads itself and reports errors in.

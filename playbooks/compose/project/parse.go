@@ -1,0 +1,79 @@
+package project
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"orch/internal/textfile"
+	"orch/playbooks/compose"
+)
+
+// parseFile returns the mapping at the top of a Compose file.
+func parseFile(name string, text []byte) (*yaml.Node, error) {
+	var document yaml.Node
+	if err := yaml.Unmarshal(text, &document); err != nil {
+		if cause := textfile.YAMLCause(text, err); cause != nil {
+			return nil, textError(name, cause)
+		}
+		if alias := unknownAlias(text, err); alias != nil {
+			return nil, textError(name, alias)
+		}
+		return nil, syntaxError(name, err)
+	}
+	if len(document.Content) == 0 {
+		return nil, textError(name, &textfile.Error{Text: "the file is empty"})
+	}
+	root := document.Content[0]
+	if root.Kind != yaml.MappingNode {
+		return nil, textError(name, &textfile.Error{Line: 1, Text: "a Compose file starts with keys such as services:"})
+	}
+	return root, nil
+}
+
+// textError returns an error in the way that a file was saved, with its place.
+func textError(name string, err *textfile.Error) error {
+	at := compose.Place{File: name, Line: err.Line, Col: err.Col}
+	return &compose.Error{Problems: []compose.Note{{Place: at, Text: err.Text}}}
+}
+
+var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+
+// unknownAlias returns the place of the alias that an error of the YAML parser is about, or nil. That error has no
+// line, and it repeats the alias, which may be a password that starts with an asterisk.
+func unknownAlias(text []byte, err error) *textfile.Error {
+	anchor := unknownAnchor.FindStringSubmatch(err.Error())
+	if anchor == nil {
+		return nil
+	}
+	beforeAlias := regexp.MustCompile(`^([^#]*?)\*` + regexp.QuoteMeta(anchor[1]) + `($|[^\w-])`)
+	for i, line := range strings.Split(string(text), "\n") {
+		if match := beforeAlias.FindStringSubmatch(line); match != nil {
+			return &textfile.Error{
+				Line: i + 1, Col: utf8.RuneCountInString(match[1]) + 1,
+				Text: "unknown anchor: define it with & further up, or if this is a plain value, put it in quotes",
+			}
+		}
+	}
+	return nil
+}
+
+var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)
+
+// syntaxError returns an error of the YAML parser with its place.
+func syntaxError(name string, err error) error {
+	place := compose.Place{File: name}
+	text := strings.TrimPrefix(err.Error(), "yaml: ")
+	if m := yamlLine.FindStringSubmatch(text); m != nil {
+		place.Line, _ = strconv.Atoi(m[1])
+		text = m[2]
+	}
+	// The parser only says this inside a quoted value (yaml_parser_scan_flow_scalar in its scannerc.go).
+	if text == "found unexpected end of stream" {
+		text += ": a quoted value is never closed; add the missing quote"
+	}
+	return &compose.Error{Problems: []compose.Note{{Place: place, Text: text}}}
+}
