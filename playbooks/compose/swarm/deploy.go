@@ -35,22 +35,22 @@ func (x *converter) placement(p object, deploy map[string]any) {
 	constraints := p.texts("Constraints")
 	set(out, "constraints", constraints)
 	for _, text := range constraints {
-		x.labels(text.(string))
+		x.recordNodeLabels(text.(string))
 	}
 	p.take("Platforms") // of the image: its registry says so
 	var spread []any
 	for _, s := range p.each("Preferences") {
 		by := s.below("Spread").text("SpreadDescriptor")
 		spread = append(spread, map[string]any{"spread": by})
-		x.labels(by)
+		x.recordNodeLabels(by)
 	}
 	set(out, "preferences", spread)
 	set(out, "max_replicas_per_node", int(p.number("MaxReplicas")))
 	set(deploy, "placement", out)
 }
 
-// labels notes the values that the nodes have for a label in a constraint or a preference.
-func (x *converter) labels(expression string) {
+// recordNodeLabels notes the values that the nodes have for a label in a constraint or a preference.
+func (x *converter) recordNodeLabels(expression string) {
 	_, rest, found := strings.Cut(expression, "node.labels.")
 	if !found {
 		return
@@ -82,7 +82,7 @@ func resources(r object, deploy map[string]any) {
 
 func restart(r object, deploy map[string]any) {
 	out := map[string]any{}
-	set(out, "condition", r.unless("any", "Condition"))
+	set(out, "condition", r.textUnless("any", "Condition"))
 	set(out, "delay", r.duration("Delay", 5*time.Second))
 	set(out, "max_attempts", int(r.number("MaxAttempts")))
 	set(out, "window", r.duration("Window", 0))
@@ -99,8 +99,8 @@ func rollout(r object) map[string]any {
 	set(out, "delay", r.duration("Delay", 0))
 	set(out, "monitor", r.duration("Monitor", 5*time.Second))
 	set(out, "max_failure_ratio", r.number("MaxFailureRatio"))
-	set(out, "failure_action", r.unless("pause", "FailureAction"))
-	set(out, "order", r.unless("stop-first", "Order"))
+	set(out, "failure_action", r.textUnless("pause", "FailureAction"))
+	set(out, "order", r.textUnless("stop-first", "Order"))
 	return out
 }
 
@@ -109,17 +109,18 @@ func (x *converter) ports(service map[string]any, endpoint object, out map[strin
 	chosen := map[string]float64{}
 	for _, x := range field[[]any](service, "Endpoint", "Ports") {
 		m, _ := x.(map[string]any)
-		p := object{all: new([]*object)}.child("", m)
-		chosen[p.unless("tcp", "Protocol")+strconv.Itoa(int(p.number("TargetPort")))] = p.number("PublishedPort")
+		p := newObject(m)
+		chosen[p.textUnless("tcp", "Protocol")+strconv.Itoa(int(p.number("TargetPort")))] = p.number("PublishedPort")
 	}
 	var all []any
 	for _, p := range endpoint.each("Ports") {
-		target, transport := int(p.number("TargetPort")), p.unless("tcp", "Protocol")
+		target := int(p.number("TargetPort"))
+		transport := p.textUnless("tcp", "Protocol")
 		published := cmp.Or(p.number("PublishedPort"), chosen[transport+strconv.Itoa(target)])
 		one := map[string]any{"target": target}
 		set(one, "published", strconv.Itoa(int(published)))
 		set(one, "protocol", transport)
-		where := p.unless("ingress", "PublishMode")
+		where := p.textUnless("ingress", "PublishMode")
 		set(one, "mode", where)
 		p.take("Name")
 		all = append(all, one)
@@ -132,8 +133,8 @@ func (x *converter) ports(service map[string]any, endpoint object, out map[strin
 	set(out, "ports", all)
 }
 
-// running returns the node of a running task of a service, or "".
-func (x *converter) running(service string) string {
+// anyNodeOf returns the node of a running task of a service, or "".
+func (x *converter) anyNodeOf(service string) string {
 	for _, s := range x.all.Services {
 		if nameOf(s) == service {
 			if nodes := x.nodes(s); len(nodes) > 0 {
@@ -167,10 +168,10 @@ func (x *converter) nodes(service map[string]any) (names []string) {
 	return slices.Compact(names)
 }
 
-// nodeOf returns the node of a service's only task if it has a volume there. Other nodes may have one of that name from
-// before the task moved.
-func (x *converter) nodeOf(service map[string]any, info Service) string {
-	if !info.pinned || len(x.all.Nodes) < 2 {
+// nodeWithData returns the node of a service's only task if it has a volume there. Other nodes may have one of that
+// name from before the task moved.
+func (x *converter) nodeWithData(service map[string]any, info Service) string {
+	if !info.hasLocalData || len(x.all.Nodes) < 2 {
 		return ""
 	}
 	if nodes := x.nodes(service); len(nodes) == 1 {

@@ -25,16 +25,16 @@ type Stack struct {
 
 // Service is what a takeover needs to know of a service.
 type Service struct {
-	Name    string // in the Swarm
-	Writes  bool   // to volumes or folders of its node, which only one task may do
-	Ports   []int  // published on all nodes
-	Own     []int  // ports that each task has on its node
-	Global  bool
-	As      string // its name in the playbook's stack
-	short   string // its name in the project
-	pinned  bool   // it has data on its node
-	Image   string
-	Running int // tasks
+	Name         string // in the Swarm
+	Writes       bool   // to volumes or folders of its node, which only one task may do
+	Ports        []int  // published on all nodes
+	Own          []int  // ports that each task has on its node
+	Global       bool
+	As           string // its name in the playbook's stack
+	short        string // its name in the project
+	hasLocalData bool   // it has data on its node
+	Image        string
+	Running      int // tasks
 }
 
 // Secret is a secret of the Swarm. Only its tasks know the value.

@@ -10,9 +10,12 @@ import (
 // object is a JSON object of which each key is taken once. What is left at the end isn't known here.
 type object struct {
 	rest map[string]any
-	name string // for notes: "TaskTemplate.ContainerSpec"
-	all  *[]*object
+	name string     // for notes: "TaskTemplate.ContainerSpec"
+	all  *[]*object // the root and all objects that were taken from it, for unknownKeys
 }
+
+// newObject returns a root object. Taking its keys doesn't change m.
+func newObject(m map[string]any) object { return object{all: new([]*object)}.child("", m) }
 
 func (o object) take(key string) any {
 	v := o.rest[key]
@@ -25,8 +28,8 @@ func (o object) text(key string) string {
 	return s
 }
 
-// unless returns the text under a key, or "" if it is the usual one.
-func (o object) unless(usual, key string) string {
+// textUnless returns the text under a key, or "" if it is the usual one.
+func (o object) textUnless(usual, key string) string {
 	if s := o.text(key); s != usual {
 		return s
 	}
@@ -102,12 +105,12 @@ func (o object) child(key string, m map[string]any) object {
 	return c
 }
 
-// left returns the keys that nobody took, with a value other than nothing, sorted.
-func (o object) left() (keys []string) {
+// unknownKeys returns the keys that nobody took, with a value other than nothing, sorted.
+func (o object) unknownKeys() (keys []string) {
 	seen := map[string]bool{}
 	for _, c := range *o.all {
 		for key, v := range c.rest {
-			if !empty(v) {
+			if !isEmpty(v) {
 				seen[c.name+"."+key] = true
 			}
 		}
@@ -115,7 +118,7 @@ func (o object) left() (keys []string) {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-func empty(v any) bool {
+func isEmpty(v any) bool {
 	switch v := v.(type) {
 	case nil:
 		return true
@@ -128,10 +131,10 @@ func empty(v any) bool {
 	case string:
 		return v == ""
 	case []any:
-		return !slices.ContainsFunc(v, func(x any) bool { return !empty(x) })
+		return !slices.ContainsFunc(v, func(x any) bool { return !isEmpty(x) })
 	case map[string]any:
 		for _, x := range v {
-			if !empty(x) {
+			if !isEmpty(x) {
 				return false
 			}
 		}

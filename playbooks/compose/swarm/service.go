@@ -13,7 +13,7 @@ import (
 
 // set sets a key of a Compose object, unless the value says nothing.
 func set(m map[string]any, key string, value any) {
-	if !empty(value) {
+	if !isEmpty(value) {
 		m[key] = value
 	}
 }
@@ -21,7 +21,7 @@ func set(m map[string]any, key string, value any) {
 // service converts a service. Settings that are the Swarm's defaults are left out: orch has its own.
 func (x *converter) service(s map[string]any) {
 	settings, _ := s["Spec"].(map[string]any)
-	spec := object{all: new([]*object)}.child("", settings)
+	spec := newObject(settings)
 	full := spec.text("Name")
 	name := x.short(full)
 	out, deploy := map[string]any{}, map[string]any{}
@@ -37,7 +37,7 @@ func (x *converter) service(s map[string]any) {
 	x.placement(template.below("Placement"), deploy)
 	resources(template.below("Resources"), deploy)
 	restart(template.below("RestartPolicy"), deploy)
-	if log := template.below("LogDriver"); !empty(log.rest) {
+	if log := template.below("LogDriver"); !isEmpty(log.rest) {
 		out["logging"] = map[string]any{"driver": log.text("Name"), "options": log.dict("Options")}
 	}
 	set(out, "networks", x.networksOf(name, slices.Concat(template.each("Networks"), spec.each("Networks"))))
@@ -49,38 +49,46 @@ func (x *converter) service(s map[string]any) {
 	endpoint := spec.below("EndpointSpec")
 	endpoint.take("Mode") // orch has both: a virtual address, and one for each task
 	x.ports(s, endpoint, out, &info)
-	if node := x.nodeOf(s, info); node != "" {
-		p, _ := deploy["placement"].(map[string]any)
-		if p == nil {
-			p = map[string]any{}
-			deploy["placement"] = p
-		}
-		constraints, _ := p["constraints"].([]any)
-		if !strings.Contains(fmt.Sprint(constraints), "node.hostname") {
-			p["constraints"] = append(constraints, "node.hostname == "+node)
-		}
+	if node := x.nodeWithData(s, info); node != "" {
+		pinToNode(deploy, node)
 	}
 	set(out, "deploy", deploy)
-	for _, key := range spec.left() {
+	for _, key := range spec.unknownKeys() {
 		x.note(name, "%s is left out: it is unknown", key)
 	}
 	x.Services = append(x.Services, info)
 }
 
+// pinToNode adds a constraint for a node, unless the service has one on hostnames already.
+func pinToNode(deploy map[string]any, node string) {
+	placement, _ := deploy["placement"].(map[string]any)
+	if placement == nil {
+		placement = map[string]any{}
+		deploy["placement"] = placement
+	}
+	constraints, _ := placement["constraints"].([]any)
+	if !strings.Contains(fmt.Sprint(constraints), "node.hostname") {
+		placement["constraints"] = append(constraints, "node.hostname == "+node)
+	}
+}
+
 // networksOf returns the networks of a service: a list, or a mapping if it has aliases there.
 func (x *converter) networksOf(service string, all []object) any {
 	var names []any
-	settings, some := map[string]any{}, false
+	settings := map[string]any{}
+	hasAliases := false
 	for _, n := range all {
 		n.take("DriverOpts")
 		aliases := slices.DeleteFunc(n.texts("Aliases"), func(a any) bool { return a == service })
 		name := x.network(n.text("Target"))
-		names, settings[name] = append(names, name), nil
+		names = append(names, name)
+		settings[name] = nil
 		if len(aliases) > 0 {
-			settings[name], some = map[string]any{"aliases": aliases}, true
+			settings[name] = map[string]any{"aliases": aliases}
+			hasAliases = true
 		}
 	}
-	if some {
+	if hasAliases {
 		return settings
 	}
 	slices.SortFunc(names, func(a, b any) int { return strings.Compare(a.(string), b.(string)) })
@@ -115,17 +123,9 @@ func (x *converter) container(full, name string, c object, out map[string]any, i
 	}
 	set(out, "stop_grace_period", c.duration("StopGracePeriod", 10*time.Second))
 	set(out, "sysctls", c.dict("Sysctls"))
-	set(out, "isolation", c.unless("default", "Isolation"))
+	set(out, "isolation", c.textUnless("default", "Isolation"))
 	set(out, "oom_score_adj", int(c.number("OomScoreAdj")))
-	var hosts []any
-	for _, h := range c.texts("Hosts") { // ADDRESS NAME...
-		if f := strings.Fields(h.(string)); len(f) > 1 {
-			for _, name := range f[1:] {
-				hosts = append(hosts, name+":"+f[0])
-			}
-		}
-	}
-	set(out, "extra_hosts", hosts)
+	set(out, "extra_hosts", extraHosts(c.texts("Hosts")))
 	dns := c.below("DNSConfig")
 	for compose, docker := range map[string]string{"dns": "Nameservers", "dns_search": "Search", "dns_opt": "Options"} {
 		set(out, compose, dns.texts(docker))
@@ -145,6 +145,20 @@ func (x *converter) container(full, name string, c object, out map[string]any, i
 	}
 	set(out, "volumes", mounts)
 	x.files(full, name, c, out)
+}
+
+// extraHosts converts lines of the form "ADDRESS NAME..." to Compose's NAME:ADDRESS.
+func extraHosts(lines []any) (hosts []any) {
+	for _, line := range lines {
+		fields := strings.Fields(line.(string))
+		if len(fields) < 2 {
+			continue
+		}
+		for _, name := range fields[1:] {
+			hosts = append(hosts, name+":"+fields[0])
+		}
+	}
+	return hosts
 }
 
 func healthcheck(h object) map[string]any {
@@ -180,20 +194,27 @@ func (x *converter) mount(m object, info *Service) map[string]any {
 	options.take("Labels")
 	options.take("NoCopy")
 	driver := options.below("DriverConfig")
-	kind, with := driver.text("Name"), driver.dict("Options")
-	socket := out["type"] == "bind" && strings.HasSuffix(name, ".sock")
-	info.Writes = info.Writes || out["read_only"] == nil && out["type"] != "tmpfs" && !socket
+	kind := driver.text("Name")
+	driverOptions := driver.dict("Options")
+	isWritable := out["read_only"] == nil
+	isSocket := out["type"] == "bind" && strings.HasSuffix(name, ".sock")
+	holdsData := out["type"] != "tmpfs" && !isSocket
+	if isWritable && holdsData {
+		info.Writes = true
+	}
 	if out["type"] != "volume" || name == "" {
 		return out
 	}
-	if len(with) > 0 { // orch can make it on any node
-		definition := map[string]any{"driver_opts": with}
+	if len(driverOptions) > 0 { // orch can make it on any node
+		definition := map[string]any{"driver_opts": driverOptions}
 		set(definition, "driver", kind)
 		x.volumes[name] = definition
 		return out
 	}
 	x.volumes[name] = map[string]any{"external": true, "name": name}
-	info.pinned = info.pinned || out["read_only"] == nil
+	if isWritable {
+		info.hasLocalData = true
+	}
 	return out
 }
 
@@ -204,32 +225,36 @@ func (x *converter) files(full, name string, c object, out map[string]any) {
 		f, id := s.below("File"), s.text("SecretName")
 		s.take("SecretID")
 		target := f.text("Name")
-		secrets = append(secrets, reference(id, target, f, 0o444))
+		secrets = append(secrets, reference(id, target, f))
 		x.secrets[id] = map[string]any{"external": true}
 		if !path.IsAbs(target) {
 			target = path.Join("/run/secrets", target)
 		}
-		x.Secrets = append(x.Secrets, Secret{Name: id, Service: full, Path: target, Node: x.running(full)})
+		x.Secrets = append(x.Secrets, Secret{Name: id, Service: full, Path: target, Node: x.anyNodeOf(full)})
 	}
 	for _, s := range c.each("Configs") {
 		s.take("Runtime")
 		f, id := s.below("File"), s.text("ConfigName")
 		x.config(name, s.text("ConfigID"), id)
-		configs = append(configs, reference(x.short(id), f.text("Name"), f, 0o444))
+		configs = append(configs, reference(x.short(id), f.text("Name"), f))
 	}
 	set(out, "secrets", secrets)
 	set(out, "configs", configs)
 }
 
-func reference(name, target string, f object, usual int) map[string]any {
+// defaultFileMode is the mode that Docker gives to secrets and configs.
+const defaultFileMode = 0o444
+
+// reference returns the entry in a service's secrets or configs for the file f.
+func reference(name, target string, f object) map[string]any {
 	out := map[string]any{"source": name}
 	if target != name {
 		set(out, "target", target)
 	}
 	for compose, docker := range map[string]string{"uid": "UID", "gid": "GID"} {
-		set(out, compose, f.unless("0", docker))
+		set(out, compose, f.textUnless("0", docker))
 	}
-	if mode := int(f.number("Mode")); mode != usual {
+	if mode := int(f.number("Mode")); mode != defaultFileMode {
 		set(out, "mode", fmt.Sprintf("0%o", mode))
 	}
 	return out

@@ -84,7 +84,7 @@ func (x *converter) config(service, id, name string) {
 		if err != nil {
 			x.note(service, "the config %s has no readable content", name)
 		}
-		if !empty(field[any](c, "Spec", "Templating")) {
+		if !isEmpty(field[any](c, "Spec", "Templating")) {
 			x.note(service, "the config %s is a template of Docker: write it with config(template = ...)", name)
 		}
 		file := path.Join("configs", x.short(name))
@@ -100,23 +100,23 @@ func (x *converter) network(target string) string {
 		if n["Id"] != target && name != target {
 			continue
 		}
-		of := field[string](n, "Labels", namespace)
+		creator := field[string](n, "Labels", namespace)
 		local := map[string]any{}
 		if internal, _ := n["Internal"].(bool); internal {
 			local["internal"] = true
 		}
 		switch owner := x.owner(n); {
-		case of == x.Name:
+		case creator == x.Name: // `docker stack deploy` has created it for this stack
 			name = x.short(name)
-		case owner != x.Name:
+		case owner != x.Name: // another playbook declares it, and has to be deployed first
 			if !slices.Contains(x.After, owner) {
 				x.After = append(x.After, owner)
 			}
-			shared := compose.StackName(owner) + "/" + strings.TrimPrefix(name, of+"_")
+			shared := compose.StackName(owner) + "/" + strings.TrimPrefix(name, creator+"_")
 			x.networks[name] = map[string]any{"external": true, "name": shared}
 			return name
 		}
-		if x.shared(n) {
+		if x.isShared(n) {
 			local["attachable"] = true
 		}
 		x.networks[name] = local
@@ -127,13 +127,13 @@ func (x *converter) network(target string) string {
 
 // owner returns the stack that declares a network: its own, or the first one of those that use it.
 func (x *converter) owner(network map[string]any) string {
-	if of := field[string](network, "Labels", namespace); of != "" {
-		return of
+	if creator := field[string](network, "Labels", namespace); creator != "" {
+		return creator
 	}
 	return slices.Min(append(x.users(network), x.Name))
 }
 
-func (x *converter) shared(network map[string]any) bool { return len(x.users(network)) > 1 }
+func (x *converter) isShared(network map[string]any) bool { return len(x.users(network)) > 1 }
 
 // users returns the stacks whose services are on a network, sorted.
 func (x *converter) users(network map[string]any) []string {
