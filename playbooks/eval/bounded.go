@@ -25,8 +25,11 @@ const childStderr = 3
 // the child was killed: an *Error for file if the playbook used up its memory.
 func Bounded(ctx context.Context, file string, args []string, stdout io.Writer) (code int, err error) {
 	p := child.Command(ctx, child.Bounded, append([]string{fmt.Sprint(boundedMemory)}, args...)...)
-	p.Cmd.Dir, p.Cmd.Env = "", append([]string{"GOTRACEBACK=none"}, os.Environ()...)
-	p.Cmd.Stdin, p.Cmd.Stdout, p.Cmd.ExtraFiles = os.Stdin, stdout, []*os.File{os.Stderr}
+	p.Cmd.Dir = ""
+	p.Cmd.Env = append([]string{"GOTRACEBACK=none"}, os.Environ()...)
+	p.Cmd.Stdin = os.Stdin
+	p.Cmd.Stdout = stdout
+	p.Cmd.ExtraFiles = []*os.File{os.Stderr}
 	if err := p.Start(); err != nil {
 		return 0, err
 	}
@@ -34,7 +37,7 @@ func Bounded(ctx context.Context, file string, args []string, stdout io.Writer) 
 	switch code := p.Cmd.ProcessState.ExitCode(); {
 	case ctx.Err() != nil:
 		return 0, ctx.Err()
-	case err == nil, code > 0 && p.Stderr() == "":
+	case err == nil, code > 0 && p.Stderr() == "": // the command has chosen the code, as the runtime reported no crash
 		return code, nil
 	case child.KilledBy(err) == syscall.SIGPIPE: // its output was closed, as by head
 		return 128 + int(syscall.SIGPIPE), nil

@@ -72,12 +72,7 @@ func check(ctx context.Context, o Options) []Diagnostic {
 	if err == nil {
 		defer src.Close()
 		src.unsaved = o.Unsaved
-		var text []byte
-		if text, err = src.read(id); err == nil {
-			f, _ := parse(id, text) // Eval returns its error
-			o.Params = placeholders(f, text)
-			all, err = evaluated(ctx, o, declaresStack(f))
-		}
+		all, err = evalWithPlaceholders(ctx, o, src, id)
 	}
 	var found *Error
 	switch {
@@ -89,9 +84,15 @@ func check(ctx context.Context, o Options) []Diagnostic {
 	return all
 }
 
-// evaluated returns the warnings of a playbook, or of a module without a stack.
-func evaluated(ctx context.Context, o Options, playbook bool) ([]Diagnostic, error) {
-	if playbook {
+// evalWithPlaceholders returns the warnings of a playbook, or of a module without a stack.
+func evalWithPlaceholders(ctx context.Context, o Options, src source, id string) ([]Diagnostic, error) {
+	text, err := src.read(id)
+	if err != nil {
+		return nil, err
+	}
+	f, _ := parse(id, text) // the evaluation returns its error
+	o.Params = placeholders(f, text)
+	if declaresStack(f) {
 		r, err := Eval(ctx, o)
 		if r == nil || err != nil { // next to errors, warnings would mislead
 			return nil, err

@@ -18,7 +18,8 @@ import (
 // limitedChild prepares a child that has limits for its memory and time, and none of this process's environment.
 func limitedChild(ctx context.Context, kind child.Kind, limit time.Duration) *child.Process {
 	p := child.Command(ctx, kind, fmt.Sprint(DefaultMaxMemory), limit.String())
-	p.Cmd.Env, p.Cmd.WaitDelay = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}, time.Second
+	p.Cmd.Env = []string{"GOTRACEBACK=none", "GOMAXPROCS=2"}
+	p.Cmd.WaitDelay = time.Second
 	return p
 }
 

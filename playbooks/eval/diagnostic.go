@@ -234,7 +234,8 @@ func at(pos syntax.Position, message string) Diagnostic {
 		d.Hint = `it can't be changed; make a new one: list + [value], or dict | {"key": value}`
 	}
 	if m := didYouMean.FindStringSubmatch(message); m != nil {
-		d.Message, d.Hint = strings.TrimSuffix(message, m[0]), fmt.Sprintf("did you mean %q?", m[1])
+		d.Message = strings.TrimSuffix(message, m[0])
+		d.Hint = fmt.Sprintf("did you mean %q?", m[1])
 		if strings.HasSuffix(d.Message, " field or method") {
 			d.attribute = strings.TrimPrefix(m[1], ".")
 		}

@@ -48,7 +48,7 @@ type Options struct {
 
 	explain func(*evaluation) // called after an evaluation without errors; may be nil
 
-	cancelTimeout time.Duration // how long a cancelled thread is waited for; 0: endsWithin
+	cancelTimeout time.Duration // how long a cancelled thread is waited for; 0: defaultCancelTimeout
 }
 
 // Result is the result of evaluating a playbook.
@@ -123,9 +123,9 @@ type module struct {
 // errReported replaces an error that is among evaluation.found.
 var errReported = errors.New("reported")
 
-// reported reports whether the cause of err is known: it is among evaluation.found
+// isReported reports whether the cause of err is known: it is among evaluation.found
 // or the run's problems.
-func reported(err error) bool {
+func isReported(err error) bool {
 	return errors.Is(err, errReported) || errors.Is(err, builtins.ErrReported) || errors.Is(err, builtins.ErrTooMany)
 }
 
@@ -135,26 +135,10 @@ func newEvaluation(o Options) (*evaluation, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case (o.Bundle == nil) == (o.Path == ""):
+	if (o.Bundle == nil) == (o.Path == "") {
 		return nil, errors.New("playbooks: exactly one of Path and Bundle is required")
-	case o.Bundle != nil:
-		e.root = o.Bundle.Root
-		var files bundleSource
-		if files, err = openBundle(o.Bundle); err == nil {
-			e.src, err = files, checkBundle(files, o.Program)
-		}
-	default:
-		open := openDisk
-		if _, edited := o.Unsaved[o.Path]; edited {
-			open = openRoot
-		}
-		var disk *diskSource
-		if disk, e.root, err = open(o.Path, o.Program); err == nil {
-			disk.unsaved = o.Unsaved
-			e.src = disk
-		}
 	}
+	e.src, e.root, err = openSource(o)
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +154,27 @@ func newEvaluation(o Options) (*evaluation, error) {
 		e.run.Print = func(pos syntax.Position, text string) { o.Print(pos.String(), text) }
 	}
 	return e, nil
+}
+
+// openSource returns the bundle or folder that an evaluation reads from, and the id of its playbook.
+func openSource(o Options) (src source, root string, err error) {
+	if o.Bundle != nil {
+		files, err := openBundle(o.Bundle)
+		if err != nil {
+			return nil, "", err
+		}
+		return files, o.Bundle.Root, checkBundle(files, o.Program)
+	}
+	open := openDisk
+	if _, isUnsaved := o.Unsaved[o.Path]; isUnsaved {
+		open = openRoot // the playbook may only exist in memory
+	}
+	disk, root, err := open(o.Path, o.Program)
+	if err != nil {
+		return nil, "", err
+	}
+	disk.unsaved = o.Unsaved
+	return disk, root, nil
 }
 
 func paramValues(o Options) (map[string]starlark.Value, error) {
@@ -199,7 +204,8 @@ func paramValues(o Options) (map[string]starlark.Value, error) {
 func (e *evaluation) includeLibrary() error {
 	for _, function := range []string{builtins.Library, spec.ByRequests} {
 		uses := func(s *api.ServiceSpec) bool {
-			return s.Mode != api.ModeJob && s.Update.GetStrategy() == function || s.Autoscale.GetPolicy() == function
+			isStrategy := s.Mode != api.ModeJob && s.Update.GetStrategy() == function
+			return isStrategy || s.Autoscale.GetPolicy() == function
 		}
 		if slices.ContainsFunc(e.run.Spec.GetServices(), uses) {
 			id, _, _ := cutStrategy(function)
@@ -220,7 +226,8 @@ func (e *evaluation) get(id string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.size += len(b); e.size > MaxBundle {
+	e.size += len(b)
+	if e.size > MaxBundle {
 		return nil, fmt.Errorf("the bundle would be larger than %d MiB", MaxBundle>>20)
 	}
 	e.read[id] = b
@@ -279,7 +286,7 @@ func (e *evaluation) exec(thread *starlark.Thread, id string) (starlark.StringDi
 	}
 	globals, err := program.Init(thread, predeclared)
 	if err != nil {
-		if !reported(err) {
+		if !isReported(err) {
 			e.found = append(e.found, e.diagnose(err)...)
 		}
 		return nil, errReported
@@ -332,7 +339,7 @@ func (e *evaluation) result(err error, steps uint64) (*Result, error) {
 	places := e.places()
 	r := &Result{Bundle: newBundle(e.root, e.read), Steps: steps, Params: map[string]any{}}
 	for _, p := range e.run.Warnings {
-		if p.Unused == nil || !e.leftOut(l, p) {
+		if p.Unused == nil || !e.isLeftOut(l, p) {
 			r.Warnings = append(r.Warnings, l.diagnostic(p, "warning"))
 		}
 	}

@@ -31,7 +31,7 @@ func Files(paths []string, suffix string) ([]string, error) {
 			switch {
 			case err != nil:
 				return err
-			case e.IsDir() && p != path && skipped(e.Name()):
+			case e.IsDir() && p != path && isSkipped(e.Name()):
 				return filepath.SkipDir
 			case !e.IsDir() && strings.HasSuffix(e.Name(), suffix):
 				add(p)
@@ -45,8 +45,8 @@ func Files(paths []string, suffix string) ([]string, error) {
 	return files, nil
 }
 
-// skipped reports whether Files skips folders of that name.
-func skipped(folder string) bool {
+// isSkipped reports whether Files skips folders of that name.
+func isSkipped(folder string) bool {
 	return folder == "vendor" || folder == "testdata" || strings.HasPrefix(folder, ".")
 }
 
@@ -61,7 +61,7 @@ func Folders(path string) []string {
 		switch {
 		case err != nil || !e.IsDir():
 			return nil
-		case p != path && skipped(e.Name()):
+		case p != path && isSkipped(e.Name()):
 			return filepath.SkipDir
 		}
 		folders = append(folders, p)

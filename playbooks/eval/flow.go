@@ -212,7 +212,8 @@ func passed(call *syntax.CallExpr, name string, index int) (syntax.Expr, syntax.
 				continue
 			}
 		}
-		if position++; position == index {
+		position++
+		if position == index {
 			return a, syntax.Start(a)
 		}
 	}
@@ -282,23 +283,25 @@ func (w *flow) variable(f *resolvedFile, file string, id *syntax.Ident, stack st
 	if from, ok := f.loads[first]; ok {
 		w.loaded(file, from)
 	}
+	// The stack only says where a parameter's value came from if it belongs to the innermost function.
 	p, ok := f.params[first]
 	if !ok || len(stack) < 2 || stack.At(0).Name != p.function.Name {
 		return
 	}
 	outer := stack[:len(stack)-1]
 	_, call := w.call(outer.At(0).Pos)
-	switch {
-	case call == nil:
-	case p.rest:
+	if call == nil {
+		return
+	}
+	if p.rest { // any argument may end up in *args or **kwargs
 		for _, given := range call.Args {
 			w.follow(given, outer)
 		}
-	default:
-		if given, _ := passed(call, first.Name, p.index+1); given != nil {
-			w.follow(given, outer)
-			return
-		}
+		return
+	}
+	if given, _ := passed(call, first.Name, p.index+1); given != nil {
+		w.follow(given, outer)
+	} else {
 		w.follow(p.def, stack)
 	}
 }

@@ -13,42 +13,50 @@ import (
 	"orch/playbooks"
 )
 
-// mostFiles is how many files config(dir = ...) takes from a folder.
-const mostFiles = 1000
+// maxFiles is how many files config(dir = ...) takes from a folder.
+const maxFiles = 1000
 
 // folder returns the sorted paths of all files below a folder, from there, and adds the files to the bundle. So an
 // engine, which only has the bundle, finds the same ones. Those in skip are neither read nor returned.
 func (e *evaluation) folder(from, dir string, skip []string) ([]string, error) {
-	id, err := refer(from, strings.TrimSuffix(dir, "/"))
-	var files []string
-	if err == nil {
-		files, err = e.src.list(id)
-		for name := range e.read { // of a Compose project, whose files may come from elsewhere
-			if file, below := strings.CutPrefix(name, id+"/"); below && !slices.Contains(files, file) {
-				files = append(files, file)
-			}
-		}
-		slices.Sort(files)
-	}
-	files = slices.DeleteFunc(files, func(file string) bool { // the CLI may not have made them yet
-		return strings.HasSuffix(strings.TrimSuffix(file, PlacesFile), composedSuffix) || slices.Contains(skip, file)
-	})
-	switch {
-	case err != nil:
-	case len(files) == 0:
-		err = errors.New("there is no such folder, or it is empty")
-	case len(files) > mostFiles:
-		err = fmt.Errorf("it has more than %d files", mostFiles)
-	}
-	for _, file := range files {
-		if err == nil {
-			if _, err = e.get(id + "/" + file); err != nil {
-				err = fmt.Errorf("%s: %w", file, err)
-			}
-		}
-	}
+	files, err := e.addFolder(from, dir, skip)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the folder %q: %w", dir, err)
+	}
+	return files, nil
+}
+
+func (e *evaluation) addFolder(from, dir string, skip []string) ([]string, error) {
+	id, err := refer(from, strings.TrimSuffix(dir, "/"))
+	if err != nil {
+		return nil, err
+	}
+	files, err := e.src.list(id)
+	if err != nil {
+		return nil, err
+	}
+	// The import of a Compose project may have added files that aren't in this folder on disk.
+	for name := range e.read {
+		if file, below := strings.CutPrefix(name, id+"/"); below && !slices.Contains(files, file) {
+			files = append(files, file)
+		}
+	}
+	slices.Sort(files)
+	files = slices.DeleteFunc(files, func(file string) bool {
+		// An engine finds all playbooks that compose() generates in the bundle, but the CLI may not have made them yet.
+		isGenerated := strings.HasSuffix(strings.TrimSuffix(file, PlacesFile), composedSuffix)
+		return isGenerated || slices.Contains(skip, file)
+	})
+	if len(files) == 0 {
+		return nil, errors.New("there is no such folder, or it is empty")
+	}
+	if len(files) > maxFiles {
+		return nil, fmt.Errorf("it has more than %d files", maxFiles)
+	}
+	for _, file := range files {
+		if _, err := e.get(id + "/" + file); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
 	}
 	return files, nil
 }
@@ -89,7 +97,7 @@ func (d *diskSource) list(id string) (files []string, err error) {
 		if errors.Is(err, fs.ErrNotExist) && name == dir {
 			return nil
 		}
-		if err != nil || e.IsDir() || len(files) > mostFiles {
+		if err != nil || e.IsDir() || len(files) > maxFiles {
 			return plainPathError(err)
 		}
 		files = append(files, strings.TrimPrefix(name, dir+"/"))

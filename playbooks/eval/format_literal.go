@@ -23,15 +23,19 @@ var escapes = regexp.MustCompile(`[^\x00-\x7f]|\\[xuU0-7]`)
 
 // hide replaces these literals in a source.
 func (l *literals) hide(f *syntax.File, src []byte) []byte {
-	found := slices.DeleteFunc(nodesOf[*syntax.Literal](f), func(lit *syntax.Literal) bool {
-		return lit.Token != syntax.BYTES && (lit.Token != syntax.STRING || !escapes.MatchString(lit.Raw))
-	})
+	var found []*syntax.Literal
+	for _, lit := range nodesOf[*syntax.Literal](f) {
+		needsEscapes := lit.Token == syntax.STRING && escapes.MatchString(lit.Raw)
+		if lit.Token == syntax.BYTES || needsEscapes {
+			found = append(found, lit)
+		}
+	}
 	l.mark = "literal_"
 	for bytes.Contains(src, []byte(l.mark)) {
 		l.mark += "_"
 	}
 	slices.SortFunc(found, func(a, b *syntax.Literal) int {
-		return (int(a.TokenPos.Line)-int(b.TokenPos.Line))*(1<<24) + int(a.TokenPos.Col) - int(b.TokenPos.Col)
+		return comparePositions(a.TokenPos, b.TokenPos)
 	})
 	lines := offsets(src)
 	var out []byte

@@ -20,9 +20,9 @@ const (
 	DefaultMaxMemory = 512 << 20
 )
 
-// endsWithin is how long a cancelled thread may take to end: mostly, it ends at its
+// defaultCancelTimeout is how long a cancelled thread may take to end: mostly, it ends at its
 // next step.
-const endsWithin = 500 * time.Millisecond
+const defaultCancelTimeout = 500 * time.Millisecond
 
 // bounded runs do, which evaluates on the thread, and returns its result, or an
 // *Error for file as soon as a limit is exceeded. A single operation can't be
@@ -53,7 +53,7 @@ func bounded[T any](
 	select {
 	case out := <-done:
 		return out.result, out.err
-	case <-time.After(cmp.Or(o.cancelTimeout, endsWithin)):
+	case <-time.After(cmp.Or(o.cancelTimeout, defaultCancelTimeout)):
 		var none T
 		return none, &Error{[]Diagnostic{{Severity: "error", File: file, Message: why}}}
 	}
@@ -80,7 +80,8 @@ func boundedInPlace[T any](thread *starlark.Thread, o Options, do func() (T, err
 // guard cancels the thread when it exceeds its time or memory, and sends the reason unless
 // cancelled is nil. The returned function stops this and waits for it; it may be called twice.
 func guard(ctx context.Context, thread *starlark.Thread, o Options, cancelled chan<- string) func() {
-	limit, memory := cmp.Or(o.MaxTime, DefaultMaxTime), cmp.Or(o.MaxMemory, DefaultMaxMemory)
+	limit := cmp.Or(o.MaxTime, DefaultMaxTime)
+	memory := cmp.Or(o.MaxMemory, DefaultMaxMemory)
 	what := cmp.Or(o.what, "playbook")
 	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -133,7 +133,7 @@ func unusedValues(f *syntax.File) []Diagnostic {
 func undocumentedParams(f *syntax.File) []Diagnostic {
 	var all []Diagnostic
 	eachParam(f, func(call *syntax.CallExpr) {
-		if name, ok := literalText(argument(call, "name", 0)); ok && argument(call, "doc", -1) == nil {
+		if name, ok := literalText(argument(call, "name", 0)); ok && argument(call, "doc", keywordOnly) == nil {
 			all = append(all, warning(syntax.Start(call), "param-doc",
 				"param %q has no doc, which `orch params` would show", name))
 		}

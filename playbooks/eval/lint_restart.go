@@ -13,8 +13,8 @@ func voidAttempts(call *syntax.CallExpr) []Diagnostic {
 	if fn, ok := call.Fn.(*syntax.Ident); !ok || fn.Name != "restart" {
 		return nil
 	}
-	window := argument(call, "window", -1)
-	attempts, ok := argument(call, "max_attempts", -1).(*syntax.Literal)
+	window := argument(call, "window", keywordOnly)
+	attempts, ok := argument(call, "max_attempts", keywordOnly).(*syntax.Literal)
 	if window == nil || !ok {
 		return nil
 	}
@@ -22,7 +22,7 @@ func voidAttempts(call *syntax.CallExpr) []Diagnostic {
 	known := ok
 	duration := func(name, otherwise string) time.Duration {
 		text := otherwise
-		if e := argument(call, name, -1); e != nil {
+		if e := argument(call, name, keywordOnly); e != nil {
 			text, ok = literalText(e)
 			known = known && ok
 		}

@@ -67,6 +67,7 @@ func statements(block []syntax.Stmt) []Diagnostic {
 			case *syntax.CallExpr:
 				ended = isName(x.Fn, "fail")
 			case *syntax.Comprehension:
+				continue // it may be a loop of calls
 			default:
 				if !isDocstring(s) {
 					all = append(all, warning(start, "no-effect", "the value of this expression is not used"))

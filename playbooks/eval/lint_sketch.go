@@ -37,8 +37,9 @@ func Sketch(path string) *api.StackSpec {
 		if call := callOf(n, "service", "job"); call != nil {
 			s.service(call)
 		}
-		dot, _ := n.(*syntax.DotExpr)
-		s.isUnclear = s.isUnclear || dot != nil && dot.Name.Name == "with_"
+		if dot, ok := n.(*syntax.DotExpr); ok && dot.Name.Name == "with_" {
+			s.isUnclear = true
+		}
 		return true
 	})
 	if s.isUnclear {
@@ -65,23 +66,23 @@ func callOf(n syntax.Node, names ...string) *syntax.CallExpr {
 
 // resolve returns the expression that a global variable or a parameter stands for.
 func (s *sketch) resolve(e syntax.Expr) syntax.Expr {
-	for range len(s.globals) + 1 {
+	for range len(s.globals) + 1 { // the limit ends a cycle of variables
 		if id, ok := e.(*syntax.Ident); ok && s.globals[id.Name] != nil {
 			e = s.globals[id.Name]
 		} else if call := callOf(e, "param"); call != nil {
-			e = cmp.Or(argument(call, "default", -1), e)
+			e = cmp.Or(argument(call, "default", keywordOnly), e)
 		}
 	}
 	return e
 }
 
 func hasArgument(call *syntax.CallExpr, names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return argument(call, name, -1) != nil })
+	return slices.ContainsFunc(names, func(name string) bool { return argument(call, name, keywordOnly) != nil })
 }
 
 // list returns the elements of an argument, and whether they are known.
 func (s *sketch) list(call *syntax.CallExpr, name string) ([]syntax.Expr, bool) {
-	if l, ok := s.resolve(argument(call, name, -1)).(*syntax.ListExpr); ok {
+	if l, ok := s.resolve(argument(call, name, keywordOnly)).(*syntax.ListExpr); ok {
 		return l.List, true
 	}
 	return nil, !hasArgument(call, name)
@@ -96,10 +97,11 @@ func (s *sketch) service(call *syntax.CallExpr) {
 	constraints, isClear := s.list(call, "constraints")
 	for _, e := range constraints {
 		text, ok := literalText(s.resolve(e))
-		svc.Placement.Constraints, isClear = append(svc.Placement.Constraints, text), isClear && ok
+		svc.Placement.Constraints = append(svc.Placement.Constraints, text)
+		isClear = isClear && ok
 	}
 	if isNamed && isClear && !hasArgument(call, "near") {
-		s.count(svc, s.resolve(argument(call, "replicas", -1)))
+		s.count(svc, s.resolve(argument(call, "replicas", keywordOnly)))
 	}
 	mounts, isClear := s.list(call, "mounts")
 	for _, e := range mounts {
@@ -109,13 +111,14 @@ func (s *sketch) service(call *syntax.CallExpr) {
 			s.mount(svc, mount)
 		}
 	}
-	s.stack.Services, s.isUnclear = append(s.stack.Services, svc), s.isUnclear || !isClear
+	s.stack.Services = append(s.stack.Services, svc)
+	s.isUnclear = s.isUnclear || !isClear
 }
 
 func (s *sketch) count(svc *api.ServiceSpec, e syntax.Expr) {
 	auto := callOf(e, "autoscale")
 	if auto != nil {
-		e = s.resolve(argument(auto, "max", -1))
+		e = s.resolve(argument(auto, "max", keywordOnly))
 	}
 	if l, ok := e.(*syntax.Literal); ok {
 		if n, ok := l.Value.(int64); ok && n <= sketchReplicas {
@@ -135,16 +138,19 @@ func (s *sketch) mount(svc *api.ServiceSpec, call *syntax.CallExpr) {
 	} else if volume := callOf(source, "volume"); volume != nil {
 		declaration, source = volume, s.resolve(argument(volume, "name", 0))
 	}
-	if m.Source, _ = literalText(source); m.Source == "" || hasArgument(declaration, "pin", "driver", "options") {
+	m.Source, _ = literalText(source)
+	if m.Source == "" || hasArgument(declaration, "pin", "driver", "options") {
 		return
 	}
-	shared, _ := s.resolve(argument(declaration, "shared", -1)).(*syntax.Ident)
+	shared, _ := s.resolve(argument(declaration, "shared", keywordOnly)).(*syntax.Ident)
 	m.Target, m.Shared = m.Source, shared != nil && shared.Name == "True"
-	if svc.Task.Mounts = append(svc.Task.Mounts, m); !hasArgument(declaration, "copies") {
+	svc.Task.Mounts = append(svc.Task.Mounts, m)
+	if !hasArgument(declaration, "copies") {
 		return
 	}
-	copies, _ := literalText(s.resolve(argument(declaration, "copies", -1)))
-	if copies = cmp.Or(copies, api.CopiesOne); m.Type == api.MountBind {
+	copies, _ := literalText(s.resolve(argument(declaration, "copies", keywordOnly)))
+	copies = cmp.Or(copies, api.CopiesOne)
+	if m.Type == api.MountBind {
 		spec.SetFolderCopies(svc, m, copies)
 	} else {
 		s.stack.Volumes = append(s.stack.Volumes, &api.VolumeSpec{Name: m.Source, Copies: copies})

@@ -136,8 +136,8 @@ func (e *evaluation) steersTraffic(strategy string) (at, mirror syntax.Position)
 func mirrors(def *syntax.DefStmt, r string) (at syntax.Position) {
 	for _, call := range nodesOf[*syntax.CallExpr](def) {
 		dot, ok := call.Fn.(*syntax.DotExpr)
-		mirror := argument(call, "mirror", -1)
-		if ok && isName(dot.X, r) && dot.Name.Name == "traffic" && mirror != nil {
+		isTraffic := ok && isName(dot.X, r) && dot.Name.Name == "traffic"
+		if mirror := argument(call, "mirror", keywordOnly); isTraffic && mirror != nil {
 			return syntax.Start(mirror)
 		}
 	}

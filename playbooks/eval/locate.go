@@ -50,7 +50,8 @@ func (l *locator) place(p builtins.Problem) syntax.Position {
 			}
 			continue
 		}
-		if positional++; p.Index == positional {
+		positional++
+		if p.Index == positional {
 			return syntax.Start(a)
 		}
 	}

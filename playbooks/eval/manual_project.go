@@ -142,11 +142,13 @@ func (m ProjectManual) reachable() (all []libraryFunc, problems error) {
 	}
 	if _, err := src.root.Stat(packages.SumsName); err == nil {
 		pinned, err := packageModules(src, "")
-		todo, problems = append(todo, pinned...), errors.Join(problems, err)
+		todo = append(todo, pinned...)
+		problems = errors.Join(problems, err)
 	}
 	for i := 0; i < len(todo); i++ {
 		funcs, loads, err := readFuncs(src, todo[i])
-		all, problems = append(all, funcs...), errors.Join(problems, err)
+		all = append(all, funcs...)
+		problems = errors.Join(problems, err)
 		for _, id := range loads {
 			if pkg, _ := splitID(id); pkg == "" && !slices.Contains(todo, id) {
 				todo = append(todo, id)
@@ -171,10 +173,14 @@ func packageModules(src *diskSource, pkg string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.sums.Files)), func(id string) bool {
-		of, file := splitID(id)
-		return pkg != "" && of != pkg || !isModuleFile(file)
-	}), m.noSums
+	var ids []string
+	for _, id := range slices.Sorted(maps.Keys(m.sums.Files)) {
+		owner, file := splitID(id)
+		if (pkg == "" || owner == pkg) && isModuleFile(file) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, m.noSums
 }
 
 // readFuncs returns the public functions of a module, and the ids of the modules that it loads.

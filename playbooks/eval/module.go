@@ -65,7 +65,9 @@ func (m *Module) Call(ctx context.Context, name string, args ...starlark.Value) 
 	if m.stuck != nil {
 		return m.stuck
 	}
-	m.e.found, m.e.run.Problems, m.e.run.Spec = nil, nil, nil
+	m.e.found = nil
+	m.e.run.Problems = nil
+	m.e.run.Spec = nil
 	return m.run(ctx, func(thread *starlark.Thread) error {
 		_, err := starlark.Call(thread, m.globals[name], args, nil)
 		return err
@@ -80,7 +82,7 @@ func (m *Module) run(ctx context.Context, do func(*starlark.Thread) error) error
 		err := do(thread)
 		evaluated()
 		found := e.found
-		if err != nil && !reported(err) {
+		if err != nil && !isReported(err) {
 			found = append(found, e.diagnose(err)...)
 		}
 		found = append(found, e.diagnostics(e.run.Problems, "error")...)
@@ -118,7 +120,7 @@ func (m *Module) Attempt(thread *starlark.Thread, fn starlark.Value) string {
 		all = append(all, strings.TrimSpace(p.Message+" "+p.Hint))
 	}
 	run.Problems = run.Problems[:before]
-	if err != nil && !reported(err) {
+	if err != nil && !isReported(err) {
 		for _, d := range m.e.diagnose(err) {
 			all = append(all, d.Message)
 		}
@@ -177,7 +179,7 @@ func (m *Module) Fail(f *Failure, note string) error {
 		m.e.run.Problems = append(m.e.run.Problems, p)
 	}
 	var eval *starlark.EvalError
-	if f.err == nil || reported(f.err) || !errors.As(f.err, &eval) {
+	if f.err == nil || isReported(f.err) || !errors.As(f.err, &eval) {
 		return builtins.ErrReported
 	}
 	message := strings.TrimPrefix(eval.Msg, cancelledError)

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"slices"
 
 	"go.starlark.net/syntax"
@@ -8,10 +9,10 @@ import (
 	"orch/builtins"
 )
 
-// leftOut reports whether the playbook deliberately leaves out a value that no stack
+// isLeftOut reports whether the playbook deliberately leaves out a value that no stack
 // reaches: its variable is used under a condition, or as an element of a list that may
 // be chosen, as in [web, debug if testing else None].
-func (e *evaluation) leftOut(l *locator, p builtins.Problem) bool {
+func (e *evaluation) isLeftOut(l *locator, p builtins.Problem) bool {
 	file := p.Pos.Filename()
 	if f, err := parse(file, l.text[file]); err == nil && mayOmit(f, variableOf(f, p.Pos)) {
 		return true
@@ -45,7 +46,7 @@ func variableOf(f *syntax.File, pos syntax.Position) (name string) {
 		}
 		id, simple := a.LHS.(*syntax.Ident)
 		start, end := a.RHS.Span()
-		if simple && !before(pos, start) && before(pos, end) {
+		if simple && comparePositions(start, pos) <= 0 && comparePositions(pos, end) < 0 {
 			name = id.Name
 		}
 		return false
@@ -53,7 +54,9 @@ func variableOf(f *syntax.File, pos syntax.Position) (name string) {
 	return name
 }
 
-func before(a, b syntax.Position) bool { return a.Line < b.Line || a.Line == b.Line && a.Col < b.Col }
+func comparePositions(a, b syntax.Position) int {
+	return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Col, b.Col))
+}
 
 // optional reports whether a node is a condition or a list that decides whether the value
 // of a variable is used.
@@ -82,26 +85,29 @@ func argumentIn(block []syntax.Stmt, name string) bool {
 
 // yields reports whether the value of an expression may be or contain that of a variable.
 func yields(e syntax.Expr, name string) bool {
-	any := func(all ...syntax.Expr) bool {
+	anyYields := func(all ...syntax.Expr) bool {
 		return slices.ContainsFunc(all, func(e syntax.Expr) bool { return yields(e, name) })
 	}
 	switch e := e.(type) {
 	case *syntax.Ident:
 		return e.Name == name
 	case *syntax.ParenExpr:
-		return any(e.X)
+		return anyYields(e.X)
 	case *syntax.CondExpr:
-		return any(e.True, e.False)
+		return anyYields(e.True, e.False)
 	case *syntax.BinaryExpr:
-		return e.Op != syntax.EQ && any(e.X) || any(e.Y) // = follows the name of an argument
+		if e.Op == syntax.EQ {
+			return anyYields(e.Y) // e.X is the name of an argument
+		}
+		return anyYields(e.X, e.Y)
 	case *syntax.ListExpr:
-		return any(e.List...)
+		return anyYields(e.List...)
 	case *syntax.TupleExpr:
-		return any(e.List...)
+		return anyYields(e.List...)
 	case *syntax.DictExpr:
-		return any(e.List...)
+		return anyYields(e.List...)
 	case *syntax.DictEntry:
-		return any(e.Value)
+		return anyYields(e.Value)
 	}
 	return false
 }

@@ -46,7 +46,8 @@ func (s *ParamSet) ReadFile(path string) error {
 	}
 	ending, hint := strings.ToLower(filepath.Ext(path)), ""
 	if !slices.Contains(formats.Endings, ending) {
-		ending, hint = ".json", "; a file in YAML or TOML must end in .yaml or .toml"
+		ending = ".json"
+		hint = "; a file in YAML or TOML must end in .yaml or .toml"
 	}
 	fields, err := formats.Fields(ending, text)
 	if err != nil {

@@ -112,21 +112,23 @@ func paramsOf(f *syntax.File, text []byte) []Param {
 			return
 		}
 		p := Param{Name: name, Required: true, Type: "string", Line: int(call.Lparen.Line)}
-		if d := argument(call, "default", -1); d != nil {
-			p.Required, p.Default, p.Type = false, excerpt(lines, d), typeOf(d, f, 0)
+		if d := argument(call, "default", keywordOnly); d != nil {
+			p.Required = false
+			p.Default = excerpt(lines, d)
+			p.Type = typeOf(d, f, 0)
 		}
-		if t, ok := literalText(argument(call, "type", -1)); ok {
+		if t, ok := literalText(argument(call, "type", keywordOnly)); ok {
 			p.Type = t
 		}
 		for name, to := range map[string]*string{
 			"choices": &p.Choices, "min": &p.Min, "max": &p.Max, "pattern": &p.Pattern, "keys": &p.Keys,
 		} {
-			if e := argument(call, name, -1); e != nil {
+			if e := argument(call, name, keywordOnly); e != nil {
 				*to = excerpt(lines, e)
 			}
 		}
-		p.Of, _ = literalText(argument(call, "of", -1))
-		p.Doc, _ = literalText(argument(call, "doc", -1))
+		p.Of, _ = literalText(argument(call, "of", keywordOnly))
+		p.Doc, _ = literalText(argument(call, "doc", keywordOnly))
 		all = append(all, p)
 	})
 	return all
@@ -188,6 +190,9 @@ func keyword(arg syntax.Expr) (name *syntax.Ident, value syntax.Expr) {
 	}
 	return nil, nil
 }
+
+// keywordOnly is the position of a parameter that can only be given by name.
+const keywordOnly = -1
 
 // argument returns the argument of a call with a name, or else at a position, or nil.
 func argument(call *syntax.CallExpr, name string, position int) syntax.Expr {

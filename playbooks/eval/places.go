@@ -106,6 +106,7 @@ func (p places) message(m protoreflect.Message) {
 		case f.Name() == "origin":
 			m.Set(f, protoreflect.ValueOfString(p.text(v.String())))
 		case f.Kind() != protoreflect.MessageKind || f.IsMap():
+			return true // go on with the next field
 		case f.IsList():
 			for i := range v.List().Len() {
 				p.message(v.List().Get(i).Message())

@@ -35,7 +35,8 @@ func (e *evaluation) tryPolicies() (warnings []Diagnostic) {
 		tried[key] = true
 		if failed, ok := errors.AsType[*Error](e.tryPolicy(svc, id, name)); ok {
 			for _, d := range failed.Diagnostics {
-				d.Severity, d.Message = "warning", "a trial run of the scaling policy failed: "+d.Message
+				d.Severity = "warning"
+				d.Message = "a trial run of the scaling policy failed: " + d.Message
 				warnings = append(warnings, d)
 			}
 		}
@@ -48,7 +49,9 @@ const trialProbes = 16
 
 // tryPolicy calls a policy with 1 for each load and each probe.
 func (e *evaluation) tryPolicy(svc *api.ServiceSpec, id, name string) error {
-	a, one, value := svc.Autoscale, []float32{1}, 1.0
+	a := svc.Autoscale
+	one := []float32{1}
+	value := 1.0
 	monday := time.Date(2024, time.January, 1, 12, 0, 0, 0, time.UTC)
 	q := rollout.Question{
 		Rollout: &api.Rollout{ServiceId: spec.ServiceID(e.run.Spec.Name, svc.Name)},

@@ -15,7 +15,8 @@ func (e *evaluation) includeRequirements() error {
 	seen := map[string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(e.read)) {
 		pkg, _ := splitID(id)
-		if id = joinID(pkg, packages.FileName); pkg == "orch" || seen[id] {
+		id = joinID(pkg, packages.FileName)
+		if pkg == "orch" || seen[id] {
 			continue
 		}
 		seen[id] = true
@@ -23,18 +24,20 @@ func (e *evaluation) includeRequirements() error {
 		if err != nil {
 			continue // the file is optional
 		}
-		switch f, _ := packages.Parse(id, text); {
-		case f == nil || f.Module.Orch == "":
-		case f.Module.Orch == packages.ExampleOrch: // engines of 0.1.0 would refuse the bundle
+		f, _ := packages.Parse(id, text)
+		if f == nil || f.Module.Orch == "" {
+			continue
+		}
+		if f.Module.Orch == packages.ExampleOrch { // engines of 0.1.0 would refuse the bundle
 			e.warnings = append(e.warnings, Diagnostic{
 				Severity: "warning", File: id,
 				Message: `orch = "0.9" is ignored, because an early manual showed it as an example`,
 				Hint:    `write the oldest version that the module works with, such as "0.1"`,
 			})
-		default:
-			if _, err := e.get(id); err != nil {
-				return err
-			}
+			continue
+		}
+		if _, err := e.get(id); err != nil {
+			return err
 		}
 	}
 	return nil

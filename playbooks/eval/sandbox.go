@@ -91,7 +91,7 @@ func childError(ctx context.Context, err error, stderr string, memory uint64, li
 		return stallError("playbook", limit)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case outOfMemory(stderr):
+	case isOutOfMemory(stderr):
 		return mistake(memoryMessage("playbook", memory))
 	case strings.Contains(stderr, "stack overflow"):
 		return mistake("the playbook nests values or calls too deeply")
@@ -99,10 +99,10 @@ func childError(ctx context.Context, err error, stderr string, memory uint64, li
 	return fmt.Errorf("the evaluation of the playbook ended without a result: %w", err)
 }
 
-// outOfMemory reports whether stderr is that of a Go program that ran out of memory.
+// isOutOfMemory reports whether stderr is that of a Go program that ran out of memory.
 // The garbage collector of Go 1.26 doesn't check its own allocations: it ends with
 // SIGSEGV, without a panic.
-func outOfMemory(stderr string) bool {
+func isOutOfMemory(stderr string) bool {
 	if strings.Contains(stderr, "errno=11") { // EAGAIN: the host has no more threads
 		return false
 	}

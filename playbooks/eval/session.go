@@ -109,7 +109,10 @@ func (s *session) run(ctx context.Context, text string) error {
 	first := s.typed.lines() + 1
 	s.typed.chunks = append(s.typed.chunks, typedChunk{text, true})
 	e.read[s.id] = []byte(s.typed.all())
-	e.found, e.run.Problems, e.run.Warnings, e.run.Spec = nil, nil, nil, nil
+	e.found = nil
+	e.run.Problems = nil
+	e.run.Warnings = nil
+	e.run.Spec = nil
 	used, globals := maps.Clone(e.run.Used), maps.Clone(s.globals)
 	err := s.module.run(ctx, func(thread *starlark.Thread) error {
 		f, err := sessionDialect.Parse(s.id, syntax.FilePortion{
@@ -122,7 +125,7 @@ func (s *session) run(ctx context.Context, text string) error {
 			showValues(f)
 			err = starlark.ExecREPLChunk(f, thread, globals)
 		}
-		if err != nil && !reported(err) {
+		if err != nil && !isReported(err) {
 			e.found = append(e.found, s.suggest(e.diagnose(err))...)
 			return errReported
 		}
@@ -183,7 +186,8 @@ func (s *session) planned(
 	file := filepath.Join(s.module.dir, filepath.FromSlash(s.module.e.root))
 	o := s.options
 	o.Print = nil // it was printed when it was typed
-	o.Path, o.Unsaved = file, map[string][]byte{file: []byte(s.typed.playbookText())}
+	o.Path = file
+	o.Unsaved = map[string][]byte{file: []byte(s.typed.playbookText())}
 	r, err := Eval(context.Background(), o) // it has its own limits, and the process ends with an interrupt
 	if invalid, ok := errors.AsType[*Error](err); ok {
 		s.module.e.found = append(s.module.e.found, invalid.Diagnostics...)

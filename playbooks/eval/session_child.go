@@ -41,7 +41,8 @@ func (p Program) SessionMain(args []string) error {
 	}
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
-	questions, answers := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	questions := json.NewDecoder(os.Stdin)
+	answers := json.NewEncoder(os.Stdout)
 	questions.UseNumber() // ints stay ints
 	var start sessionStart
 	if err := questions.Decode(&start); err != nil {

@@ -122,7 +122,7 @@ func (s *Session) ask(ctx context.Context, question any, print func(string), pla
 		}
 		select {
 		case <-answered:
-		case <-time.After(2 * endsWithin):
+		case <-time.After(2 * defaultCancelTimeout):
 			p.Signal(os.Kill)
 		}
 	}()

@@ -47,31 +47,28 @@ func (t *typedText) playbookText() string {
 		}
 		parts = append(parts, c.text)
 	}
-	last := 0
+	lastWithStack := 0
 	for i, part := range parts {
 		if len(callsOf(part, "stack")) > 0 {
-			last = i
+			lastWithStack = i
 		}
 	}
-	var typed strings.Builder
 	for i, part := range parts {
-		names := []string{"plan", "help"}
-		if i < last {
-			names = append(names, "stack")
+		removed := []string{"plan", "help"} // only sessions have these
+		if i < lastWithStack {
+			removed = append(removed, "stack")
 		}
-		if part = without(part, callsOf(part, names...)); i == 0 {
-			parts[0] = part
-			if part != "" && !strings.HasSuffix(part, "\n") {
-				parts[0] += "\n"
-			}
-			continue
-		}
-		typed.WriteString(part)
+		parts[i] = without(part, callsOf(part, removed...))
 	}
-	if whole := parts[0] + typed.String(); !reassigns(whole) {
-		return whole
+	playbook := parts[0]
+	if playbook != "" && !strings.HasSuffix(playbook, "\n") {
+		playbook += "\n"
 	}
-	return parts[0] + inFunction(parts[0], typed.String())
+	typed := strings.Join(parts[1:], "")
+	if reassigns(playbook + typed) {
+		return playbook + inFunction(playbook, typed)
+	}
+	return playbook + typed
 }
 
 // reassigns reports whether a text isn't valid as a file, since it assigns a name twice.
@@ -131,7 +128,7 @@ func inFunction(before, typed string) string {
 	var b strings.Builder
 	b.WriteString(loads.String() + "def typed_statements(" + strings.Join(params, ", ") + "):\n    pass\n")
 	for i, line := range strings.SplitAfter(without(typed, cut), "\n") {
-		if starts[int32(i+1)] {
+		if starts[int32(i+1)] { // indenting other lines would change strings that span lines
 			b.WriteString("    ")
 		}
 		b.WriteString(line)

@@ -32,8 +32,11 @@ type Strategies struct {
 	Cover   *Coverage     // records their coverage; may be nil
 	cache   moduleCache
 	// narrowed has the last bundle that was narrowed, and the result. A simulation asks about the same one many times.
-	narrowed atomic.Pointer[[2]*api.Bundle]
+	narrowed atomic.Pointer[narrowedBundle]
 }
+
+// narrowedBundle is a bundle, and the result of narrow for it.
+type narrowedBundle struct{ whole, library *api.Bundle }
 
 var _ rollout.Strategy = (*Strategies)(nil)
 
@@ -71,7 +74,7 @@ func (s *Strategies) next(q rollout.Question, await func(*api.Op) []*api.Op) (*a
 		}
 		return m.call(thread, q, name, replay, kwargs)
 	}
-	if q.Scale != nil {
+	if q.Scale != nil { // a scaling policy, whose calls are short and frequent
 		return boundedInPlace(thread, limits, call)
 	}
 	return bounded(context.Background(), thread, limits, id, func(func()) (*api.Op, error) { return call() })
@@ -147,11 +150,11 @@ func (s *Strategies) narrow(q rollout.Question, id string) rollout.Question {
 		return q
 	}
 	last := s.narrowed.Load()
-	if last == nil || last[0] != q.Bundle {
-		last = &[2]*api.Bundle{q.Bundle, narrow(q, id).Bundle}
+	if last == nil || last.whole != q.Bundle {
+		last = &narrowedBundle{q.Bundle, narrow(q, id).Bundle}
 		s.narrowed.Store(last)
 	}
-	q.Bundle, q.ParamsJson = last[1], ""
+	q.Bundle, q.ParamsJson = last.library, ""
 	return q
 }
 
@@ -215,7 +218,8 @@ func (m *strategyModule) failure(err error, run *builtins.Run, replay *builtins.
 	case err != nil && !errors.As(err, &raised):
 		found = append(found, at(fn.Position(), err.Error()))
 	case errors.Is(err, builtins.ErrReported), errors.Is(err, builtins.ErrTooMany),
-		errors.Is(err, builtins.ErrSuspended): // the cause is among the problems
+		errors.Is(err, builtins.ErrSuspended):
+		return newError(m.e.read, found) // the cause is among the problems
 	case err != nil:
 		found = append(found, m.e.diagnose(err)...)
 	}

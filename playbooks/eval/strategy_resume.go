@@ -88,7 +88,7 @@ func (r *Resumer) start(q rollout.Question) *waitingCall {
 // await hands op to Next and returns the journal that has its result, or nil to end the call.
 func (c *waitingCall) await(op *api.Op) []*api.Op {
 	if _, err := proto.Marshal(op); err != nil {
-		return nil
+		return nil // an engine couldn't store it, and the replay in Next reports that
 	}
 	select {
 	case c.ops <- op:
@@ -115,9 +115,13 @@ func (r *Resumer) Close() {
 // extends reports whether q is the question before, with the same or more ops. The parts of rows never change, so
 // comparing their pointers is enough, and one that was merely copied costs a replay.
 func extends(q, before rollout.Question) bool {
-	a, b, n := q.Rollout, before.Rollout, len(before.Journal)
-	return a.Policy == b.Policy && a.From == b.From && a.To == b.To &&
-		a.FromVersion == b.FromVersion && a.ToVersion == b.ToVersion &&
-		q.Bundle == before.Bundle && q.ParamsJson == before.ParamsJson &&
-		len(q.Journal) >= n && slices.Equal(q.Journal[:n], before.Journal)
+	a, b := q.Rollout, before.Rollout
+	sameSpecs := a.From == b.From && a.To == b.To
+	sameVersions := a.FromVersion == b.FromVersion && a.ToVersion == b.ToVersion
+	sameStrategy := a.Policy == b.Policy && q.Bundle == before.Bundle && q.ParamsJson == before.ParamsJson
+	if !sameSpecs || !sameVersions || !sameStrategy {
+		return false
+	}
+	n := len(before.Journal)
+	return len(q.Journal) >= n && slices.Equal(q.Journal[:n], before.Journal)
 }

@@ -48,12 +48,14 @@ func (l timeLimit) watch(end func(error)) (stop func() error) {
 	done := make(chan struct{})
 	first := time.AfterFunc(l.limit, func() {
 		defer close(done)
-		if cause = l.await(ctx, began, before); cause != nil {
+		cause = l.await(ctx, began, before)
+		if cause != nil {
 			end(cause)
 		}
 	})
 	return func() error {
-		if cancel(); first.Stop() {
+		cancel()
+		if first.Stop() { // its function will never run, so it can't close done
 			close(done)
 		}
 		<-done

@@ -129,7 +129,7 @@ func Below(dir string) []string {
 			return filepath.SkipAll
 		case err != nil: // a folder that can't be read has no playbooks
 			return nil
-		case e.IsDir() && p != dir && skipped(e.Name()):
+		case e.IsDir() && p != dir && isSkipped(e.Name()):
 			return filepath.SkipDir
 		case !e.IsDir() && path.Ext(p) == ".star" && e.Name() != "orch.mod.star":
 			found = append(found, p)

@@ -84,19 +84,26 @@ func (m *manifest) checkHost(d *diskSource, pkg string) error {
 	if err, known := m.checked[pkg]; known {
 		return err
 	}
-	var err error
-	if m.sums.Files[packages.FileID(pkg, packages.FileName)] != "" {
-		need := packages.Requirement{Name: pkg, Version: m.sums.Packages[pkg].Version}
-		var text []byte
-		var f *packages.File
-		if text, err = m.pinned(d, pkg, packages.FileName); err == nil {
-			if f, err = d.program.Host().Parse(joinID(pkg, packages.FileName), text, need); err == nil {
-				err = d.program.Host().Check(need.String(), f.Module)
-			}
-		}
-	}
+	err := m.checkRequirements(d, pkg)
 	m.checked[pkg] = err
 	return err
+}
+
+// checkRequirements is checkHost without the cache.
+func (m *manifest) checkRequirements(d *diskSource, pkg string) error {
+	if m.sums.Files[packages.FileID(pkg, packages.FileName)] == "" {
+		return nil // a package without an orch.mod.star requires nothing
+	}
+	text, err := m.pinned(d, pkg, packages.FileName)
+	if err != nil {
+		return err
+	}
+	need := packages.Requirement{Name: pkg, Version: m.sums.Packages[pkg].Version}
+	f, err := d.program.Host().Parse(joinID(pkg, packages.FileName), text, need)
+	if err != nil {
+		return err
+	}
+	return d.program.Host().Check(need.String(), f.Module)
 }
 
 // pinned returns a file whose hash is in orch.sum.

@@ -53,7 +53,7 @@ func (w *Worker) Next(q rollout.Question) (*api.Op, error) {
 	w.asked++
 	op, err := w.ask(q)
 	if errors.Is(err, errChildEnded) {
-		op, err = w.ask(q)
+		op, err = w.ask(q) // a new child shows whether this question is the cause
 	}
 	if w.child != nil {
 		n := w.asked
@@ -125,9 +125,9 @@ func (w *Worker) ask(q rollout.Question) (*api.Op, error) {
 		return nil, strategyError(q, timeMessage(roleOf(q), limit))
 	case errors.Is(late, errStalled):
 		return nil, fmt.Errorf("%w: %w", rollout.ErrUnasked, stallError(roleOf(q), limit))
-	case outOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
+	case isOutOfMemory(text) && c.answered > 0: // maybe because of modules of earlier questions
 		return nil, errChildEnded
-	case outOfMemory(text):
+	case isOutOfMemory(text):
 		return nil, strategyError(q, memoryMessage(roleOf(q), DefaultMaxMemory))
 	case strings.Contains(text, "stack overflow"):
 		return nil, strategyError(q, "the "+roleOf(q)+" nests values or calls too deeply")

@@ -31,22 +31,13 @@ func StrategyMain(args []string) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err == nil {
-			var op *api.Op
-			op, err = strategies.Next(q)
-			if op != nil {
-				var body []byte
-				if body, err = proto.Marshal(op); err == nil {
-					err = writeMessage(w.out, opMessage, body)
-				}
-			} else {
-				err = w.writeError(err)
-			}
-		}
-		if err == nil {
-			err = w.out.Flush()
-		}
 		if err != nil {
+			return err
+		}
+		if err := w.writeAnswer(strategies.Next(q)); err != nil {
+			return err
+		}
+		if err := w.out.Flush(); err != nil {
 			return err
 		}
 	}
@@ -111,6 +102,18 @@ func (w *questionReader) bundle(hash string) (*api.Bundle, error) {
 	w.bundles = slices.Insert(w.bundles, 0, b)
 	w.bundles = w.bundles[:min(len(w.bundles), maxBundles)]
 	return b, nil
+}
+
+// writeAnswer answers with a strategy's op, or with its failure if there is none.
+func (w *questionReader) writeAnswer(op *api.Op, failure error) error {
+	if op == nil {
+		return w.writeError(failure)
+	}
+	body, err := proto.Marshal(op)
+	if err != nil {
+		return err
+	}
+	return writeMessage(w.out, opMessage, body)
 }
 
 // writeError answers with an error.

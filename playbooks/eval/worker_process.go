@@ -49,26 +49,7 @@ func (c *workerChild) kill() error {
 // ask passes a question to the child and returns its answer. If there was none,
 // answered is false, and err is the reason.
 func (c *workerChild) ask(q rollout.Question) (op *api.Op, answered bool, err error) {
-	a := questionRest{Params: q.ParamsJson, Alert: q.Alert}
-	if q.Bundle != nil {
-		a.Bundle = hashOf(q.Bundle)
-	}
-	if a.IsPolicy = q.Scale != nil; a.IsPolicy {
-		if a.Scale, err = proto.Marshal(q.Scale); err != nil {
-			return nil, false, err
-		}
-	}
-	rest, err := json.Marshal(a)
-	if err != nil {
-		return nil, false, err
-	}
-	r := q.Rollout
-	question := &api.Rollout{
-		Id: r.GetId(), ServiceId: r.GetServiceId(), ApiVersion: r.GetApiVersion(), Policy: r.GetPolicy(),
-		From: r.GetFrom(), FromVersion: r.GetFromVersion(), To: r.GetTo(), ToVersion: r.GetToVersion(),
-		Journal: q.Journal,
-	}
-	if err := writeFrame(c.in, questionMessage, question, rest); err != nil {
+	if err := c.writeQuestion(q); err != nil {
 		return nil, false, err
 	}
 	for {
@@ -99,4 +80,30 @@ func (c *workerChild) ask(q rollout.Question) (op *api.Op, answered bool, err er
 			return nil, false, err
 		}
 	}
+}
+
+// writeQuestion sends a question with only the hash of its bundle. The child requests the files if it lacks them.
+func (c *workerChild) writeQuestion(q rollout.Question) error {
+	rest := questionRest{Params: q.ParamsJson, Alert: q.Alert, IsPolicy: q.Scale != nil}
+	if q.Bundle != nil {
+		rest.Bundle = hashOf(q.Bundle)
+	}
+	if rest.IsPolicy {
+		scale, err := proto.Marshal(q.Scale)
+		if err != nil {
+			return err
+		}
+		rest.Scale = scale
+	}
+	restJSON, err := json.Marshal(rest)
+	if err != nil {
+		return err
+	}
+	r := q.Rollout
+	question := &api.Rollout{
+		Id: r.GetId(), ServiceId: r.GetServiceId(), ApiVersion: r.GetApiVersion(), Policy: r.GetPolicy(),
+		From: r.GetFrom(), FromVersion: r.GetFromVersion(), To: r.GetTo(), ToVersion: r.GetToVersion(),
+		Journal: q.Journal,
+	}
+	return writeFrame(c.in, questionMessage, question, restJSON)
 }

@@ -27,6 +27,7 @@ func (d *draws) below(n uint64) uint64 {
 	} else if d.rand != nil {
 		switch d.rand.IntN(10) {
 		case 0:
+			x = 0
 		case 1:
 			x = n - 1
 		default:
@@ -40,51 +41,81 @@ func (d *draws) below(n uint64) uint64 {
 // more reports whether a list of have elements gets another one. Each is a draw
 // of its own, so that simplify can remove it together with the value.
 func (d *draws) more(have, least, most int) bool {
-	return have < least || have < most && d.below(5) > 0
+	if have < least {
+		return true
+	}
+	return have < most && d.below(5) > 0 // 0, the simplest draw, ends the list
 }
 
 // simplify returns the simplest draws that it finds to fail like made, which failed.
 // fails replays draws and returns those that were used; it is called at most tries times.
 func simplify(made []uint64, tries int, fails func([]uint64) (used []uint64, failed bool)) []uint64 {
-	best := made
-	try := func(candidate []uint64) bool {
-		if tries == 0 || !simpler(candidate, best) {
-			return false
+	s := &shrinker{best: made, triesLeft: tries, fails: fails}
+	for s.triesLeft > 0 {
+		before := s.best
+		s.removeDraws()
+		for i := 0; i < len(s.best); i++ {
+			s.lowerDraw(i)
 		}
-		tries--
-		used, failed := fails(candidate)
-		if !failed || !simpler(used, best) {
-			return false
-		}
-		best = used
-		return true
-	}
-	for before := []uint64(nil); !slices.Equal(before, best) && tries > 0; {
-		before = best
-		for _, n := range []int{8, 7, 6, 5, 4, 3, 2, 1} {
-			for i := len(best) - n; i >= 0; i-- {
-				if i+n <= len(best) {
-					try(slices.Concat(best[:i], best[i+n:]))
-				}
-			}
-		}
-		for i := 0; i < len(best); i++ {
-			with := func(x uint64) bool {
-				candidate := slices.Clone(best)
-				candidate[i] = x
-				return try(candidate)
-			}
-			if with(0) {
-				continue
-			}
-			for low := uint64(0); i < len(best) && low+1 < best[i]; { // low doesn't fail
-				if middle := low + (best[i]-low)/2; !with(middle) {
-					low = middle
-				}
-			}
+		if slices.Equal(before, s.best) {
+			break
 		}
 	}
-	return best
+	return s.best
+}
+
+// shrinker is a call of simplify in progress.
+type shrinker struct {
+	best      []uint64 // the simplest draws that have failed; any successful try may shorten them
+	triesLeft int
+	fails     func([]uint64) (used []uint64, failed bool)
+}
+
+// try replays draws, and reports whether that gave a simpler failing case.
+func (s *shrinker) try(candidate []uint64) bool {
+	if s.triesLeft == 0 || !simpler(candidate, s.best) {
+		return false
+	}
+	s.triesLeft--
+	used, failed := s.fails(candidate)
+	if !failed || !simpler(used, s.best) {
+		return false
+	}
+	s.best = used
+	return true
+}
+
+// maxRemovedDraws is how many consecutive draws are removed at once, as one element of a list consists of several.
+const maxRemovedDraws = 8
+
+func (s *shrinker) removeDraws() {
+	for n := maxRemovedDraws; n > 0; n-- {
+		for i := len(s.best) - n; i >= 0; i-- {
+			if i+n <= len(s.best) {
+				s.try(slices.Concat(s.best[:i], s.best[i+n:]))
+			}
+		}
+	}
+}
+
+// lowerDraw does a binary search for the smallest value of draw i that still fails.
+func (s *shrinker) lowerDraw(i int) {
+	if s.tryValue(i, 0) {
+		return
+	}
+	passing := uint64(0)
+	for i < len(s.best) && passing+1 < s.best[i] {
+		middle := passing + (s.best[i]-passing)/2
+		if !s.tryValue(i, middle) {
+			passing = middle
+		}
+	}
+}
+
+func (s *shrinker) tryValue(i int, value uint64) bool {
+	candidate := slices.Clone(s.best)
+	candidate[i] = value
+	return s.try(candidate)
 }
 
 // simpler reports whether a is shorter than b, or as long with a smaller number where

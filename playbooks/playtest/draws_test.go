@@ -28,7 +28,7 @@ func TestSimplify(t *testing.T) {
 			continue
 		}
 		failed++
-		simplest := simplify(d.made, mostTries, func(given []uint64) ([]uint64, bool) {
+		simplest := simplify(d.made, maxTries, func(given []uint64) ([]uint64, bool) {
 			d := &draws{given: given}
 			bad := fails(list(d))
 			return d.made, bad

@@ -32,8 +32,8 @@ t.for_all(check, n = t.ints(1, 20), zone = ["a", "b"])`,
 
 const (
 	defaultRuns = 100
-	mostRuns    = 1_000_000
-	mostTries   = 400 // to simplify a failing case
+	maxRuns     = 1_000_000
+	maxTries    = 400 // to simplify a failing case
 )
 
 // property is a call of t.for_all in progress.
@@ -51,7 +51,7 @@ func (t *tester) forAll(c *call) (starlark.Value, error) {
 	runs, seed := int64(defaultRuns), int64(max(t.o.Seed, 1))
 	var err error
 	if c.args["runs"] != nil {
-		if runs, err = c.number("runs", 1, mostRuns); err != nil {
+		if runs, err = c.number("runs", 1, maxRuns); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +68,8 @@ func (t *tester) forAll(c *call) (starlark.Value, error) {
 			return nil, c.errorf(name, "must be a generator such as t.ints(1, 9), or a list to choose from, not %s",
 				show(kw[1]))
 		}
-		p.names, p.values = append(p.names, name), append(p.values, g)
+		p.names = append(p.names, name)
+		p.values = append(p.values, g)
 	}
 	if len(p.names) == 0 {
 		return nil, errors.New("t.for_all needs the arguments of fn, as in n = t.ints(1, 9)")
@@ -83,18 +84,18 @@ func (p *property) check(seed uint64, runs int) error {
 	for n := range runs {
 		d := newDraws(seed, n)
 		args := p.arguments(d)
-		if key := fmt.Sprint(d.made); seen[key] {
+		key := fmt.Sprint(d.made)
+		if seen[key] {
 			continue
-		} else {
-			seen[key] = true
 		}
+		seen[key] = true
 		failure := p.run(args, true)
 		if failure == nil {
 			continue
 		}
 		simplest := d.made
 		if !failure.Ended() {
-			simplest = simplify(d.made, mostTries, func(given []uint64) ([]uint64, bool) {
+			simplest = simplify(d.made, maxTries, func(given []uint64) ([]uint64, bool) {
 				if time.Since(started) > p.t.o.MaxTime/2 { // the rest is for the test itself
 					return nil, false
 				}

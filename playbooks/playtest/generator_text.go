@@ -89,8 +89,8 @@ func oneOf(d *draws, ranges []rune) rune {
 	}
 }
 
-// mostRepeats is how often * and + repeat at most.
-const mostRepeats = 8
+// maxRepeats is how often * and + repeat at most.
+const maxRepeats = 8
 
 // writeMatch draws a string that matches re.
 func writeMatch(b *strings.Builder, re *syntax.Regexp, d *draws) error {
@@ -104,6 +104,7 @@ func writeMatch(b *strings.Builder, re *syntax.Regexp, d *draws) error {
 	}
 	switch re.Op {
 	case syntax.OpEmptyMatch, syntax.OpBeginText, syntax.OpEndText, syntax.OpBeginLine, syntax.OpEndLine:
+		return nil // they match no character
 	case syntax.OpLiteral:
 		b.WriteString(string(re.Rune))
 	case syntax.OpCharClass:
@@ -113,14 +114,14 @@ func writeMatch(b *strings.Builder, re *syntax.Regexp, d *draws) error {
 	case syntax.OpCapture:
 		return writeMatch(b, re.Sub[0], d)
 	case syntax.OpStar:
-		return repeat(0, mostRepeats)
+		return repeat(0, maxRepeats)
 	case syntax.OpPlus:
-		return repeat(1, mostRepeats)
+		return repeat(1, maxRepeats)
 	case syntax.OpQuest:
 		return repeat(0, 1)
 	case syntax.OpRepeat:
 		if re.Max < 0 {
-			return repeat(re.Min, re.Min+mostRepeats)
+			return repeat(re.Min, re.Min+maxRepeats)
 		}
 		return repeat(re.Min, re.Max)
 	case syntax.OpConcat:

@@ -15,13 +15,13 @@ import (
 // killEvery simulates the release again for each of its ops and each step of a move, with the leader killed
 // there, and returns an error if the result differs.
 func killEvery(ctx context.Context, play *simulate.Play, steady *simulate.World, played *simulate.Played) error {
-	want := timeless(played)
+	want := comparableEnding(played)
 	compare := func(again *simulate.Play, where string) error {
 		got, err := again.Run(ctx, steady)
 		if err != nil {
 			return fmt.Errorf("with the leader killed at %s: %w", where, err)
 		}
-		if have := timeless(got); have != want {
+		if have := comparableEnding(got); have != want {
 			return fmt.Errorf("with the leader killed at %s the result was different:\n%s",
 				where, difference(have, want))
 		}
@@ -54,9 +54,9 @@ var (
 	watched = regexp.MustCompile(`the new version (failed \d+ of|got no requests) .*`)
 )
 
-// timeless returns the result of a simulation without the times and the numbers of
+// comparableEnding returns the result of a simulation without the times and the numbers of
 // requests in its reasons, which differ after a time without a leader.
-func timeless(p *simulate.Played) string {
+func comparableEnding(p *simulate.Played) string {
 	text := watched.ReplaceAllString(instant.ReplaceAllString(p.Ending(), "(time)"), "(requests)")
 	return counted.ReplaceAllString(text, "(requests)")
 }

@@ -18,9 +18,10 @@ import (
 // traffic reads the load of services and how their tasks answer it.
 func (s *scenario) traffic(ctx context.Context) error {
 	s.play.Load = map[string]simulate.Curve{}
-	s.play.Measure, s.play.MeasureValue = measure(ctx, (*probe.Asker).Ask), measure(ctx, (*probe.Asker).Value)
+	s.play.Measure = measure(ctx, (*probe.Asker).Ask)
+	s.play.MeasureValue = measure(ctx, (*probe.Asker).Value)
 	return s.call.entries("requests", func(name string, v starlark.Value) error {
-		if err := s.known("requests", name); err != nil {
+		if err := s.checkService("requests", name); err != nil {
 			return err
 		}
 		rate, err := s.curve("requests", name, v, "a number of requests per second", asRate)
@@ -98,10 +99,10 @@ func (s *scenario) publishes(service string) bool {
 
 // answer sets how tasks answer the load of their service.
 func (s *scenario) answer(arg, target string, apply func(*simulate.Fate)) error {
-	if err := s.befall(arg, target, true, apply); err != nil {
+	if err := s.addFate(arg, target, true, apply); err != nil {
 		return err
 	}
-	if service := s.fated[len(s.fated)-1].service; s.play.Load[service] == nil {
+	if service := s.rules[len(s.rules)-1].service; s.play.Load[service] == nil {
 		return s.call.errorf(arg, "names %q, but requests has no rate for service %q", target, service)
 	}
 	return nil

@@ -41,7 +41,7 @@ func (s *scenario) moves() error {
 		}
 	}
 	for _, name := range s.play.Drain {
-		if err := s.knownNode("drain", name); err != nil {
+		if err := s.checkNode("drain", name); err != nil {
 			return err
 		}
 	}
@@ -65,12 +65,12 @@ func (s *scenario) move(what string, where starlark.Value) error {
 		return s.call.errorf("move", "must give %q the name of a node or None, not %s", what, show(where))
 	}
 	s.play.Moves = append(s.play.Moves, simulate.Move{Volume: s.volumeID(name), From: from, To: to})
-	err := s.knownVolume("move", name)
+	err := s.checkVolume("move", name)
 	if err == nil && hasSource {
-		err = s.knownNode("move", from)
+		err = s.checkNode("move", from)
 	}
 	if err == nil && hasTarget {
-		err = s.knownNode("move", to)
+		err = s.checkNode("move", to)
 	}
 	return err
 }
@@ -78,7 +78,7 @@ func (s *scenario) move(what string, where starlark.Value) error {
 // sizes reads a number of bytes for some volumes.
 func (s *scenario) sizes(arg string, set func(*simulate.Data, uint64)) error {
 	return s.call.entries(arg, func(name string, v starlark.Value) error {
-		if err := s.knownVolume(arg, name); err != nil {
+		if err := s.checkVolume(arg, name); err != nil {
 			return err
 		}
 		n, ok := builtins.Size(v)
@@ -94,9 +94,9 @@ func (s *scenario) sizes(arg string, set func(*simulate.Data, uint64)) error {
 
 func (s *scenario) volumeID(name string) string { return api.VolumeID(s.play.After.Spec.Name, name) }
 
-// knownVolume refuses volumes and folders that no service mounts. A name with a placeholder stands for all that start
+// checkVolume refuses volumes and folders that no service mounts. A name with a placeholder stands for all that start
 // like it.
-func (s *scenario) knownVolume(arg, name string) error {
+func (s *scenario) checkVolume(arg, name string) error {
 	var names []string
 	for _, svc := range s.services() {
 		for _, m := range svc.Task.GetMounts() {
@@ -108,15 +108,16 @@ func (s *scenario) knownVolume(arg, name string) error {
 			}
 		}
 	}
-	if slices.Sort(names); slices.Contains(names, name) {
+	slices.Sort(names)
+	if slices.Contains(names, name) {
 		return nil
 	}
 	return hinted(fmt.Errorf("t.simulate: %s names volume %q, which no service mounts", arg, name),
 		name, slices.Compact(names))
 }
 
-// knownNode refuses a node that the cluster doesn't have.
-func (s *scenario) knownNode(arg, name string) error {
+// checkNode refuses a node that the cluster doesn't have.
+func (s *scenario) checkNode(arg, name string) error {
 	all := spec.Names(s.play.Nodes)
 	if slices.Contains(all, name) {
 		return nil

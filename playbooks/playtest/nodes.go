@@ -8,8 +8,8 @@ import (
 	"orch/engine/api"
 )
 
-// mostNodes is how many nodes a simulation may have.
-const mostNodes = 1000
+// maxNodes is how many nodes a simulation may have.
+const maxNodes = 1000
 
 const wantNodes = "must be a number of nodes from 1 to 1000, a list of dicts of labels, " +
 	"or a dict of them by name, not %s"
@@ -29,7 +29,7 @@ func (c *call) nodes() ([]*api.Node, error) {
 	}
 	switch v := v.(type) {
 	case starlark.Int:
-		if n, ok := v.Int64(); ok && n <= mostNodes {
+		if n, ok := v.Int64(); ok && n <= maxNodes {
 			for range n {
 				add(number(), nil)
 			}
@@ -55,7 +55,7 @@ func (c *call) nodes() ([]*api.Node, error) {
 			add(name, labels)
 		}
 	}
-	if len(all) == 0 || len(all) > mostNodes {
+	if len(all) == 0 || len(all) > maxNodes {
 		return nil, c.errorf("nodes", wantNodes, show(v))
 	}
 	return all, nil

@@ -90,7 +90,9 @@ func (t *tester) planValue(r *eval.Result) (starlark.Value, error) {
 	stack := builtins.MessageStruct(r.Spec.ProtoReflect())
 	members := starlark.StringDict{}
 	stack.ToStringDict(members)
-	members["services"], members["changes"], members["warnings"] = list, all, warnings
+	members["services"] = list
+	members["changes"] = all
+	members["warnings"] = warnings
 	members["service"] = starlark.NewBuiltin("service", func(
 		_ *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple,
 	) (starlark.Value, error) {

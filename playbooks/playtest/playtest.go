@@ -124,17 +124,22 @@ func runFile(ctx context.Context, file string, o Options, ask *eval.Strategies, 
 		report(Result{File: file, Err: err, Failure: err.Error()})
 	}
 	for _, name := range names {
-		if o.Match != nil && !o.Match(name) || file == o.After.File && name <= o.After.Test {
+		isSelected := o.Match == nil || o.Match(name)
+		hasRunBefore := file == o.After.File && name <= o.After.Test // the names are sorted
+		if !isSelected || hasRunBefore {
 			continue
 		}
 		output = nil
 		o.next(Place{file, name})
 		started := time.Now()
 		r := Result{File: file, Test: name}
-		if r.Err = m.Call(ctx, name, newT(&tester{ctx, m, o, ask, read})); r.Err != nil {
+		r.Err = m.Call(ctx, name, newT(&tester{ctx, m, o, ask, read}))
+		if r.Err != nil {
 			r.Failure = r.Err.Error()
 		}
-		r.Elapsed, r.Output, r.Stuck = time.Since(started), output, eval.Stuck(r.Err)
+		r.Elapsed = time.Since(started)
+		r.Output = output
+		r.Stuck = eval.Stuck(r.Err)
 		report(r)
 	}
 	for _, path := range m.Read() {

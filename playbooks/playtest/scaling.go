@@ -20,7 +20,7 @@ import (
 func (s *scenario) capacity() error {
 	s.play.Capacity = map[string]float64{}
 	err := s.call.entries("capacity", func(name string, v starlark.Value) error {
-		if err := s.autoscaled("capacity", name); err != nil {
+		if err := s.checkAutoscaled("capacity", name); err != nil {
 			return err
 		}
 		rate, ok := asRate(v)
@@ -36,7 +36,8 @@ func (s *scenario) capacity() error {
 	}
 	for _, svc := range s.services() {
 		_, isGiven := s.play.Capacity[svc.Name]
-		if s.play.Watch > 0 && svc.Autoscale.GetPolicy() != "" && s.play.Load[svc.Name] != nil && !isGiven {
+		runsPolicy := s.play.Watch > 0 && svc.Autoscale.GetPolicy() != ""
+		if runsPolicy && s.play.Load[svc.Name] != nil && !isGiven {
 			return s.call.errorf("capacity", "must say how many requests per second one task of service %q "+
 				"can handle: write capacity = {%q: 100}", svc.Name, svc.Name)
 		}
@@ -49,7 +50,7 @@ func (s *scenario) values() error {
 	s.play.Values = map[string]simulate.Curve{}
 	return s.call.entries("values", func(key string, v starlark.Value) (err error) {
 		name, _, _ := strings.Cut(key, ":")
-		if err := s.autoscaled("values", name); err != nil {
+		if err := s.checkAutoscaled("values", name); err != nil {
 			return err
 		}
 		s.play.Values[key], err = s.curve("values", key, v, "a number or None", asValue)
@@ -70,9 +71,9 @@ func (s *scenario) services() []*api.ServiceSpec {
 	return slices.Concat(s.play.Before.Spec.Services, s.play.After.Spec.Services)
 }
 
-// autoscaled refuses services for which the simulation doesn't run autoscale.
-func (s *scenario) autoscaled(arg, service string) error {
-	if err := s.known(arg, service); err != nil {
+// checkAutoscaled refuses services for which the simulation doesn't run autoscale.
+func (s *scenario) checkAutoscaled(arg, service string) error {
+	if err := s.checkService(arg, service); err != nil {
 		return err
 	}
 	has := func(svc *api.ServiceSpec) bool { return svc.Name == service && svc.Autoscale != nil }

@@ -18,13 +18,13 @@ import (
 type scenario struct {
 	call  *call
 	play  *simulate.Play
-	fated []fated
+	rules []fateRule
 	// labels are those of the nodes, by id.
 	labels map[string]map[string]string
 }
 
-// fated is a fate and the tasks that have it.
-type fated struct {
+// fateRule is a fate and the tasks that have it.
+type fateRule struct {
 	service, slot string           // slot "": all slots
 	version       simulate.Version // "": both versions
 	always        bool             // also tasks from before the release
@@ -37,12 +37,12 @@ func (s *scenario) fates() error {
 		if d == nil {
 			return nil
 		}
-		return s.befall("start", name, true, func(f *simulate.Fate) { f.Start = *d })
+		return s.addFate("start", name, true, func(f *simulate.Fate) { f.Start = *d })
 	}); err != nil {
 		return err
 	}
 	if err := s.each("unhealthy", func(name string, after *time.Duration) error {
-		return s.befall("unhealthy", name, false, func(f *simulate.Fate) {
+		return s.addFate("unhealthy", name, false, func(f *simulate.Fate) {
 			f.UnhealthyAfter = after
 			f.NeverReady = after == nil
 		})
@@ -53,7 +53,7 @@ func (s *scenario) fates() error {
 		if node, ok := strings.CutPrefix(name, "node:"); ok {
 			return s.nodeDown(node, after)
 		}
-		return s.befall("crash", name, false, func(f *simulate.Fate) {
+		return s.addFate("crash", name, false, func(f *simulate.Fate) {
 			f.Crash, f.CrashesBeforeReady = after, after == nil
 			if f.CrashesBeforeReady {
 				f.Crash = new(time.Duration)
@@ -65,7 +65,7 @@ func (s *scenario) fates() error {
 	if err := s.responses(); err != nil {
 		return err
 	}
-	if len(s.fated) > 0 {
+	if len(s.rules) > 0 {
 		s.play.Fate = s.fate
 	}
 	return nil
@@ -75,10 +75,17 @@ func (s *scenario) fates() error {
 func (s *scenario) fate(t *api.Task, is simulate.Version, fresh bool) (f simulate.Fate) {
 	_, slot := spec.SplitServiceID(t.SlotId)
 	_, service := spec.SplitServiceID(t.ServiceId)
-	for _, x := range s.fated {
-		if x.service == service && (x.slot == "" || x.slot == slot) &&
-			(x.version == "" || x.version == is) && (fresh || x.always) &&
-			(x.label == "" || s.labels[t.NodeId][x.label] == x.value) {
+	for _, x := range s.rules {
+		if x.service != service {
+			continue
+		}
+		if !fresh && !x.always {
+			continue // the task is from before the release
+		}
+		matchesSlot := x.slot == "" || x.slot == slot
+		matchesVersion := x.version == "" || x.version == is
+		matchesNode := x.label == "" || s.labels[t.NodeId][x.label] == x.value
+		if matchesSlot && matchesVersion && matchesNode {
 			x.apply(&f)
 		}
 	}
@@ -121,12 +128,12 @@ func (s *scenario) durations(arg string, do func(name string, d *time.Duration) 
 	})
 }
 
-// befall adds a fate for the tasks that target names: "web@new", "web.2@old", or, with
+// addFate adds a fate for the tasks that target names: "web@new", "web.2@old", or, with
 // always, also "web".
-func (s *scenario) befall(arg, target string, always bool, apply func(*simulate.Fate)) error {
+func (s *scenario) addFate(arg, target string, always bool, apply func(*simulate.Fate)) error {
 	tasks, where, placed := strings.Cut(target, " on ")
-	name, version, at := strings.Cut(tasks, "@")
-	x := fated{service: name, version: simulate.Version(version), always: always, apply: apply}
+	name, version, hasVersion := strings.Cut(tasks, "@")
+	x := fateRule{service: name, version: simulate.Version(version), always: always, apply: apply}
 	if placed {
 		if err := s.where(arg, target, where, &x); err != nil {
 			return err
@@ -135,35 +142,44 @@ func (s *scenario) befall(arg, target string, always bool, apply func(*simulate.
 	if i := strings.IndexByte(name, '.'); i >= 0 {
 		x.service, x.slot = name[:i], name
 	}
-	if err := s.known(arg, x.service); err != nil {
+	if err := s.checkService(arg, x.service); err != nil {
 		return err
 	}
-	old, new := simulate.VersionOf(s.play.Before.Spec, x.service), simulate.VersionOf(s.play.After.Spec, x.service)
+	if hasVersion || !always {
+		if err := s.checkVersion(arg, target, name, x); err != nil {
+			return err
+		}
+	}
+	if err := s.checkSlot(arg, target, x); err != nil {
+		return err
+	}
+	s.rules = append(s.rules, x)
+	return nil
+}
+
+// checkVersion refuses a target whose version no task can have. name is the part of the target before the @.
+func (s *scenario) checkVersion(arg, target, name string, x fateRule) error {
+	before := simulate.VersionOf(s.play.Before.Spec, x.service)
+	after := simulate.VersionOf(s.play.After.Spec, x.service)
 	switch {
-	case !at && always:
 	case x.version != simulate.OldVersion && x.version != simulate.NewVersion:
 		return s.call.errorf(arg, `names %q: write "%s@new" or "%s@old"`, target, name, name)
-	case old == new:
+	case before == after:
 		return s.call.errorf(arg, "names %q, but service %q is the same in both releases; "+
 			"use before = {...} to change it", target, x.service)
-	case x.version == simulate.OldVersion && old == "" || x.version == simulate.NewVersion && new == "":
-		release := "new"
-		if x.version == simulate.OldVersion {
-			release = "older"
-		}
-		return s.call.errorf(arg, "names %q, but the %s release has no service %q", target, release, x.service)
+	case x.version == simulate.OldVersion && before == "":
+		return s.call.errorf(arg, "names %q, but the older release has no service %q", target, x.service)
+	case x.version == simulate.NewVersion && after == "":
+		return s.call.errorf(arg, "names %q, but the new release has no service %q", target, x.service)
 	}
-	if err := s.slot(arg, target, x); err != nil {
-		return err
-	}
-	s.fated = append(s.fated, x)
 	return nil
 }
 
 // where reads the label of the nodes that a target is restricted to.
-func (s *scenario) where(arg, target, where string, x *fated) error {
+func (s *scenario) where(arg, target, where string, x *fateRule) error {
 	var known bool
-	if x.label, x.value, known = strings.Cut(where, "="); !known {
+	x.label, x.value, known = strings.Cut(where, "=")
+	if !known {
 		return s.call.errorf(arg, `names %q: write "on LABEL=VALUE", as in "web@new on zone=b"`, target)
 	}
 	s.labels = map[string]map[string]string{}
@@ -174,15 +190,16 @@ func (s *scenario) where(arg, target, where string, x *fated) error {
 			all = append(all, key+"="+value)
 		}
 	}
-	if slices.Sort(all); slices.Contains(all, where) {
+	slices.Sort(all)
+	if slices.Contains(all, where) {
 		return nil
 	}
 	err := fmt.Errorf("t.simulate: %s names %q, but no node has the label %s", arg, target, where)
 	return hinted(err, where, slices.Compact(all))
 }
 
-// slot refuses slots that neither the service nor a surge of it can have.
-func (s *scenario) slot(arg, target string, x fated) error {
+// checkSlot refuses slots that neither the service nor a surge of it can have.
+func (s *scenario) checkSlot(arg, target string, x fateRule) error {
 	n, err := strconv.Atoi(strings.TrimPrefix(x.slot, x.service+"."))
 	if err != nil {
 		return nil // a slot of a global service, or all slots
@@ -200,23 +217,23 @@ func (s *scenario) slot(arg, target string, x fated) error {
 }
 
 func (s *scenario) nodeDown(name string, after *time.Duration) error {
-	if err := s.knownNode("crash", name); err != nil {
+	if err := s.checkNode("crash", name); err != nil {
 		return err
 	}
 	if s.play.Down == nil {
 		s.play.Down = map[string]time.Duration{}
 	}
-	s.play.Down[name] = -1
+	s.play.Down[name] = -1 // once the first new task is ready
 	if after != nil {
 		s.play.Down[name] = *after
 	}
 	return nil
 }
 
-// probed refuses names that are neither that of a service nor SERVICE:ALERT.
-func (s *scenario) probed(name string) error {
+// checkProbed refuses names that are neither that of a service nor SERVICE:ALERT.
+func (s *scenario) checkProbed(name string) error {
 	if !strings.Contains(name, ":") {
-		return s.known("probes", name)
+		return s.checkService("probes", name)
 	}
 	var all []string
 	for _, svc := range s.play.After.Spec.Services {
@@ -230,8 +247,8 @@ func (s *scenario) probed(name string) error {
 	return hinted(fmt.Errorf("t.simulate: probes names alert %q, which doesn't exist", name), name, all)
 }
 
-// known refuses services that neither release has.
-func (s *scenario) known(arg, service string) error {
+// checkService refuses services that neither release has.
+func (s *scenario) checkService(arg, service string) error {
 	names := slices.Sorted(slices.Values(spec.Names(s.services())))
 	if slices.Contains(names, service) {
 		return nil
@@ -244,7 +261,7 @@ func (s *scenario) known(arg, service string) error {
 func (s *scenario) probes() error {
 	s.play.Probes = map[string][]bool{}
 	return s.call.entries("probes", func(name string, given starlark.Value) error {
-		if err := s.probed(name); err != nil {
+		if err := s.checkProbed(name); err != nil {
 			return err
 		}
 		list, ok := given.(starlark.Iterable)

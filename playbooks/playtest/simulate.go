@@ -252,6 +252,7 @@ func (t *tester) play(c *call) (*simulate.Play, error) {
 		}
 	}
 	s := &scenario{call: c, play: play}
+	// traffic comes first, because fates and capacity check which services have requests.
 	return play, errors.Join(s.traffic(t.ctx), s.fates(), s.probes(), s.moves(), s.capacity(), s.values())
 }
 

@@ -75,8 +75,10 @@ func init() {
 }
 
 func init() {
-	forAllMethod.do, intsMethod.do, stringsMethod.do, listsMethod.do =
-		(*tester).forAll, (*tester).ints, (*tester).strings, (*tester).lists
+	forAllMethod.do = (*tester).forAll
+	intsMethod.do = (*tester).ints
+	stringsMethod.do = (*tester).strings
+	listsMethod.do = (*tester).lists
 }
 
 func newT(t *tester) starlark.Value {
