@@ -36,11 +36,24 @@ type Completion struct {
 	Rank   int    // lower ones come first
 }
 
+// These are the ranks of completions.
+const (
+	rankRequiredParam = -3
+	rankChoice        = -2
+	rankOptionalParam = -1
+	rankVariable      = 0
+	rankBuiltin       = 2
+	rankStarlark      = 3 // len, range and other names without a table
+	rankKeyword       = 4
+
+	matchingTypeBonus = 5 // is subtracted for a name whose type the parameter accepts
+)
+
 // Completions returns what may be typed at an offset, the likeliest first. It isn't
 // filtered by what is already typed.
 func Completions(d *Doc, offset int) []Completion {
 	c := d.cursorAt(offset)
-	if c.silent {
+	if c.inComment {
 		return nil
 	}
 	var all []Completion
@@ -54,7 +67,8 @@ func Completions(d *Doc, offset int) []Completion {
 	}
 	span := Span{offset, offset}
 	if c.at != nil {
-		if span = c.at.Span; c.at.kind == quoted {
+		span = c.at.Span
+		if c.at.kind == quoted {
 			span = c.at.inner()
 		}
 	}
@@ -149,11 +163,11 @@ func (c *cursor) choices(quote string) []Completion {
 	}
 	var all []Completion
 	for _, choice := range p.Kind.Choices {
-		all = append(all, Completion{Label: quote + choice + quote, Kind: Value, Rank: -2, Detail: p.Name})
+		all = append(all, Completion{Label: quote + choice + quote, Kind: Value, Rank: rankChoice, Detail: p.Name})
 	}
 	if p.Kind.Name == "bool" && quote != "" {
 		for _, b := range []string{"True", "False"} {
-			all = append(all, Completion{Label: b, Kind: Value, Rank: -2})
+			all = append(all, Completion{Label: b, Kind: Value, Rank: rankChoice})
 		}
 	}
 	return all
@@ -171,12 +185,13 @@ func (c *cursor) keywords() []Completion {
 	}
 	var all []Completion
 	for i, p := range f.Params {
-		if slices.Contains(in.given, p.Name) || p.Position && i < in.arg {
+		isGivenByPosition := p.Position && i < in.arg
+		if isGivenByPosition || slices.Contains(in.given, p.Name) {
 			continue
 		}
-		rank := -1
+		rank := rankOptionalParam
 		if p.Default == "" {
-			rank = -3
+			rank = rankRequiredParam
 		}
 		all = append(all, Completion{
 			Label: p.Name, Insert: p.Name + " = ", Kind: Parameter, Detail: p.TypeAndDefault(), Doc: p.Doc, Rank: rank,
@@ -219,7 +234,7 @@ func (c *cursor) names() []Completion {
 		if !seen[item.Label] {
 			seen[item.Label] = true
 			if wanted != "" && strings.TrimSuffix(kind, "s") == wanted {
-				item.Rank -= 5
+				item.Rank -= matchingTypeBonus
 			}
 			all = append(all, item)
 		}
@@ -231,30 +246,34 @@ func (c *cursor) names() []Completion {
 	}
 	for _, f := range builtins.Funcs {
 		name, _, dotted := strings.Cut(f.Name, ".")
-		switch {
-		case !builtins.Predeclared().Has(name):
-		case dotted || !f.IsFunction():
-			add(Completion{Label: name, Kind: Module, Rank: 2}, name)
-		default:
-			add(Completion{Label: name, Kind: Function, Detail: signature(f), Doc: Markdown(f), Rank: 2}, f.Returns)
+		if !builtins.Predeclared().Has(name) {
+			continue // it belongs to a value, as r.traffic does
+		}
+		if dotted || !f.IsFunction() {
+			add(Completion{Label: name, Kind: Module, Rank: rankBuiltin}, name)
+		} else {
+			item := Completion{Label: name, Kind: Function, Detail: signature(f), Doc: Markdown(f), Rank: rankBuiltin}
+			add(item, f.Returns)
 		}
 	}
 	for _, name := range slices.Concat(builtins.Predeclared().Keys(), starlark.Universe.Keys()) {
-		add(Completion{Label: name, Kind: Function, Rank: 3}, "")
+		add(Completion{Label: name, Kind: Function, Rank: rankStarlark}, "")
 	}
 	if len(c.calls) == 0 {
 		for _, k := range keywords {
-			add(Completion{Label: k, Kind: Keyword, Rank: 4}, "")
+			add(Completion{Label: k, Kind: Keyword, Rank: rankKeyword}, "")
 		}
 	}
 	return all
 }
 
 func (v variable) completion() Completion {
-	item := Completion{Label: v.id.Name, Kind: Variable}
+	item := Completion{Label: v.id.Name, Kind: Variable, Rank: rankVariable}
 	switch known := v.known(0); {
 	case known.kind == "function" && known.fn != nil:
-		item.Kind, item.Detail, item.Doc = Function, signature(known.fn), Markdown(known.fn)
+		item.Kind = Function
+		item.Detail = signature(known.fn)
+		item.Doc = Markdown(known.fn)
 	case v.param != nil:
 		item.Kind, item.Detail = Parameter, known.kind
 	default:

@@ -8,15 +8,15 @@ import (
 
 // cursor is what surrounds an offset in a text.
 type cursor struct {
-	doc    *Doc
-	offset int
-	silent bool        // it is in a comment
-	at     *token      // the word or string that the offset is in or at the end of, or nil
-	of     syntax.Expr // what is before the dot, if at follows one
-	dotted bool        // at follows a dot
-	starts bool        // at starts its argument, or its statement
-	start  int         // where its statement starts, or offset
-	calls  []call      // the calls and brackets around it, innermost last
+	doc       *Doc
+	offset    int
+	inComment bool
+	at        *token      // the word or string that the offset is in or at the end of, or nil
+	of        syntax.Expr // what is before the dot, if at follows one
+	dotted    bool        // at follows a dot
+	starts    bool        // at starts its argument, or its statement
+	start     int         // where its statement starts, or offset
+	calls     []call      // the calls and brackets around it, innermost last
 }
 
 // call is a call whose arguments the cursor is in, or another bracket.
@@ -33,7 +33,9 @@ type call struct {
 func (d *Doc) cursorAt(offset int) *cursor {
 	c := &cursor{doc: d, offset: offset, starts: true, start: offset}
 	for _, s := range d.comments {
-		c.silent = c.silent || s.Start < offset && offset <= s.End
+		if s.Start < offset && offset <= s.End {
+			c.inComment = true
+		}
 	}
 	var tokens []token
 	for _, s := range d.statements {
@@ -52,7 +54,7 @@ func (d *Doc) cursorAt(offset int) *cursor {
 		n++
 	}
 	last := tokens[len(tokens)-1]
-	if n == len(tokens) && d.lineOf(last.End) < d.lineOf(offset) && len(opened(tokens)) == 0 {
+	if n == len(tokens) && d.lineOf(last.End) < d.lineOf(offset) && len(unclosedBrackets(tokens)) == 0 {
 		return c // a new line after a complete statement
 	}
 	if n < len(tokens) && tokens[n].Start <= offset && tokens[n].kind != symbol {
@@ -60,7 +62,7 @@ func (d *Doc) cursorAt(offset int) *cursor {
 	}
 	c.start = tokens[0].Start
 	before := tokens[:n]
-	for _, i := range opened(before) {
+	for _, i := range unclosedBrackets(before) {
 		c.calls = append(c.calls, d.callAt(tokens, i, n))
 	}
 	c.starts = n == 0 || before[n-1].is("(,")
@@ -71,8 +73,8 @@ func (d *Doc) cursorAt(offset int) *cursor {
 	return c
 }
 
-// opened returns the indexes of the brackets that have no end.
-func opened(tokens []token) []int {
+// unclosedBrackets returns the indexes of the brackets that have no end.
+func unclosedBrackets(tokens []token) []int {
 	var open []int
 	for i, t := range tokens {
 		switch {
@@ -110,7 +112,7 @@ func (d *Doc) callAt(tokens []token, open, n int) call {
 		case depth == 0 && t.is(",") && i < n:
 			c.arg++
 			c.keyword = ""
-		case depth == 0 && t.is("=") && tokens[i-1].kind == word && (i == open+2 || tokens[i-2].is(",")):
+		case depth == 0 && endsInArgumentName(tokens[open+1:i]) && t.is("="):
 			c.given = append(c.given, tokens[i-1].text)
 			if i < n {
 				c.keyword = tokens[i-1].text
@@ -123,6 +125,23 @@ func (d *Doc) callAt(tokens []token, open, n int) call {
 	return c
 }
 
+// endsInArgumentName reports whether the last token of an argument list is a word that starts its argument.
+func endsInArgumentName(tokens []token) bool {
+	last := len(tokens) - 1
+	if last < 0 || tokens[last].kind != word {
+		return false
+	}
+	return last == 0 || tokens[last-1].is(",")
+}
+
+// endsOperand reports whether a bracket after t is a call or an index, rather than the start of a list or a group.
+func (t token) endsOperand() bool {
+	if t.kind == word {
+		return !isReserved(t.text)
+	}
+	return t.is(")]")
+}
+
 // exprBefore returns the primary expression that tokens end with, such as a.b(c), or
 // nil.
 func (d *Doc) exprBefore(tokens []token) syntax.Expr {
@@ -130,18 +149,18 @@ func (d *Doc) exprBefore(tokens []token) syntax.Expr {
 	for i >= 0 {
 		switch t := tokens[i]; {
 		case t.is(")]}"):
-			if i = matching(tokens, i); i > 0 && (tokens[i-1].kind == word && !reserved(tokens[i-1].text) ||
-				tokens[i-1].is(")]")) {
+			i = openingBracket(tokens, i)
+			if i > 0 && tokens[i-1].endsOperand() {
 				i--
 				continue
 			}
-		case t.kind == symbol || reserved(t.text):
+		case t.kind == symbol || isReserved(t.text):
 			return nil
 		}
 		if i < 2 || !tokens[i-1].is(".") {
 			break
 		}
-		i -= 2
+		i -= 2 // to the operand before the dot
 	}
 	if i < 0 {
 		return nil
@@ -153,15 +172,16 @@ func (d *Doc) exprBefore(tokens []token) syntax.Expr {
 	return e
 }
 
-// matching returns the index of the bracket that the bracket at end ends, or -1.
-func matching(tokens []token, end int) int {
+// openingBracket returns the index of the bracket that the bracket at end ends, or -1.
+func openingBracket(tokens []token, end int) int {
 	depth := 0
 	for i := end; i >= 0; i-- {
 		switch {
 		case tokens[i].is(")]}"):
 			depth++
 		case tokens[i].is("([{"):
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i
 			}
 		}
@@ -175,4 +195,4 @@ var keywords = []string{
 	"return", "while",
 }
 
-func reserved(word string) bool { return slices.Contains(keywords, word) }
+func isReserved(word string) bool { return slices.Contains(keywords, word) }

@@ -61,8 +61,8 @@ func (d *Doc) repaired() *syntax.File {
 	lines := strings.Split(d.Text, "\n")
 	tried := map[int]int{} // by statement: how often it was replaced
 	for i, s := range d.statements {
-		if len(opened(s.tokens)) > 0 {
-			d.replace(lines, i, 0)
+		if len(unclosedBrackets(s.tokens)) > 0 {
+			d.replace(lines, i, addMissingBody)
 			tried[i]++
 		}
 	}
@@ -76,7 +76,14 @@ func (d *Doc) repaired() *syntax.File {
 			break
 		}
 		i := d.statementAt(all.Diagnostics[0].Line)
-		for i > 0 && (tried[i] > 3 || tried[i-1] == 0 && d.lacksBody(i-1)) {
+		// The parser may only notice a mistake in the next statement: if this one is gone already, or follows a head
+		// without a body, the cause is further up.
+		for i > 0 {
+			isRemoved := tried[i] > removeStatement
+			followsEmptyBlock := tried[i-1] == 0 && d.lacksBody(i-1)
+			if !isRemoved && !followsEmptyBlock {
+				break
+			}
 			i--
 		}
 		if i < 0 {
@@ -89,33 +96,42 @@ func (d *Doc) repaired() *syntax.File {
 	return f
 }
 
-// replace replaces a statement by one that can probably be parsed, and by a simpler one
-// each time.
-func (d *Doc) replace(lines []string, i, time int) {
+// These are the attempts to repair a statement. Each keeps less of it than the one before.
+const (
+	addMissingBody = iota // if it lacks none, this is the same as keepOnlyName
+	keepOnlyName          // of a function or variable, so that it can still be completed
+	replaceWithPass
+	removeStatement
+)
+
+// replace replaces a statement with one that can probably be parsed.
+func (d *Doc) replace(lines []string, i, attempt int) {
 	s := d.statements[i]
-	t := s.tokens
-	start, end := t[0].Start, t[len(t)-1].End
-	first, last := d.lineOf(start), d.lineOf(end)
-	for l := first; l <= last; l++ {
-		lines[l] = ""
-	}
+	first := d.lineOf(s.tokens[0].Start)
+	last := d.lineOf(s.tokens[len(s.tokens)-1].End)
+	clear(lines[first : last+1])
+	lines[first] = strings.Repeat(" ", s.indent) + d.replacement(i, attempt)
+}
+
+func (d *Doc) replacement(i, attempt int) string {
+	t := d.statements[i].tokens
 	body := ""
 	if d.lacksBody(i) {
 		body = " pass"
 	}
-	text := []string{"", "", "pass", ""}[min(time, 3)]
 	switch {
-	case time > 1:
-	case time == 0 && body != "": // a head is complete, only its body is missing
-		text = strings.ReplaceAll(d.Text[start:end], "\n", " ") + body
+	case attempt >= removeStatement:
+		return ""
+	case attempt == replaceWithPass:
+		return "pass"
+	case attempt == addMissingBody && body != "":
+		return strings.ReplaceAll(d.Text[t[0].Start:t[len(t)-1].End], "\n", " ") + body
 	case len(t) > 1 && t[0].text == "def" && t[1].kind == word:
-		text = "def " + t[1].text + "():" + body
+		return "def " + t[1].text + "():" + body
 	case len(t) > 1 && t[0].kind == word && t[1].is("="):
-		text = t[0].text + " = None"
-	default:
-		text = "pass"
+		return t[0].text + " = None"
 	}
-	lines[first] = strings.Repeat(" ", s.indent) + text
+	return "pass"
 }
 
 // lacksBody reports whether a statement ends in a colon, but nothing is indented

@@ -14,7 +14,7 @@ import (
 // is. text is "" if nothing is known.
 func Hover(d *Doc, offset int) (text string, at Span) {
 	c := d.cursorAt(offset)
-	if c.at == nil || c.at.kind != word || c.silent {
+	if c.at == nil || c.at.kind != word || c.inComment {
 		return "", at
 	}
 	name := c.at.text
@@ -116,7 +116,7 @@ func Signature(d *Doc, offset int) *Call {
 	c := d.cursorAt(offset)
 	in := c.innermost()
 	f := c.table(in)
-	if f == nil || !f.IsFunction() || c.silent {
+	if f == nil || !f.IsFunction() || c.inComment {
 		return nil
 	}
 	doc, _, _ := strings.Cut(f.Doc, "\n")

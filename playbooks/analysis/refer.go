@@ -175,7 +175,9 @@ func LoadOf(d *Doc, path string) int {
 		seen[d.Path] = true
 		for _, s := range d.tree.Stmts {
 			if l, ok := s.(*syntax.LoadStmt); ok {
-				if to := d.load(l); to != nil && to.Path == path || search(to) > 0 {
+				to := d.load(l)
+				isDirect := to != nil && to.Path == path
+				if isDirect || search(to) > 0 {
 					return int(l.Load.Line)
 				}
 			}

@@ -15,7 +15,7 @@ var identifier = regexp.MustCompile(`^[\pL_][\pL\pN_]*$`)
 // renamed.
 func Renamable(d *Doc, offset int) (Span, error) {
 	c := d.cursorAt(offset)
-	if c.at == nil || c.silent {
+	if c.at == nil || c.inComment {
 		return Span{}, fmt.Errorf("there is no name here")
 	}
 	t, ok := d.targetAt(offset)
@@ -41,15 +41,16 @@ func Rename(d *Doc, offset int, name string, others []*Doc) ([]Place, error) {
 		return nil, err
 	}
 	switch {
-	case !identifier.MatchString(name) || reserved(name):
+	case !identifier.MatchString(name) || isReserved(name):
 		return nil, fmt.Errorf("%q is not a name: use letters, digits and _", name)
 	case builtins.Predeclared().Has(name):
 		return nil, fmt.Errorf("%q is a builtin", name)
 	}
 	t, _ := d.targetAt(offset) // Renamable has checked it
 	for _, o := range append([]*Doc{d, t.doc}, others...) {
-		// A broken statement may hide a use.
-		if o.broken && strings.Contains(o.Text, t.id.Name) && (o.Path == t.doc.Path || LoadOf(o, t.doc.Path) > 0) {
+		// The tree lacks broken statements, so a use in one would keep the old name.
+		mayHideUse := o.broken && strings.Contains(o.Text, t.id.Name)
+		if mayHideUse && (o.Path == t.doc.Path || LoadOf(o, t.doc.Path) > 0) {
 			return nil, fmt.Errorf("%s has syntax errors: fix them first", filepath.Base(o.Path))
 		}
 	}

@@ -53,73 +53,91 @@ type statement struct {
 // scan splits a text into statements and comments. If broken is true, brackets may lack their end:
 // then a word at the start of a line ends all brackets.
 func scan(text string, broken bool) (all []statement, comments []Span) {
-	var open *statement
-	depth, lineStart, fresh := 0, 0, true
-	add := func(t token) {
-		if open == nil {
-			all = append(all, statement{indent: t.Start - lineStart})
-			open = &all[len(all)-1]
-		}
-		open.tokens = append(open.tokens, t)
-	}
+	s := &scanner{text: text, broken: broken, awaitsFirstToken: true}
 	for i := 0; i < len(text); {
-		r, size := utf8.DecodeRuneInString(text[i:])
-		end := i + size
-		switch {
-		case r == '\n':
-			if depth == 0 {
-				open = nil
-			}
-			lineStart, fresh = end, true
-			i = end
-			continue
-		case r == '\\' || unicode.IsSpace(r):
-			if r == '\\' && end < len(text) && text[end] == '\n' {
-				end++
-				lineStart = end
-			}
-			i = end
-			continue
-		case r == '#':
-			comment, _, _ := strings.Cut(text[i:], "\n")
-			end = i + len(comment)
-			comments = append(comments, Span{i, end})
-			i = end
-			continue
-		case isQuote(text[i:]):
-			end = i + quotedLength(text[i:])
-			add(token{Span{i, end}, quoted, text[i:end]})
-		case isWord(r):
-			for end < len(text) {
-				next, size := utf8.DecodeRuneInString(text[end:])
-				if !isWord(next) {
-					break
-				}
-				end += size
-			}
-			if broken && fresh && i == lineStart && !unicode.IsDigit(r) {
-				depth, open = 0, nil
-			}
-			add(token{Span{i, end}, word, text[i:end]})
-		default:
-			switch r {
-			case '(', '[', '{':
-				depth++
-			case ')', ']', '}':
-				depth = max(depth-1, 0)
-			}
-			if end < len(text) && text[end] == '=' && strings.ContainsRune("=!<>+-*/%&|^", r) {
-				end++
-			}
-			add(token{Span{i, end}, symbol, text[i:end]})
-			if r == ';' && depth == 0 {
-				open = nil
-			}
-		}
-		fresh = false
-		i = end
+		i = s.scanAt(i)
 	}
-	return all, comments
+	return s.statements, s.comments
+}
+
+// scanner is a call of scan in progress.
+type scanner struct {
+	text   string
+	broken bool
+
+	depth            int  // of brackets
+	lineStart        int  // offset of the current line
+	awaitsFirstToken bool // there was no token since the last newline, not counting escaped ones
+	inStatement      bool // the next token continues the last statement
+
+	statements []statement
+	comments   []Span
+}
+
+// scanAt reads the token, comment or space at an offset, and returns where that ends.
+func (s *scanner) scanAt(i int) (end int) {
+	rest := s.text[i:]
+	r, size := utf8.DecodeRuneInString(rest)
+	switch {
+	case r == '\n':
+		if s.depth == 0 {
+			s.inStatement = false
+		}
+		s.awaitsFirstToken = true
+		s.lineStart = i + 1
+		return s.lineStart
+	case strings.HasPrefix(rest, "\\\n"): // the statement continues on the next line
+		s.lineStart = i + 2
+		return s.lineStart
+	case r == '\\' || unicode.IsSpace(r):
+		return i + size
+	case r == '#':
+		comment, _, _ := strings.Cut(rest, "\n")
+		s.comments = append(s.comments, Span{i, i + len(comment)})
+		return i + len(comment)
+	case isQuote(rest):
+		return s.add(quoted, i, quotedLength(rest))
+	case isWord(r):
+		// Without this, a bracket that has just been typed would swallow the rest of the file.
+		isUnindented := s.awaitsFirstToken && i == s.lineStart
+		if s.broken && isUnindented && !unicode.IsDigit(r) {
+			s.depth = 0
+			s.inStatement = false
+		}
+		afterWord := strings.TrimLeftFunc(rest, isWord)
+		return s.add(word, i, len(rest)-len(afterWord))
+	}
+	return s.addSymbol(r, i, size)
+}
+
+func (s *scanner) addSymbol(r rune, start, length int) (end int) {
+	switch r {
+	case '(', '[', '{':
+		s.depth++
+	case ')', ']', '}':
+		s.depth = max(s.depth-1, 0)
+	}
+	if strings.HasPrefix(s.text[start+length:], "=") && strings.ContainsRune("=!<>+-*/%&|^", r) {
+		length++ // an operator such as == or +=
+	}
+	end = s.add(symbol, start, length)
+	if r == ';' && s.depth == 0 {
+		s.inStatement = false
+	}
+	return end
+}
+
+// add appends a token to the current statement, or starts one with it.
+func (s *scanner) add(k kind, start, length int) (end int) {
+	if !s.inStatement {
+		s.statements = append(s.statements, statement{indent: start - s.lineStart})
+		s.inStatement = true
+	}
+	s.awaitsFirstToken = false
+	end = start + length
+	current := &s.statements[len(s.statements)-1]
+	current.tokens = append(current.tokens, token{Span{start, end}, k, s.text[start:end]})
+	return end
 }
 
 func isWord(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }

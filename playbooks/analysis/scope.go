@@ -44,7 +44,8 @@ func (d *Doc) newScope() *scope {
 func (d *Doc) starts(block []syntax.Stmt) (all []syntax.Stmt, offsets []int) {
 	eachStatement(block, func(s syntax.Stmt) {
 		start, _ := s.Span()
-		all, offsets = append(all, s), append(offsets, d.offset(start))
+		all = append(all, s)
+		offsets = append(offsets, d.offset(start))
 	})
 	return all, offsets
 }

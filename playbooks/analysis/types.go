@@ -51,10 +51,14 @@ func (d *Doc) valueOf(e syntax.Expr, offset, depth int) value {
 	case *syntax.DictExpr:
 		return value{kind: "dict"}
 	case *syntax.Comprehension:
-		return value{kind: map[bool]string{true: "dict", false: "list"}[e.Curly]}
+		if e.Curly {
+			return value{kind: "dict"}
+		}
+		return value{kind: "list"}
 	case *syntax.BinaryExpr:
 		x := of(e.X)
-		if e.Op == syntax.PLUS || e.Op == syntax.PIPE || e.Op == syntax.PERCENT && x.kind == "str" {
+		isFormatting := e.Op == syntax.PERCENT && x.kind == "str"
+		if e.Op == syntax.PLUS || e.Op == syntax.PIPE || isFormatting {
 			return value{kind: x.kind}
 		}
 	}

@@ -163,7 +163,8 @@ func (s *session) publish() {
 		if s.shown[path] != string(text) {
 			_ = s.conn.Notify(s.ctx, "textDocument/publishDiagnostics", p) // if it fails, the connection ends
 		}
-		if s.shown[path] = string(text); d == nil && len(p.Diagnostics) == 0 {
+		s.shown[path] = string(text)
+		if d == nil && len(p.Diagnostics) == 0 {
 			delete(s.shown, path)
 		}
 	}

@@ -68,7 +68,8 @@ func (s *session) parse(path, text string) *analysis.Doc {
 
 // readOnly reports whether a file is part of the library or of a package.
 func (s *session) readOnly(path string) bool {
-	if s.LibraryDir != "" && filepath.Dir(path) == s.LibraryDir || strings.HasPrefix(path, "@") {
+	isInLibraryDir := s.LibraryDir != "" && filepath.Dir(path) == s.LibraryDir
+	if isInLibraryDir || strings.HasPrefix(path, "@") {
 		return true
 	}
 	return slices.Contains(strings.Split(filepath.Dir(path), string(filepath.Separator)), "vendor")

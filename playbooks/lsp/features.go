@@ -50,7 +50,7 @@ func at(do func(*session, request) (any, error)) func(*session, *documentParams)
 }
 
 // kinds are the protocol's numbers of kinds: of completions and of symbols.
-var kinds = map[analysis.Kind][2]int{
+var kinds = map[analysis.Kind]struct{ completion, symbol int }{
 	analysis.Function: {3, 12}, analysis.Variable: {6, 13}, analysis.Parameter: {5, 13}, analysis.Attribute: {10, 7},
 	analysis.Module: {9, 2}, analysis.Value: {12, 13}, analysis.File: {17, 1}, analysis.Keyword: {14, 13},
 }
@@ -59,7 +59,7 @@ func (s *session) completion(r request) (any, error) {
 	items := []completionItem{}
 	for i, c := range analysis.Completions(r.d, r.offset) {
 		items = append(items, completionItem{
-			Label: c.Label, Kind: kinds[c.Kind][0], Detail: c.Detail, Documentation: markdown(c.Doc),
+			Label: c.Label, Kind: kinds[c.Kind].completion, Detail: c.Detail, Documentation: markdown(c.Doc),
 			SortText: fmt.Sprintf("%04d", i), TextEdit: textEdit{rangeOf(r.d, c.Span), c.Insert},
 		})
 	}
@@ -153,7 +153,7 @@ func (s *session) documentSymbol(r request) (any, error) {
 	all := []documentSymbol{}
 	for _, x := range analysis.Symbols(r.d) {
 		all = append(all, documentSymbol{
-			x.Name, x.Detail, kinds[x.Kind][1], rangeOf(r.d, x.Span), rangeOf(r.d, x.At),
+			x.Name, x.Detail, kinds[x.Kind].symbol, rangeOf(r.d, x.Span), rangeOf(r.d, x.At),
 		})
 	}
 	return all, nil
@@ -164,11 +164,16 @@ func (s *session) codeAction(r request) (any, error) {
 	if only := r.Context.Only; len(only) > 0 && !slices.Contains(only, "quickfix") {
 		return all, nil
 	}
-	from, to := offsetOf(r.d.Text, r.Range.Start), offsetOf(r.d.Text, r.Range.End)
+	from := offsetOf(r.d.Text, r.Range.Start)
+	to := offsetOf(r.d.Text, r.Range.End)
+	isSelected := func(span analysis.Span) bool { return from <= span.End && span.Start <= to }
 	for _, f := range s.found(r.path) {
-		span := r.d.TokenAt(f.Line, f.Col)
 		fix, ok := analysis.FixOf(r.d, f)
-		if !ok || (span.End < from || to < span.Start) && (fix.Span.End < from || to < fix.Span.Start) {
+		if !ok {
+			continue
+		}
+		// The misspelt word may come after the token that the diagnostic underlines. Either one offers the fix.
+		if !isSelected(r.d.TokenAt(f.Line, f.Col)) && !isSelected(fix.Span) {
 			continue
 		}
 		all = append(all, codeAction{

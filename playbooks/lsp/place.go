@@ -28,7 +28,8 @@ func (s *session) place(module string, all []eval.Diagnostic) []eval.Diagnostic 
 		trace := make([]eval.Frame, 0, len(d.Trace))
 		for _, f := range d.Trace {
 			file, line, col := cutPosition(f.Pos)
-			if file = path(file); file != "" {
+			file = path(file)
+			if file != "" {
 				f.Pos = fmt.Sprintf("%s:%d:%d", file, line, col)
 				trace = append(trace, f)
 			}
@@ -48,7 +49,11 @@ func (s *session) place(module string, all []eval.Diagnostic) []eval.Diagnostic 
 // led to it, or else at the load statement.
 func (s *session) atCall(module string, d eval.Diagnostic) eval.Diagnostic {
 	at := d
-	at.File, at.Line, at.Col, at.Source, at.Trace = module, 0, 0, "", nil
+	at.File = module
+	at.Line = 0
+	at.Col = 0
+	at.Source = ""
+	at.Trace = nil
 	if d.File != "" {
 		at.Message += fmt.Sprintf(" (%s:%d)", filepath.Base(d.File), d.Line)
 	}
@@ -56,12 +61,15 @@ func (s *session) atCall(module string, d eval.Diagnostic) eval.Diagnostic {
 	if doc == nil {
 		return at
 	}
-	if at.Line = analysis.LoadOf(doc, d.File); at.Line > 0 {
+	at.Line = analysis.LoadOf(doc, d.File)
+	if at.Line > 0 {
 		at.Col = 1
 	}
 	for i, f := range slices.Backward(d.Trace) {
 		if file, line, col := cutPosition(f.Pos); file == module {
-			at.Line, at.Col, at.Trace = line, col, d.Trace[:i]
+			at.Line = line
+			at.Col = col
+			at.Trace = d.Trace[:i]
 			break
 		}
 	}

@@ -160,12 +160,12 @@ func (s *session) serve(ctx context.Context, r *jsonrpc2.Request) {
 		s.fail(ctx, r, codeCancelled, "cancelled")
 		return
 	}
+	isInitialize := r.Method == "initialize"
 	switch {
-	case r.Method == "initialize" && s.phase == created:
-	case r.Method == "initialize", s.phase == stopped:
+	case s.phase == stopped, s.phase == initialized && isInitialize:
 		s.fail(ctx, r, jsonrpc2.CodeInvalidRequest, "%s is not allowed now", r.Method)
 		return
-	case s.phase == created:
+	case s.phase == created && !isInitialize:
 		s.fail(ctx, r, codeNotInitialized, "%s must come after initialize", r.Method)
 		return
 	}
@@ -206,6 +206,7 @@ func (s *session) handle(r *jsonrpc2.Request) (result any, err error) {
 	if err := json.Unmarshal(params, &p); err != nil {
 		return nil, &jsonrpc2.Error{Code: jsonrpc2.CodeInvalidParams, Message: "invalid parameters of " + r.Method}
 	}
+	// This error only remains if the method panics.
 	err = &jsonrpc2.Error{Code: jsonrpc2.CodeInternalError, Message: r.Method + " failed: see the log of the server"}
 	s.protect(r.Method, func() { result, err = do(s, &p) })
 	return result, err
