@@ -52,8 +52,9 @@ func Unpack(r io.Reader, wrapped bool) (Content, error) {
 			return nil, fmt.Errorf("the archive is corrupt: %w", err)
 		}
 		name := path.Clean(h.Name)
-		outside := strings.HasPrefix(name, "..")
-		if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == tar.TypeDir || hidden(name) && !outside {
+		// A path such as ../x starts with a dot too, but it must be refused rather than skipped.
+		isHidden := hidden(name) && !strings.HasPrefix(name, "..")
+		if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == tar.TypeDir || isHidden {
 			continue
 		}
 		if h.Typeflag == tar.TypeSymlink || h.Typeflag == tar.TypeLink {
@@ -75,7 +76,8 @@ func Unpack(r io.Reader, wrapped bool) (Content, error) {
 		top = onlyFolder(all.Content)
 	}
 	for name, b := range all.Content {
-		if name = strings.TrimPrefix(name, top); !Ignored(name) {
+		name = strings.TrimPrefix(name, top)
+		if !Ignored(name) {
 			c[name] = b
 		}
 	}
@@ -89,7 +91,7 @@ func unzipped(r io.Reader) (io.Reader, error) {
 		return nil, errors.New("the archive is empty")
 	}
 	r = io.MultiReader(bytes.NewReader(start[:n]), r)
-	if start[0] != 0x1f || start[1] != 0x8b {
+	if start[0] != 0x1f || start[1] != 0x8b { // gzip's magic number (RFC 1952)
 		return r, nil
 	}
 	z, err := gzip.NewReader(r)
@@ -104,7 +106,10 @@ func onlyFolder(c Content) string {
 	top := ""
 	for name := range c {
 		folder, _, ok := strings.Cut(name, "/")
-		if !ok || top != "" && folder+"/" != top {
+		if !ok {
+			return "" // this file is in no folder
+		}
+		if top != "" && folder+"/" != top {
 			return ""
 		}
 		top = folder + "/"

@@ -53,7 +53,8 @@ func (b *Builder) Add(name string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if b.size += int64(len(text)); b.size > MaxContent {
+	b.size += int64(len(text))
+	if b.size > MaxContent {
 		return fmt.Errorf("the package is larger than %d MiB", MaxContent>>20)
 	}
 	if len(b.Content) >= MaxFiles {

@@ -163,7 +163,7 @@ func (f *File) read(s build.Expr) []error {
 	v, wrong := arguments(function, parameters, c)
 	var err error
 	switch {
-	case function == "module":
+	case function == "module": // even with wrong arguments, so that Host.Parse can tell that it needs a newer orch
 		err = f.addModule(v)
 	case len(wrong) == 0:
 		err = f.addPackage(v)
@@ -235,7 +235,7 @@ func (v *values) set(function string, known call, name *build.Ident, x build.Exp
 		}
 	case slices.Contains(known.flags, key):
 		b, ok := x.(*build.Ident)
-		if !ok || b.Name != "True" && b.Name != "False" {
+		if !ok || (b.Name != "True" && b.Name != "False") {
 			return placed(x, "%s must be True or False", key)
 		}
 		v.flags[key] = b.Name == "True"
@@ -308,8 +308,10 @@ func ValidName(name string) bool {
 		return false
 	}
 	for i, r := range name {
-		letter := 'a' <= r && r <= 'z' || '0' <= r && r <= '9'
-		if !letter && (i == 0 || !strings.ContainsRune("-_.", r)) {
+		isLetter := 'a' <= r && r <= 'z'
+		isDigit := '0' <= r && r <= '9'
+		isSeparator := i > 0 && strings.ContainsRune("-_.", r)
+		if !isLetter && !isDigit && !isSeparator {
 			return false
 		}
 	}

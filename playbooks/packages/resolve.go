@@ -39,11 +39,11 @@ func (w *walk) visit(want, r, by Requirement, path []string) error {
 		return fmt.Errorf("packages need one another: %s -> %s", strings.Join(path[i:], " -> "), r.Name)
 	}
 	version, selected := w.versions[r.Name]
-	fixed := want.Override || want.Version == ""
+	fixed := want.Override || want.Version == "" // a folder has no version, and an override accepts no newer one
 	switch {
 	case kindOf(want.Source) == ByHand:
 		version = ""
-	case !selected || Compare(want.Version, version) > 0 || fixed && want.Version != version:
+	case !selected, Compare(want.Version, version) > 0, fixed && want.Version != version:
 		return StaleError{byName, want, version}
 	case !fixed && !compatible(want.Version, version):
 		return w.disagree(want, byName, version)

@@ -116,9 +116,13 @@ func Resolve(root *File, versions map[string]string, load Load) (*Graph, error) 
 
 // Minimal reports whether each version is the oldest that all packages accept.
 func (g *Graph) Minimal() bool {
-	return !slices.ContainsFunc(g.Packages, func(p Package) bool {
-		return !p.Override && !slices.ContainsFunc(p.By, func(n Need) bool { return n.Version == p.Version })
-	})
+	for _, p := range g.Packages {
+		isNeeded := slices.ContainsFunc(p.By, func(n Need) bool { return n.Version == p.Version })
+		if !isNeeded && !p.Override {
+			return false
+		}
+	}
+	return true
 }
 
 // StaleError reports that versions don't satisfy a file that has changed since they were selected.

@@ -38,8 +38,7 @@ func KindOf(source string) (Kind, error) {
 	switch {
 	case source == "":
 		return ByHand, nil
-	case source == "." || source == ".." || strings.HasPrefix(source, "./") || strings.HasPrefix(source, "../") ||
-		strings.HasPrefix(source, "/"):
+	case isLocalPath(source):
 		return Folder, nil
 	case !hasScheme && scpAddress.MatchString(source):
 		return Git, nil
@@ -51,8 +50,18 @@ func KindOf(source string) (Kind, error) {
 		}
 		return 0, fmt.Errorf("%q is not a source: %s", source, hint)
 	}
+	return kindOfURL(source, scheme)
+}
+
+// isLocalPath reports whether a source is an absolute path, or one that starts at . or at its parent.
+func isLocalPath(source string) bool {
+	first, _, _ := strings.Cut(source, "/")
+	return path.IsAbs(source) || first == "." || first == ".."
+}
+
+func kindOfURL(source, scheme string) (Kind, error) {
 	u, err := url.Parse(source)
-	if err != nil || u.Host == "" && scheme != "file" {
+	if err != nil || (u.Host == "" && scheme != "file") {
 		return 0, fmt.Errorf("%q is not a source: it has no host", source)
 	}
 	if _, has := u.User.Password(); has {
@@ -71,7 +80,7 @@ func KindOf(source string) (Kind, error) {
 				source, Placeholder)
 		}
 		return Archive, nil
-	case web || scheme == "ssh" || scheme == "git" || scheme == "file":
+	case web, scheme == "ssh", scheme == "git", scheme == "file":
 		return Git, nil
 	}
 	return 0, fmt.Errorf("%q is not a source: %s:// isn't one of https, http, ssh, git, file, oci", source, scheme)

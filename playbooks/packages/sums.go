@@ -39,8 +39,10 @@ func ParseSums(text []byte) (*Sums, error) {
 	for line := range strings.Lines(string(text)) {
 		number++
 		words := strings.Fields(line)
+		if len(words) == 0 {
+			continue
+		}
 		switch {
-		case len(words) == 0:
 		case len(words) == 2 && strings.HasPrefix(words[0], "@"):
 			s.Files[words[0]] = words[1]
 		case len(words) == 3 && ValidName(words[0]) && strings.HasPrefix(words[2], "h1:"):

@@ -69,7 +69,9 @@ func (h Host) Check(name string, m Module) error {
 		upgrade = "upgrade orch"
 	}
 	v := hostRelease.FindStringSubmatch(h.Version)
-	if v != nil && m.Orch != "" && m.Orch != ExampleOrch && Compare(v[1], m.Orch) < 0 {
+	isRelease := v != nil
+	hasMinimum := m.Orch != "" && m.Orch != ExampleOrch
+	if isRelease && hasMinimum && Compare(v[1], m.Orch) < 0 {
 		return fmt.Errorf("%s needs orch %s or newer, and this is orch %s: %s", name, m.Orch, v[1], upgrade)
 	}
 	for _, op := range m.Ops {

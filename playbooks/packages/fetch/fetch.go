@@ -84,12 +84,10 @@ func (c *Client) Versions(ctx context.Context, source string) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	if c.Offline {
-		err = errors.New("--offline is set")
-	}
 	var all []string
 	switch {
-	case err != nil:
+	case c.Offline:
+		err = errors.New("--offline is set")
 	case kind == packages.Git:
 		all, err = gitVersions(ctx, address)
 	case kind == packages.OCI:

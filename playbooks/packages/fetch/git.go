@@ -134,7 +134,9 @@ func gitCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 		args = append([]string{"--git-dir=."}, args...)
 	}
 	cmd := exec.CommandContext(ctx, "git", args...)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, gitEnv(), 5*time.Second
+	cmd.Dir = dir
+	cmd.Env = gitEnv()
+	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
 

@@ -46,8 +46,7 @@ func (c *Client) repository(address string) (*remote.Repository, error) {
 	if err != nil {
 		host = repo.Reference.Host()
 	}
-	ip := net.ParseIP(host)
-	repo.PlainHTTP = host == "localhost" || ip != nil && ip.IsLoopback()
+	repo.PlainHTTP = host == "localhost" || net.ParseIP(host).IsLoopback()
 	repo.Client = &auth.Client{Client: c.http(), Cache: auth.NewCache(), Credential: dockerCredential}
 	return repo, nil
 }
@@ -159,7 +158,8 @@ func (c *Client) Push(ctx context.Context, address string, m packages.Module, fi
 // push uploads an archive as an artifact (https://github.com/opencontainers/image-spec/blob/v1.1.0/manifest.md). The
 // root package of oras could do it, but compiles a large regular expression whenever orch starts.
 func push(ctx context.Context, repo *remote.Repository, m packages.Module, archive []byte) error {
-	config, layer := ocispec.DescriptorEmptyJSON, content.NewDescriptorFromBytes(layerType, archive)
+	config := ocispec.DescriptorEmptyJSON
+	layer := content.NewDescriptorFromBytes(layerType, archive)
 	if err := repo.Push(ctx, layer, bytes.NewReader(archive)); err != nil {
 		return err
 	}

@@ -69,8 +69,10 @@ func (p *Project) compare(g *packages.Graph, sums *packages.Sums) []Change {
 	var all []Change
 	for _, need := range g.Packages {
 		pin, pinned := sums.Packages[need.Name]
+		if !pinned {
+			continue // it has no source, so orch mod never changes it
+		}
 		switch old, known := p.sums.Packages[need.Name]; {
-		case !pinned:
 		case !known:
 			all = append(all, Change{Name: need.Name, New: pin.Version, Kind: "added", By: need.By})
 		case old != pin:
@@ -94,18 +96,26 @@ func (p *Project) commit(f *packages.File, sums *packages.Sums, all map[string]p
 		return err
 	}
 	defer t.end()
-	if now, err := Open(p.Dir, p.Host, *p.Client); err != nil || !bytes.Equal(now.text, p.text) ||
-		!bytes.Equal(now.sums.Format(), p.sums.Format()) {
+	// Another command may have changed the project before this one got the lock.
+	now, err := Open(p.Dir, p.Host, *p.Client)
+	if err != nil || !bytes.Equal(now.text, p.text) || !bytes.Equal(now.sums.Format(), p.sums.Format()) {
 		return errors.Join(err, fmt.Errorf("%s was changed in the meantime: run the command again", packages.FileName))
 	}
 	for name, c := range all {
 		old, err := fetch.ReadFolder(p.vendor(name))
-		if err == nil && (old.Hash() == c.Hash() || !restore && p.sums.Packages[name] == sums.Packages[name]) {
+		isVendored := err == nil
+		if isVendored && old.Hash() == c.Hash() {
 			continue
 		}
-		if _, ours := p.sums.Packages[name]; err == nil && !ours && !restore {
-			return fmt.Errorf("vendor/%s has other files, which orch mod didn't write: move the folder away, or let "+
-				"`orch mod vendor` replace it", name)
+		if isVendored && !restore {
+			oldPin, wasPinned := p.sums.Packages[name]
+			if oldPin == sums.Packages[name] {
+				continue // it was edited by hand, and this command leaves its pin alone
+			}
+			if !wasPinned {
+				return fmt.Errorf("vendor/%s has other files, which orch mod didn't write: move the folder away, "+
+					"or let `orch mod vendor` replace it", name)
+			}
 		}
 		if err := fetch.WriteFolder(t.staged(name), c); err != nil {
 			return err
@@ -113,7 +123,9 @@ func (p *Project) commit(f *packages.File, sums *packages.Sums, all map[string]p
 		t.exchange(name)
 	}
 	for name := range p.sums.Packages {
-		if need, ok := f.Find(name); all[name] == nil && !(ok && need.Source == "") {
+		need, isDeclared := f.Find(name)
+		isKeptByHand := isDeclared && need.Source == ""
+		if all[name] == nil && !isKeptByHand {
 			t.remove(name)
 		}
 	}

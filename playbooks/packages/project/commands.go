@@ -21,6 +21,7 @@ func (p *Project) Get(ctx context.Context, name, version, source string) (*Resul
 		return nil, fmt.Errorf("%q can't be the name of a package: use up to 63 of a-z, 0-9, ., - and _", name)
 	}
 	version = strings.TrimPrefix(version, "v")
+	// The address of one version's archive, such as acme-1.4.0.tar.gz, becomes the pattern for all versions.
 	if version != "" && strings.Contains(source, "://") {
 		if archive := strings.ReplaceAll(source, version, packages.Placeholder); archive != source {
 			if kind, err := packages.KindOf(archive); err == nil && kind == packages.Archive {
@@ -31,7 +32,8 @@ func (p *Project) Get(ctx context.Context, name, version, source string) (*Resul
 	f := p.file.Clone()
 	need, known := f.Find(name)
 	if source == "" {
-		if source = need.Source; !known {
+		source = need.Source
+		if !known {
 			source = p.sourceOf(ctx, name)
 		}
 		if source == "" {
@@ -48,7 +50,8 @@ func (p *Project) Get(ctx context.Context, name, version, source string) (*Resul
 		if err != nil {
 			return nil, err
 		}
-		if version = packages.Latest(all); version == "" {
+		version = packages.Latest(all)
+		if version == "" {
 			return nil, fmt.Errorf("%s has no versions: its tags must be like v1.2.0, or 1.2.0 in a registry", source)
 		}
 	}

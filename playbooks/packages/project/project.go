@@ -68,7 +68,8 @@ func Init(dir, name string) (string, error) {
 		return "", err
 	}
 	if name == "" {
-		if name = filepath.Base(dir); !packages.ValidName(name) {
+		name = filepath.Base(dir)
+		if !packages.ValidName(name) {
 			return "", fmt.Errorf("the folder's name %q can't be that of a package: `orch mod init NAME`", name)
 		}
 	}

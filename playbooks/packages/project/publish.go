@@ -45,7 +45,8 @@ func (p *Project) Publish(ctx context.Context, target string) (string, error) {
 		}
 		return target + ":" + m.Version, nil
 	}
-	if strings.Contains(target, "://") || !strings.HasSuffix(target, ".tar.gz") && !strings.HasSuffix(target, ".tgz") {
+	isArchive := strings.HasSuffix(target, ".tar.gz") || strings.HasSuffix(target, ".tgz")
+	if strings.Contains(target, "://") || !isArchive {
 		return "", fmt.Errorf("cannot publish to %q: write oci://HOST/REPOSITORY or the name of a .tar.gz file. "+
 			"A git repository is published by a tag: `git tag v%s && git push --tags`", target, m.Version)
 	}
