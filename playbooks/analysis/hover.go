@@ -36,7 +36,10 @@ func Hover(d *Doc, offset int) (text string, at Span) {
 	if known.kind == "function" && known.fn != nil {
 		return Markdown(known.fn), c.at.Span
 	}
-	origin, _ := v.origin()
+	origin, ok := v.origin()
+	if !ok {
+		origin = v // the module or the name doesn't exist, so there is only the load statement to show
+	}
 	line := strings.TrimSpace(origin.doc.Line(int(origin.id.NamePos.Line)))
 	text = "```python\n" + line + "\n```"
 	if known.kind != "" {
