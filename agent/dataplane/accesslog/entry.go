@@ -45,15 +45,15 @@ func (s Seconds) MarshalJSON() ([]byte, error) {
 // now returns the time in the log's format.
 func now() string { return time.Now().UTC().Format("2006-01-02T15:04:05.000Z07:00") }
 
-// mostText is the maximum size in bytes of what a client or a task has sent. Longer texts are cut, and end with "…".
-const mostText = 4 << 10
+// maxText is the maximum size in bytes of what a client or a task has sent. Longer texts are cut, and end with "…".
+const maxText = 4 << 10
 
 func cut(text string) string {
-	if len(text) <= mostText {
+	if len(text) <= maxText {
 		return text
 	}
-	end := mostText
-	for end > mostText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+	end := maxText
+	for end > maxText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
 		end--
 	}
 	return text[:end] + "…"

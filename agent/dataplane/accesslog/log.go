@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// mostWaiting is how many bytes of lines may wait to be written. Further lines are dropped.
-	mostWaiting = 4 << 20
-	// mostKept is how many bytes of memory are kept for later lines, twice.
-	mostKept = 256 << 10
+	// maxWaiting is how many bytes of lines may wait to be written. Further lines are dropped.
+	maxWaiting = 4 << 20
+	// maxSpare is the largest buffer in bytes that is reused. There are two: one fills while the other is written.
+	maxSpare = 256 << 10
 	// flushEvery is how long lines are collected, to be written together.
 	flushEvery = 100 * time.Millisecond
 )
@@ -45,7 +45,7 @@ func (l *Log) Add(e *Entry) {
 	e.Time = now()
 	e.appendTo(line)
 	l.mu.Lock()
-	if len(l.waiting)+line.Len() <= mostWaiting {
+	if len(l.waiting)+line.Len() <= maxWaiting {
 		l.waiting = append(l.waiting, line.Bytes()...)
 	} else {
 		l.missing++
@@ -66,7 +66,9 @@ func (l *Log) Run(ctx context.Context) {
 func (l *Log) flush() {
 	l.mu.Lock()
 	lines, missing := l.waiting, l.missing
-	l.waiting, l.spare, l.missing = l.spare[:0], nil, 0
+	l.waiting = l.spare[:0]
+	l.spare = nil
+	l.missing = 0
 	l.mu.Unlock()
 	if missing > 0 {
 		if _, err := l.to.Write(gap(missing)); err == nil {
@@ -81,7 +83,7 @@ func (l *Log) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.missing += missing
-	if cap(lines) <= mostKept {
+	if cap(lines) <= maxSpare {
 		l.spare = lines
 	}
 }

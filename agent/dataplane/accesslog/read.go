@@ -40,7 +40,7 @@ func Read(
 	r.Parse = func(entry []byte, add func(task.Line) error) error {
 		var e struct {
 			Time    time.Time
-			Service *string
+			Service *string // nil in a line about missing requests, which every reader gets
 		}
 		if json.Unmarshal(entry, &e) != nil {
 			return nil // incomplete because of a crash

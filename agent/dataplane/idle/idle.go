@@ -51,13 +51,16 @@ func (w *Waiter) Wait(c syscall.RawConn, deadline time.Time, ready func(late boo
 	if failed != nil {
 		return os.NewSyscallError("epoll_ctl", failed)
 	}
-	w.ready, w.until, w.id = ready, deadline, id
+	w.ready = ready
+	w.until = deadline
+	w.id = id
 	poller.waiting[id] = w
-	switch {
-	case deadline.IsZero():
-	case w.timer == nil:
+	if deadline.IsZero() {
+		return nil
+	}
+	if w.timer == nil {
 		w.timer = time.AfterFunc(time.Until(deadline), w.expire)
-	default:
+	} else {
 		w.timer.Reset(time.Until(deadline))
 	}
 	return nil
@@ -73,13 +76,15 @@ func (w *Waiter) Wake() {
 func (w *Waiter) expire() {
 	poller.mu.Lock()
 	defer poller.mu.Unlock()
-	switch left := time.Until(w.until); {
-	case w.ready == nil || w.until.IsZero(): // the timer was that of an earlier wait
-	case left > 0:
-		w.timer.Reset(left)
-	default:
-		w.end(true)
+	// The timer may have fired for an earlier wait, just as that ended.
+	if w.ready == nil || w.until.IsZero() {
+		return
 	}
+	if left := time.Until(w.until); left > 0 {
+		w.timer.Reset(left)
+		return
+	}
+	w.end(true)
 }
 
 // end ends the wait, if there is one; the mutex of the poller is held.
@@ -132,6 +137,7 @@ func (e *epoll) start() error {
 
 // arm asks for one event of a connection. Closing the connection removes it from the epoll instance.
 func (e *epoll) arm(op, fd int, id uint64) error {
+	// Fd and Pad are the two halves of the event's user data, which the kernel returns unchanged.
 	event := unix.EpollEvent{
 		Events: unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLONESHOT, Fd: int32(id), Pad: int32(id >> 32),
 	}
@@ -169,7 +175,8 @@ func (e *epoll) deliver(events []unix.EpollEvent) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, event := range events {
-		if w := e.waiting[uint64(uint32(event.Fd))|uint64(event.Pad)<<32]; w != nil {
+		id := uint64(uint32(event.Fd)) | uint64(event.Pad)<<32 // see arm
+		if w := e.waiting[id]; w != nil {
 			w.end(false)
 		}
 	}

@@ -32,7 +32,8 @@ func (f *frontend) admit(
 		return refused
 	}
 	request, response, refused := f.check(ctx, to, q, method, h, gone)
-	a.request, a.response = request, append(a.response, response...)
+	a.request = request
+	a.response = append(a.response, response...)
 	return refused
 }
 

@@ -16,53 +16,55 @@ import (
 
 // framing is how the end of a body is determined.
 type framing struct {
-	ends   int
+	ends   bodyEnd
 	length int64 // with byLength
 }
 
+type bodyEnd int
+
 const (
-	byLength = iota
-	byChunks
-	byClose
+	byLength bodyEnd = iota // after Content-Length bytes
+	byChunks                // with an empty chunk
+	byClose                 // with the connection
 )
 
 func (f framing) empty() bool { return f == framing{} }
 
-const mostTrailers = 64 << 10 // bytes
+const maxTrailers = 64 << 10 // bytes
 
 // errMalformed means that a body has invalid chunks.
 var errMalformed = errors.New("invalid chunked body")
 
-// unwritten is an error on writing a body to its receiver.
-type unwritten struct{ error }
+// writeError is an error on writing a body to its receiver.
+type writeError struct{ error }
 
-// passage copies the body of a request or response from one side of the proxy to the other.
+// bodyCopier copies the body of a request or response from one side of the proxy to the other.
 // Small bodies are sent with one write, and nothing is held back while waiting for more.
-type passage struct {
-	from  net.Conn
-	in    *bufio.Reader // of from
-	to    io.Writer
-	out   []byte // to be written before the next wait
-	wrote bool   // something was written
-	bare  bool   // write the content of chunks only, for an HTTP/1.0 client
-	read  func() // if set, called when everything was read, before the last part is written
-	exact bool   // require CRLF: another proxy before this one may not take a bare LF for an end
-	most  int64  // maximum size of a chunked body's content; 0: no limit
-	count *tally // of the content
+type bodyCopier struct {
+	from         net.Conn
+	in           *bufio.Reader // of from
+	to           io.Writer
+	out          []byte       // to be written before the next wait
+	wrote        bool         // something was written
+	stripsChunks bool         // write the content of chunks only, for an HTTP/1.0 client
+	onAllRead    func()       // if set, called when everything was read, before the last part is written
+	requiresCRLF bool         // require CRLF: another proxy before this one may not take a bare LF for an end
+	maxSize      int64        // maximum size of a chunked body's content; 0: no limit
+	count        *byteCounter // of the content
 
 	rule *rules.Rule // of a request, if it has one
 }
 
 // copy writes out, and then the body. It leaves the last part in out if that is small, for the
 // caller to flush after it has handled the end of the sender's message.
-func (p *passage) copy(body framing) error {
+func (p *bodyCopier) copy(body framing) error {
 	switch body.ends {
 	case byLength:
-		return p.bytes(body.length, true)
+		return p.copyBytes(body.length, true)
 	case byChunks:
-		err := p.chunks()
+		err := p.copyChunks()
 		if err == nil {
-			p.ended()
+			p.notifyAllRead()
 		}
 		return err
 	}
@@ -74,13 +76,13 @@ func (p *passage) copy(body framing) error {
 	return err
 }
 
-func (p *passage) ended() {
-	if p.read != nil {
-		p.read()
+func (p *bodyCopier) notifyAllRead() {
+	if p.onAllRead != nil {
+		p.onAllRead()
 	}
 }
 
-func (p *passage) flush() error {
+func (p *bodyCopier) flush() error {
 	if len(p.out) == 0 {
 		return nil
 	}
@@ -88,14 +90,14 @@ func (p *passage) flush() error {
 	_, err := p.to.Write(p.out)
 	p.out = p.out[:0]
 	if err != nil {
-		return unwritten{err}
+		return writeError{err}
 	}
 	return nil
 }
 
-// bytes copies n bytes. Those that are already buffered are written together with what
-// follows. all means that the body ends there.
-func (p *passage) bytes(n int64, all bool) error {
+// copyBytes copies n bytes. Those that are already buffered are written together with what
+// follows. endsBody is false for a chunk.
+func (p *bodyCopier) copyBytes(n int64, endsBody bool) error {
 	for n > 0 && p.in.Buffered() > 0 {
 		b, _ := p.in.Peek(int(min(int64(p.in.Buffered()), n)))
 		if len(p.out)+len(b) > 2*smallHead {
@@ -109,48 +111,57 @@ func (p *passage) bytes(n int64, all bool) error {
 		n -= int64(len(b))
 	}
 	if n == 0 {
-		if all {
-			p.ended()
+		if endsBody {
+			p.notifyAllRead()
 		}
 		return nil
 	}
 	if err := p.flush(); err != nil {
 		return err
 	}
-	if n > bulkAfter*chunk {
-		if to, ok := p.to.(*pump.Conn); ok {
-			took, err := to.ReadFrom(io.LimitReader(p.from, n))
-			p.count.add(int(took))
-			if err == nil && took < n {
-				err = io.ErrUnexpectedEOF
-			}
-			return err
-		}
+	if to, isSocket := p.to.(*pump.Conn); isSocket && n > bulkAfter*chunk {
+		return p.splice(to, n)
 	}
+	return p.copyUnbuffered(n, endsBody)
+}
+
+// splice copies n bytes to a client without TLS. The kernel moves them itself if the sender is a plain socket, too.
+func (p *bodyCopier) splice(to *pump.Conn, n int64) error {
+	copied, err := to.ReadFrom(io.LimitReader(p.from, n))
+	p.count.add(int(copied))
+	if err == nil && copied < n {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// copyUnbuffered copies n bytes in larger reads than p.in allows. Both p.in and p.out must be empty.
+func (p *bodyCopier) copyUnbuffered(n int64, endsBody bool) error {
 	b := chunks.Get().(*[chunk]byte)
 	defer chunks.Put(b)
 	for n > 0 {
 		got, err := p.from.Read(b[:min(int64(chunk), n)])
 		p.count.add(got)
-		if n -= int64(got); n == 0 && all {
-			p.ended()
+		n -= int64(got)
+		if n == 0 && endsBody {
+			p.notifyAllRead()
 		}
 		if n == 0 && got <= smallHead {
-			p.out = append(p.out, b[:got]...)
+			p.out = append(p.out, b[:got]...) // a small last part shares a write with what follows
 			return nil
 		}
 		if _, broken := p.to.Write(b[:got]); broken != nil {
-			return unwritten{broken}
+			return writeError{broken}
 		}
 		if err != nil && n > 0 {
-			return early(err)
+			return unexpectedEOF(err)
 		}
 	}
 	return nil
 }
 
-// line returns the next line without its end.
-func (p *passage) line() ([]byte, error) {
+// readLine returns the next line without its end.
+func (p *bodyCopier) readLine() ([]byte, error) {
 	if b, _ := p.in.Peek(p.in.Buffered()); bytes.IndexByte(b, '\n') < 0 {
 		if err := p.flush(); err != nil { // the next line may take a while
 			return nil, err
@@ -161,17 +172,19 @@ func (p *passage) line() ([]byte, error) {
 	case errors.Is(err, bufio.ErrBufferFull):
 		return nil, errMalformed
 	case err != nil:
-		return nil, early(err)
-	case p.exact && !bytes.HasSuffix(b, crlf):
+		return nil, unexpectedEOF(err)
+	case p.requiresCRLF && !bytes.HasSuffix(b, crlf):
 		return nil, errMalformed
 	}
 	b, _ = cutLine(b)
 	return b, nil
 }
 
-func (p *passage) chunks() error {
-	for left := p.most; ; {
-		b, err := p.line()
+// copyChunks copies a chunked body with its trailers (RFC 9112, section 7.1).
+func (p *bodyCopier) copyChunks() error {
+	left := p.maxSize
+	for {
+		b, err := p.readLine()
 		if err != nil {
 			return err
 		}
@@ -179,25 +192,26 @@ func (p *passage) chunks() error {
 		if !ok {
 			return errMalformed
 		}
-		if left -= size; p.most > 0 && left < 0 {
+		left -= size
+		if p.maxSize > 0 && left < 0 {
 			return errBodySize
 		}
-		if !p.bare {
+		if !p.stripsChunks {
 			p.out = append(append(strconv.AppendInt(p.out, size, 16), extension...), crlf...)
 		}
 		if size == 0 {
-			return p.trailers()
+			return p.copyTrailers()
 		}
-		if err := p.bytes(size, false); err != nil {
+		if err := p.copyBytes(size, false); err != nil {
 			return err
 		}
-		if b, err = p.line(); err != nil {
+		if b, err = p.readLine(); err != nil {
 			return err
 		}
 		if len(b) > 0 {
-			return errMalformed
+			return errMalformed // the chunk is longer than its size says
 		}
-		if !p.bare {
+		if !p.stripsChunks {
 			p.out = append(p.out, crlf...)
 		}
 	}
@@ -210,18 +224,20 @@ func isTrailer(name []byte, rule *rules.Rule) bool {
 	return f == otherField && !rule.Reserves(name) && httpguts.ValidTrailerHeader(string(name))
 }
 
-// trailers copies the fields that may follow the last chunk.
-func (p *passage) trailers() error {
-	for size := 0; ; {
-		b, err := p.line()
+// copyTrailers copies the fields that may follow the last chunk.
+func (p *bodyCopier) copyTrailers() error {
+	size := 0
+	for {
+		b, err := p.readLine()
 		if err != nil {
 			return err
 		}
-		if size += len(b); size > mostTrailers {
+		size += len(b)
+		if size > maxTrailers {
 			return errMalformed
 		}
 		if len(b) > 0 {
-			name, _, ok := header(b)
+			name, _, ok := splitField(b)
 			if !ok {
 				return errMalformed
 			}
@@ -229,7 +245,7 @@ func (p *passage) trailers() error {
 				continue
 			}
 		}
-		if !p.bare {
+		if !p.stripsChunks {
 			p.out = append(append(p.out, b...), crlf...)
 		}
 		if len(b) == 0 {
@@ -247,11 +263,12 @@ func chunkSize(b []byte) (size int64, extension []byte, ok bool) {
 	}
 	n, err := strconv.ParseInt(string(b[:digits]), 16, 63)
 	extension = bytes.TrimLeft(b[digits:], " \t")
-	return n, extension, err == nil && printable(extension) && (len(extension) == 0 || extension[0] == ';')
+	isValidExtension := len(extension) == 0 || (extension[0] == ';' && isPrintable(extension))
+	return n, extension, err == nil && isValidExtension
 }
 
-// early returns the error for a connection that ends before its body does.
-func early(err error) error {
+// unexpectedEOF returns the error for a connection that ends before its body does.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

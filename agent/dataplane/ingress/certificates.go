@@ -27,20 +27,21 @@ const challengeSubject = "ACME challenge"
 
 // certificates are those of the host names that a node serves. The zero value has none; it is safe for concurrent use.
 type certificates struct {
-	now            atomic.Pointer[map[string]*named]
+	byName         atomic.Pointer[map[string]*hostCertificate]
 	authorizations atomic.Pointer[map[string]string] // the key authorizations of pending challenges, by token
 	nameless       nameless
 }
 
-// named is the certificate of one host name.
-type named struct {
+// hostCertificate is the certificate of one host name.
+type hostCertificate struct {
 	from *api.NameCertificate
 	pair *tls.Certificate // nil: none yet, and no challenge is pending
 }
 
 // set replaces all certificates. Those that can't be used are left out and returned as errors.
 func (c *certificates) set(all []*api.NameCertificate) error {
-	before, names := c.all(), make(map[string]*named, len(all))
+	before := c.all()
+	names := make(map[string]*hostCertificate, len(all))
 	authorizations := map[string]string{}
 	var problems []error
 	for _, from := range all {
@@ -51,41 +52,60 @@ func (c *certificates) set(all []*api.NameCertificate) error {
 			names[from.Name] = had
 			continue
 		}
-		n := &named{from: from}
-		if len(from.Chain) > 0 {
-			key, err := x509.ParsePKCS8PrivateKey(from.Key)
-			if err == nil {
-				n.pair = &tls.Certificate{Certificate: from.Chain, PrivateKey: key}
-				n.pair.Leaf, err = x509.ParseCertificate(from.Chain[0])
-			}
-			if err != nil {
-				n.pair = nil
-				problems = append(problems, fmt.Errorf("cannot use the certificate of %s: %w", from.Name, err))
-			}
-		} else if from.Token != "" {
-			// A CA that is redirected to HTTPS accepts any certificate there, but the handshake needs one.
-			var err error
-			if n.pair, err = selfSigned(challengeSubject, from.Name); err != nil {
-				problems = append(problems, fmt.Errorf("cannot create a certificate for %s: %w", from.Name, err))
-			}
+		pair, err := keyPairOf(from)
+		if err != nil {
+			problems = append(problems, err)
 		}
-		names[from.Name] = n
+		names[from.Name] = &hostCertificate{from: from, pair: pair}
 	}
-	c.now.Store(&names)
+	c.byName.Store(&names)
 	c.authorizations.Store(&authorizations)
 	return errors.Join(problems...)
 }
 
-func (c *certificates) all() map[string]*named {
-	if now := c.now.Load(); now != nil {
+// keyPairOf returns what to present for a host name, or nil if it has neither a certificate nor a pending challenge.
+func keyPairOf(from *api.NameCertificate) (*tls.Certificate, error) {
+	if len(from.Chain) > 0 {
+		pair, err := parseKeyPair(from.Chain, from.Key)
+		if err != nil {
+			return nil, fmt.Errorf("cannot use the certificate of %s: %w", from.Name, err)
+		}
+		return pair, nil
+	}
+	if from.Token == "" {
+		return nil, nil
+	}
+	// A CA that is redirected to HTTPS accepts any certificate there, but the handshake needs one.
+	pair, err := selfSigned(challengeSubject, from.Name)
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a certificate for %s: %w", from.Name, err)
+	}
+	return pair, nil
+}
+
+func parseKeyPair(chain [][]byte, keyDER []byte) (*tls.Certificate, error) {
+	key, err := x509.ParsePKCS8PrivateKey(keyDER)
+	if err != nil {
+		return nil, err
+	}
+	leaf, err := x509.ParseCertificate(chain[0])
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Certificate{Certificate: chain, PrivateKey: key, Leaf: leaf}, nil
+}
+
+func (c *certificates) all() map[string]*hostCertificate {
+	if now := c.byName.Load(); now != nil {
 		return *now
 	}
 	return nil
 }
 
 // find returns what there is for a host name: for exactly that name, or for its wildcard.
-func (c *certificates) find(name string) *named {
-	all, name := c.all(), strings.ToLower(strings.TrimSuffix(name, "."))
+func (c *certificates) find(name string) *hostCertificate {
+	all := c.all()
+	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	if n := all[name]; n != nil {
 		return n
 	}
@@ -144,9 +164,8 @@ func challengeCertificate(name, authorization string) (*tls.Certificate, error) 
 	if err != nil {
 		return nil, err
 	}
-	return selfSigned(challengeSubject, name, pkix.Extension{
-		Id: asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 31}, Critical: true, Value: value,
-	})
+	acmeIdentifier := asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 31}
+	return selfSigned(challengeSubject, name, pkix.Extension{Id: acmeIdentifier, Critical: true, Value: value})
 }
 
 // selfSigned returns a certificate for a name that is valid for an hour, which is longer than an order lasts.

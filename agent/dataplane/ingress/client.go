@@ -49,14 +49,15 @@ func (p *proxies) client(address, scheme string, forwardedFor, forwardedProto []
 	if !p.trusts(address) {
 		return c
 	}
-	if is(forwardedProto, "https") || is(forwardedProto, "http") {
+	if equalFold(forwardedProto, "https") || equalFold(forwardedProto, "http") {
 		c.scheme = string(bytes.ToLower(forwardedProto))
 	}
 	if len(forwardedFor) == 0 {
 		return c // the load balancer's own request
 	}
 	for _, entry := range slices.Backward(strings.Split(string(forwardedFor), ",")) {
-		if c.address = forwardedAddress(strings.TrimSpace(entry)); !p.trusts(c.address) {
+		c.address = forwardedAddress(strings.TrimSpace(entry))
+		if !p.trusts(c.address) {
 			break
 		}
 	}
@@ -79,24 +80,24 @@ func forwardedAddress(entry string) string {
 	return a.Unmap().WithZone("").String()
 }
 
-// greeted is a connection from a load balancer, after the header of the PROXY protocol.
-type greeted struct {
+// proxyPreamble is a connection from a load balancer, after the header of the PROXY protocol.
+type proxyPreamble struct {
 	client net.Addr // nil: it sent no header
 	read   []byte   // what arrived after the header
 }
 
-// greet reads the header with which a load balancer may start a connection.
-func greet(ctx context.Context, c socket) (greeted, error) {
+// readProxyHeader reads the header with which a load balancer may start a connection.
+func readProxyHeader(ctx context.Context, c socket) (proxyPreamble, error) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	_ = c.SetReadDeadline(time.Now().Add(idleFor))
+	_ = c.SetReadDeadline(time.Now().Add(idleTimeout))
 	in := bufio.NewReader(c)
 	h, err := proxyproto.Read(in)
 	if err != nil && !errors.Is(err, proxyproto.ErrNoProxyProtocol) {
-		return greeted{}, err
+		return proxyPreamble{}, err
 	}
 	_ = c.SetReadDeadline(time.Time{})
 	read, _ := in.Peek(in.Buffered())
-	g := greeted{read: read}
+	g := proxyPreamble{read: read}
 	if h != nil && h.Command.IsProxy() {
 		g.client = h.SourceAddr
 	}

@@ -51,13 +51,17 @@ func (c *clientConn) run(read []byte) {
 	x := newExchange(c, read)
 	defer x.recycle()
 	for {
-		switch x.requests(c.conns) {
+		switch x.serveRequests(c.conns) {
 		case staysIdle:
-			if c.parked.Wait(c.raw, time.Now().Add(c.front.limits.Idle-parkAfter), c.resume) == nil {
+			deadline := time.Now().Add(c.front.limits.Idle - parkAfter)
+			if err := c.parked.Wait(c.raw, deadline, c.resume); err == nil {
 				return
 			}
-			if x.unparked += parkAfter; x.unparked < c.front.limits.Idle {
-				continue // The host lacks resources for parking, or the next read fails too.
+			// If the host lacks the resources for parking, this goroutine goes on waiting. If the connection is
+			// closed instead, the next read fails, too.
+			x.unparked += parkAfter
+			if x.unparked < c.front.limits.Idle {
+				continue
 			}
 		case speaksHTTP2:
 			c.waiting.Store(false)
@@ -91,8 +95,9 @@ func (c *clientConn) interrupt() {
 	c.parked.Wake()
 }
 
-// waits records that the connection waits for a request. It reports whether it may continue.
-func (c *clientConn) waits() bool {
-	c.waiting.Store(true) // first: either end sees this, or this sees ended
+// markWaiting records that the connection waits for a request. It reports whether it may continue.
+func (c *clientConn) markWaiting() bool {
+	// http1.end sets ended and then reads waiting. With the opposite order here, at least one side sees the other.
+	c.waiting.Store(true)
 	return !c.ended.Load()
 }

@@ -12,9 +12,9 @@ import (
 // hello is the start of a TLS connection on a port where the host name decides how it continues: a task may terminate
 // it, or the client may be asked for a certificate.
 type hello struct {
-	address  string // of the client
-	read     []byte // from the client, until the host name is known
-	known    bool
+	address  string          // of the client
+	read     []byte          // from the client, until the host name is known
+	known    bool            // the ClientHello has arrived, with the host name
 	postgres bool            // the client has asked for TLS as PostgreSQL's do
 	silent   bool            // the client gets nothing from this process's TLS
 	to       *backend        // whose tasks terminate the connection; nil: this process does
@@ -47,16 +47,19 @@ func (f *frontend) forHello(info *tls.ClientHelloInfo) (*tls.Config, error) {
 		case rule.Closed:
 			return nil, errStopped // the client gets the alert internal_error
 		}
+		// An error is the only way to stop crypto/tls. Its alert must not reach the client, whose handshake goes on.
 		h.silent, h.to = true, all.to[rule.Index]
 		return nil, errPassthrough
 	}
-	if h.read = nil; h.postgres {
-		return nil, errDenied // as an HTTP client
+	h.read = nil
+	if h.postgres {
+		return nil, errDenied // this process would go on with HTTP, which a PostgreSQL client doesn't speak
 	}
 	if slices.Equal(info.SupportedProtos, []string{alpnChallenge}) {
-		return nil, nil
+		return nil, nil // a CA that checks the host name has no client certificate
 	}
-	if h.question = all.rules.Question(info.ServerName); h.question == nil {
+	h.question = all.rules.Question(info.ServerName)
+	if h.question == nil {
 		return nil, nil
 	}
 	c := f.tls.Clone()
@@ -74,7 +77,7 @@ func (w *wire) replay(task net.Conn) error {
 		}
 	}
 	all := w.hello.read
-	if w.rest.any() {
+	if w.rest.hasData() {
 		all = append(all, w.rest.in[w.rest.from:w.rest.to]...)
 		w.rest.release()
 	}

@@ -34,34 +34,42 @@ func negotiate(c *api.Compression, request fieldSet, possible bool) *negotiation
 func acceptedEncodings(offered []string, accept string) []string {
 	weights := map[string]float64{}
 	for element := range strings.SplitSeq(strings.ToLower(accept), ",") {
-		name, parameter, weighted := strings.Cut(element, ";")
-		weight := 1.0
-		if weighted {
-			text, _ := strings.CutPrefix(strings.TrimSpace(parameter), "q=")
-			if weight, _ = strconv.ParseFloat(text, 64); !(weight >= 0 && weight <= 1) {
-				weight = 0 // like one that isn't a number
-			}
-		}
-		switch name = strings.TrimSpace(name); name {
+		name, weight := cutWeight(element)
+		switch name {
 		case "x-gzip": // RFC 9110, section 8.4.1.3
 			weights["gzip"] = weight
 		case "gzip", "zstd", "identity", "*":
 			weights[name] = weight
 		}
 	}
-	thousandths := func(name string) int {
+	thousandths := func(name string) int { // weights have three decimals at most
 		weight, listed := weights[name]
 		if !listed {
 			weight = weights["*"]
 		}
 		return int(weight * 1000)
 	}
-	least := max(1, thousandths("identity"))
+	least := max(1, thousandths("identity")) // a weight of 0 forbids an encoding
 	all := slices.DeleteFunc(slices.Clone(offered), func(e string) bool {
-		return thousandths(e) < least || idleEncoders[e] == nil // a later release may offer more
+		isUnknown := idleEncoders[e] == nil // a later release may offer more
+		return isUnknown || thousandths(e) < least
 	})
 	slices.SortStableFunc(all, func(a, b string) int { return thousandths(b) - thousandths(a) })
 	return all
+}
+
+// cutWeight splits an element such as "gzip;q=0.5". A missing weight is 1, and an invalid one is 0.
+func cutWeight(element string) (name string, weight float64) {
+	name, parameter, hasWeight := strings.Cut(element, ";")
+	name = strings.TrimSpace(name)
+	if !hasWeight {
+		return name, 1
+	}
+	weight, _ = strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(parameter), "q="), 64)
+	if 0 <= weight && weight <= 1 {
+		return name, weight
+	}
+	return name, 0
 }
 
 // usualTypes are compressed unless a route lists its own, as are those that end in +json or +xml.
@@ -77,7 +85,7 @@ func (n *negotiation) hasType(value string) bool {
 	media = strings.ToLower(strings.TrimSpace(media))
 	if media == "text/event-stream" || media == "multipart/x-mixed-replace" ||
 		strings.HasPrefix(media, "application/grpc") {
-		return false
+		return false // these are streams, whose parts must not wait in an encoder
 	}
 	types := n.Types
 	if len(types) == 0 {
@@ -87,8 +95,10 @@ func (n *negotiation) hasType(value string) bool {
 		types = usualTypes
 	}
 	return slices.ContainsFunc(types, func(t string) bool {
-		kind, all := strings.CutSuffix(t, "*")
-		return media == t || all && strings.HasPrefix(media, kind)
+		if prefix, isWildcard := strings.CutSuffix(t, "*"); isWildcard {
+			return strings.HasPrefix(media, prefix)
+		}
+		return media == t
 	})
 }
 
@@ -115,19 +125,19 @@ func (n *negotiation) apply(status int, response fieldSet) *encoder {
 		}
 		return nil
 	}
-	if status < http.StatusOK || status == http.StatusNoContent || status == http.StatusResetContent ||
-		!n.isCompressible(response) {
+	hasBody := status >= http.StatusOK && status != http.StatusNoContent && status != http.StatusResetContent
+	if !hasBody || !n.isCompressible(response) {
 		return nil
 	}
-	partial := status == http.StatusPartialContent
+	if status == http.StatusPartialContent {
+		vary(response) // the whole body may be compressed, but a range refers to the task's own bytes
+		return nil
+	}
 	length, err := strconv.ParseInt(joined(response, "Content-Length"), 10, 64)
-	if err == nil && length < max(1, n.MinSize) && !partial {
+	if err == nil && length < max(1, n.MinSize) {
 		return nil
 	}
-	vary(response)
-	if partial {
-		return nil
-	}
+	vary(response) // even if this client accepts no encoding, as others do
 	e := takeEncoder(n.accepted)
 	if e != nil {
 		response.Del("Content-Length")

@@ -27,7 +27,9 @@ func retagAsCached(response fieldSet, cached string) bool {
 		tag = strings.TrimSpace(tag)
 		rest, isWeak := strings.CutPrefix(tag, "W/")
 		end, isSame := strings.CutPrefix(rest, strings.TrimSuffix(own, `"`))
-		if isWeak && isSame && (end == tagMark || rest == own) {
+		isMarked, isUnmarked := end == tagMark, rest == own
+		isCompressedCopy := isWeak && (isMarked || isUnmarked)
+		if isSame && isCompressedCopy {
 			response.Del("Etag")
 			response.Add("Etag", tag)
 			return true
@@ -43,7 +45,7 @@ func restoreTags(request fieldSet) {
 		switch h := request.(type) {
 		case *headers:
 			for i, l := range h.lines {
-				if len(l) > len(name) && l[len(name)] == ':' && is(l[:len(name)], name) {
+				if hasName(l, name) {
 					h.lines[i] = unmarked(l)
 				}
 			}
@@ -67,6 +69,8 @@ func unmarked(text []byte) []byte {
 			return append(out, text...)
 		}
 		out = append(out, bytes.TrimSuffix(before[:start], []byte("W/"))...)
-		out, text = append(append(out, before[start:]...), '"'), after
+		out = append(out, before[start:]...)
+		out = append(out, '"')
+		text = after
 	}
 }

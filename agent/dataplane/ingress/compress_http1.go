@@ -2,12 +2,12 @@ package ingress
 
 import "strconv"
 
-// copyResponse is x.down.copy for the response, which it compresses if that was decided.
+// copyResponse is x.download.copy for the response, which it compresses if that was decided.
 func (x *exchange) copyResponse() error {
 	if x.response.encoder == nil {
-		return x.down.copy(x.response.body)
+		return x.download.copy(x.response.body)
 	}
-	down := &x.down
+	down := &x.download
 	appendChunk := func(b []byte) {
 		if len(b) > 0 {
 			down.out = append(strconv.AppendInt(down.out, int64(len(b)), 16), crlf...)
@@ -15,11 +15,15 @@ func (x *exchange) copyResponse() error {
 			down.count.add(len(b))
 		}
 	}
-	c := newCompressor(x.response.encoder, func(b []byte) error { appendChunk(b); return down.flush() })
+	c := newCompressor(x.response.encoder, func(b []byte) error {
+		appendChunk(b)
+		return down.flush()
+	})
 	defer c.abandon()
 	buffer := chunks.Get().(*[chunk]byte)
 	defer chunks.Put(buffer)
-	content := passage{from: down.from, in: down.in, to: c, out: buffer[:0], bare: true}
+	// The task's own chunks are removed on the way to the compressor, whose output gets new ones.
+	content := bodyCopier{from: down.from, in: down.in, to: c, out: buffer[:0], stripsChunks: true}
 	if err := content.copy(x.response.body); err != nil {
 		return err
 	}

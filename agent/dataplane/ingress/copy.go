@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -15,20 +16,20 @@ import (
 // socket holds no buffer.
 
 const (
-	chunk = 32 << 10 // bytes per read
-	small = 2 << 10  // the same for connections that can't be waited on without a buffer
+	chunk      = 32 << 10 // bytes per read
+	smallChunk = 2 << 10  // the same for connections that can't be waited on without a buffer
 	// bulkAfter is from how many chunks on a body is spliced.
 	bulkAfter = 8
 )
 
 var chunks = sync.Pool{New: func() any { return new([chunk]byte) }}
 
-// pourBoth copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
+// copyBothWays copies in both directions, and counts the bytes to each side. It passes on the end of each direction, so
 // that half-closed connections work.
-func pourBoth(client, server net.Conn, toClient, toServer *tally) {
+func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter) {
 	var both sync.WaitGroup
-	oneWay := func(to, from net.Conn, count *tally) {
-		if err := pour(to, from, count); err != nil {
+	oneWay := func(to, from net.Conn, count *byteCounter) {
+		if err := copyConn(to, from, count); err != nil {
 			if relayed, ok := server.(interface{ IsLost() bool }); ok && relayed.IsLost() {
 				resetOnClose(client)
 			}
@@ -47,7 +48,7 @@ func pourBoth(client, server net.Conn, toClient, toServer *tally) {
 
 // resetOnClose makes Close reset a socket, so that its peer can't take a broken stream for a complete one.
 func resetOnClose(c net.Conn) {
-	socket := plain(c)
+	socket := plainSocket(c)
 	if socket == nil {
 		return
 	}
@@ -58,62 +59,72 @@ func resetOnClose(c net.Conn) {
 	}
 }
 
-// pour copies everything from one connection to the other, and counts it.
-func pour(to, from net.Conn, count *tally) error {
-	if src := plain(from); src != nil {
-		return pourTCP(to, src, count)
+// copyConn copies everything from one connection to the other, and counts it.
+func copyConn(to, from net.Conn, count *byteCounter) error {
+	if src := plainSocket(from); src != nil {
+		return copySocket(to, src, count)
 	}
-	little := make([]byte, small)
+	little := make([]byte, smallChunk)
 	for {
 		n, err := from.Read(little)
-		if n == small { // there is more: use larger reads while they fill up
-			if _, broken := to.Write(little); broken != nil {
-				return broken
-			}
-			count.add(n)
-			for big := chunks.Get().(*[chunk]byte); ; {
-				n, err = from.Read(big[:])
-				if n > 0 {
-					if _, broken := to.Write(big[:n]); broken != nil {
-						chunks.Put(big)
-						return broken
-					}
-					count.add(n)
-				}
-				if err != nil || n < chunk/2 {
-					chunks.Put(big)
-					break
-				}
-			}
-			n = 0
+		if err := writeCounted(to, little[:n], count); err != nil {
+			return err
 		}
-		if n > 0 {
-			if _, broken := to.Write(little[:n]); broken != nil {
-				return broken
+		if n == smallChunk { // there is probably more
+			var writeErr error
+			err, writeErr = copyBurst(to, from, count)
+			if writeErr != nil {
+				return writeErr
 			}
-			count.add(n)
 		}
 		if err != nil {
-			return noEnd(err)
+			return ignoreEOF(err)
 		}
 	}
 }
 
-// noEnd returns nil for io.EOF, and any other error as it is.
-func noEnd(err error) error {
+// copyBurst copies with a large buffer for as long as reads fill at least half of it.
+func copyBurst(to, from net.Conn, count *byteCounter) (readErr, writeErr error) {
+	buffer := chunks.Get().(*[chunk]byte)
+	defer chunks.Put(buffer)
+	for {
+		n, readErr := from.Read(buffer[:])
+		if err := writeCounted(to, buffer[:n], count); err != nil {
+			return nil, err
+		}
+		if readErr != nil || n < chunk/2 {
+			return readErr, nil
+		}
+	}
+}
+
+func writeCounted(to net.Conn, b []byte, count *byteCounter) error {
+	if len(b) == 0 {
+		return nil
+	}
+	if _, err := to.Write(b); err != nil {
+		return err
+	}
+	count.add(len(b))
+	return nil
+}
+
+// ignoreEOF returns nil for io.EOF, and any other error as it is.
+func ignoreEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
 	return err
 }
 
-func pourTCP(to net.Conn, from pump.Socket, count *tally) error {
+// copySocket copies from a plain socket, and only takes a buffer once data has arrived.
+func copySocket(to net.Conn, from pump.Socket, count *byteCounter) error {
 	raw, err := from.SyscallConn()
 	if err != nil {
 		return err
 	}
 	for {
-		b, n, err := next(raw)
+		b, n, err := readChunk(raw)
 		if err != nil || n == 0 {
 			return err
 		}
@@ -126,11 +137,9 @@ func pourTCP(to net.Conn, from pump.Socket, count *tally) error {
 	}
 }
 
-// next waits for data and reads it into a buffer from chunks. At the end of the connection n is
+// readChunk waits for data and reads it into a buffer from chunks. At the end of the connection n is
 // 0 and b nil.
-func next(raw interface {
-	Read(func(uintptr) bool) error
-}) (b *[chunk]byte, n int, err error) {
+func readChunk(raw syscall.RawConn) (b *[chunk]byte, n int, err error) {
 	broken := raw.Read(func(fd uintptr) bool {
 		b = chunks.Get().(*[chunk]byte)
 		for {

@@ -12,9 +12,10 @@ import (
 // rollout can judge a new version by what its clients see without any other tool.
 
 const (
-	// slice is the resolution of the counts, and spans how many slices are kept.
-	slice = 5 * time.Second
-	spans = 61
+	// timeSlice is the resolution of the counts, and maxSpans how many slices are kept: five minutes
+	// and the current one.
+	timeSlice = 5 * time.Second
+	maxSpans  = 61
 )
 
 // counters counts by service and version. The zero value is ready, and nil counts nothing; it is
@@ -34,7 +35,16 @@ type countKey struct {
 }
 
 // history holds the last spans in a ring.
-type history [spans]span
+type history [maxSpans]span
+
+// spanAt returns the span for a slice of time. It clears the older one that had its place in the ring.
+func (h *history) spanAt(at int64) *span {
+	s := &h[at%maxSpans]
+	if s.at != at {
+		*s = span{at: at}
+	}
+	return s
+}
 
 // span counts one slice of time.
 type span struct {
@@ -45,8 +55,8 @@ type span struct {
 	latency            [api.LatencyBuckets]uint32
 }
 
-// mostCounted is how many versions are kept. Beyond that, the one without requests for the longest time is removed.
-const mostCounted = 256
+// maxCounted is how many versions are kept. Beyond that, the one without requests for the longest time is removed.
+const maxCounted = 256
 
 // count counts a request that ended now.
 func (c *counters) count(key countKey, now time.Time, took time.Duration, failed bool) {
@@ -63,22 +73,12 @@ func (c *counters) count(key countKey, now time.Time, took time.Duration, failed
 	})
 }
 
-// uncopied counts a request that wasn't copied: as its body is too large, or as too many copies are unanswered.
-func (c *counters) uncopied(key countKey, now time.Time, tooLarge bool) {
-	c.add(key, now, func(s *span) {
-		if tooLarge {
-			s.tooLarge++
-		} else {
-			s.dropped++
-		}
-	})
-}
-
+// add calls a function with the current span of a key, while c.mu is held.
 func (c *counters) add(key countKey, now time.Time, to func(*span)) {
 	if c == nil || key.service == "" {
 		return
 	}
-	at := now.Unix() / int64(slice/time.Second)
+	at := now.Unix() / int64(timeSlice/time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.all[key]
@@ -87,40 +87,32 @@ func (c *counters) add(key countKey, now time.Time, to func(*span)) {
 		if c.all == nil {
 			c.all = map[countKey]*history{}
 		}
-		if len(c.all) >= mostCounted {
-			c.forget()
+		if len(c.all) >= maxCounted {
+			c.evictStalest()
 		}
 		c.all[key] = h
 	}
-	s := &h[at%spans]
-	if s.at != at {
-		*s = span{at: at}
-	}
-	to(s)
+	to(h.spanAt(at))
 }
 
-// broke counts a failure of a request that was already counted as successful.
-func (c *counters) broke(key countKey, now time.Time) {
+// countIncomplete counts a failure of a request that was already counted as successful.
+func (c *counters) countIncomplete(key countKey, now time.Time) {
 	if c == nil {
 		return
 	}
-	at := now.Unix() / int64(slice/time.Second)
+	at := now.Unix() / int64(timeSlice/time.Second)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h := c.all[key]; h != nil {
-		s := &h[at%spans]
-		if s.at != at {
-			*s = span{at: at}
-		}
-		s.failures++
+		h.spanAt(at).failures++
 	}
 	if t := c.totals[key]; t != nil { // copies have no total
 		t.failures++
 	}
 }
 
-// forget removes the version without requests for the longest time; c.mu is held.
-func (c *counters) forget() {
+// evictStalest removes the version without requests for the longest time; c.mu is held.
+func (c *counters) evictStalest() {
 	var stalest countKey
 	oldest := int64(math.MaxInt64)
 	for key, h := range c.all {
@@ -138,7 +130,7 @@ func (c *counters) forget() {
 // sum returns the counts of a key in the window before now. It is longer or shorter by up to half a slice, as
 // slices count as a whole.
 func (c *counters) sum(key countKey, now time.Time, window time.Duration) *api.TrafficCount {
-	from := now.Add(-window-slice/2).Unix() / int64(slice/time.Second)
+	from := now.Add(-window-timeSlice/2).Unix() / int64(timeSlice/time.Second)
 	all := &api.TrafficCount{Latency: make([]uint64, api.LatencyBuckets)}
 	c.mu.Lock()
 	defer c.mu.Unlock()

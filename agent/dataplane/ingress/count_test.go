@@ -41,13 +41,13 @@ func TestCounters(t *testing.T) {
 	if got := c.sum(none, end, time.Minute); got.Requests != 0 || len(got.Latency) != api.LatencyBuckets {
 		t.Errorf("an unknown service: %v", got)
 	}
-	for i := range 2 * mostCounted {
+	for i := range 2 * maxCounted {
 		c.count(countKey{"s/web", fmt.Sprint("x", i), false}, end.Add(time.Second), 0, false)
 	}
-	if len(c.all) > mostCounted {
+	if len(c.all) > maxCounted {
 		t.Errorf("%d versions are kept", len(c.all))
 	}
-	newest := countKey{"s/web", fmt.Sprint("x", 2*mostCounted-1), false}
+	newest := countKey{"s/web", fmt.Sprint("x", 2*maxCounted-1), false}
 	if got := c.sum(newest, end.Add(time.Second), time.Minute); got.Requests != 1 {
 		t.Errorf("the newest version isn't kept: %v", got)
 	}
@@ -70,10 +70,10 @@ func TestTotals(t *testing.T) {
 	for s := range 1000 { // longer than histories go back
 		c.count(web, now.Add(time.Duration(s)*time.Second), 10*time.Millisecond, s%10 == 0)
 	}
-	c.broke(web, now.Add(999*time.Second))
+	c.countIncomplete(web, now.Add(999*time.Second))
 	copies := countKey{"s/web", "v1", true}
 	c.count(copies, now, time.Second, true)
-	c.broke(copies, now)
+	c.countIncomplete(copies, now)
 	all := p.Totals()
 	if len(all) != 1 {
 		t.Fatalf("got %v", all)
@@ -83,10 +83,10 @@ func TestTotals(t *testing.T) {
 		len(s.Latency) != at+1 || s.Latency[at] != 1000 || s.LatencySeconds < 9.99 || s.LatencySeconds > 10.01 {
 		t.Errorf("got %v", s)
 	}
-	for i := range mostTotals {
+	for i := range maxTotals {
 		c.count(countKey{"s/web", fmt.Sprint("x", i), false}, now.Add(time.Hour), 0, false)
 	}
-	if all = p.Totals(); len(all) != mostTotals {
+	if all = p.Totals(); len(all) != maxTotals {
 		t.Errorf("%d versions are kept", len(all))
 	}
 	if c.totals[web] != nil {

@@ -109,7 +109,8 @@ func (c *compressor) Write(b []byte) (int, error) {
 		return 0, c.err
 	}
 	c.fed = true
-	if _, c.err = c.encoder.Write(b); c.encoder.out.Len() >= chunk {
+	_, c.err = c.encoder.Write(b)
+	if c.encoder.out.Len() >= chunk {
 		c.drain()
 	}
 	if !c.due {

@@ -31,7 +31,7 @@ func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer to.record.endHTTP2(r)
 	}
 	if refused != nil {
-		to.record.fails(refused)
+		to.record.noteFailure(refused)
 		refused.write(w, r, &to)
 		return
 	}
@@ -40,7 +40,7 @@ func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel(nil)
 	s := newStream(w, &two.front.limits, cancel)
 	defer s.end()
-	to.late = &pause{late: func() { s.abort(errLate) }}
+	to.late = &stallTimer{onTimeout: func() { s.abort(errLate) }}
 	defer to.late.close()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: s.inform})
 	r = r.WithContext(context.WithValue(ctx, routeKey{}, &to))
@@ -109,7 +109,7 @@ func (to *route) limit(s *stream, r *http.Request) {
 		timeout = to.rule.Timeout.AsDuration()
 	}
 	if to.to.meter.Load() != nil {
-		to.lateAfter = timeout
+		to.lateAfter = timeout // call.send starts it, so that waking the service doesn't count
 	} else if timeout > 0 {
 		to.late.begin(timeout)
 	}
@@ -122,10 +122,10 @@ func (to *route) limit(s *stream, r *http.Request) {
 		r.Body = http.MaxBytesReader(s, r.Body, to.rule.MaxBody)
 	}
 	if timeout > 0 {
-		r.Body = &taskTime{ReadCloser: r.Body, late: to.late, within: timeout}
+		r.Body = &taskTimedBody{ReadCloser: r.Body, late: to.late, timeout: timeout}
 	}
 	if !isGRPC(r) {
-		r.Body = s.upload(r.Body)
+		r.Body = s.upload(r.Body) // a gRPC stream may pause for any time
 	}
 }
 

@@ -23,7 +23,7 @@ func TestUnansweredRequests(t *testing.T) {
 		broken, good      int
 		want, brokenAsked int
 	}{
-		{"GET", 1, 1, 200, 1}, {"GET", 2, 1, 200, 2}, {"GET", 5, 0, 502, seenAtMost}, {"GET", 1, 0, 502, 1},
+		{"GET", 1, 1, 200, 1}, {"GET", 2, 1, 200, 2}, {"GET", 5, 0, 502, maxSeenBy}, {"GET", 1, 0, 502, 1},
 		{"HEAD", 1, 1, 200, 1}, {"POST", 1, 1, 502, 1}, {"PUT", 1, 1, 502, 1}, {"DELETE", 1, 1, 502, 1},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {

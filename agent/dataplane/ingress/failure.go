@@ -34,8 +34,9 @@ func unreachable(target *api.Target, err error) *failure {
 		return handshake.failure(target.TaskId)
 	}
 	why := "connection failed"
-	switch errno := plainly(err); {
-	case errno != err.Error():
+	errno := errnoText(err)
+	switch {
+	case errno != err.Error(): // err wraps an error number, whose message reveals no addresses
 		why = errno
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		why = "connection timed out"
@@ -59,7 +60,7 @@ func overdue(task string) *failure {
 func statusOf(err error) int {
 	var refused *refusal
 	var failed *failure
-	var inner *reported
+	var inner *translatorError
 	switch {
 	case errors.As(err, &inner):
 		return inner.status

@@ -20,7 +20,7 @@ type fieldSet interface {
 
 func (h *headers) Values(name string) (all []string) {
 	for _, l := range h.lines {
-		if len(l) > len(name) && l[len(name)] == ':' && is(l[:len(name)], name) {
+		if hasName(l, name) {
 			all = append(all, string(bytes.Trim(l[len(name)+1:], " \t")))
 		}
 	}
@@ -28,8 +28,13 @@ func (h *headers) Values(name string) (all []string) {
 }
 
 func (h *headers) Add(name, value string) { h.lines = append(h.lines, []byte(name+": "+value)) }
-func (h *headers) Del(name string)        { h.drop(func(n []byte) bool { return is(n, name) }) }
+func (h *headers) Del(name string)        { h.drop(func(n []byte) bool { return equalFold(n, name) }) }
 func (h *headers) Get(name string) string { return string(h.value(name)) }
+
+// hasName reports whether a line is a field with this name.
+func hasName(line []byte, name string) bool {
+	return len(line) > len(name) && line[len(name)] == ':' && equalFold(line[:len(name)], name)
+}
 
 // namesOf yields the name of each field.
 func namesOf(f fieldSet) iter.Seq[string] {
@@ -64,7 +69,7 @@ func asMap(f fieldSet) http.Header {
 // value returns the value of the first field of that name, or nil.
 func (h *headers) value(name string) []byte {
 	for _, l := range h.lines {
-		if n, value, _ := bytes.Cut(l, colon); is(n, name) {
+		if n, value, _ := bytes.Cut(l, colon); equalFold(n, name) {
 			return bytes.Trim(value, " \t")
 		}
 	}
@@ -90,7 +95,7 @@ func dropFields(f fieldSet, isRemoved func(name []byte) bool) {
 	case *headers:
 		h.drop(isRemoved)
 	case http.Header:
-		b := make([]byte, 0, 64)
+		b := make([]byte, 0, 64) // for all names, as converting each one would allocate
 		maps.DeleteFunc(h, func(name string, _ []string) bool { return isRemoved(append(b, name...)) })
 	}
 }
@@ -109,7 +114,8 @@ func changeFields(f fieldSet, changes rules.Fields) {
 func keepForwarded(h http.Header, isResponse bool) (hasClaims bool) {
 	for name := range h {
 		f := fieldIn([]byte(name), isResponse)
-		if hasClaims = hasClaims || f == claimField; !f.isForwarded() {
+		hasClaims = hasClaims || f == claimField
+		if !f.isForwarded() {
 			delete(h, name)
 		}
 	}

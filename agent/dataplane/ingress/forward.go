@@ -33,88 +33,129 @@ var (
 	errNoTask = errors.New("no task of the service is ready")
 )
 
-// seenAtMost is how many tasks may see a request without answering it: the request itself may
+// maxSeenBy is how many tasks may see a request without answering it: the request itself may
 // be the cause.
-const seenAtMost = 3
+const maxSeenBy = 3
 
-// patience is how long a client must have waited for a response, for its leaving to count as a failure.
-const patience = time.Second
+// abandonedAfter is how long a client must have waited for a response, for its leaving to count as a failure.
+const abandonedAfter = time.Second
 
 // forward sends a request to a task, which stays reserved until the caller releases it. Tasks
 // that can't be reached are skipped. A task that may have seen the request, but sent nothing, is
 // skipped only if the request is safe.
 func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
-	var tried tries
-	var last *failure // of a task that may have seen it, or that is no use waiting for
-	var until time.Time
-	var missed *api.Target // the last one that has failed
-	var how *failure
-	turned := false // the request has taken a turn
-	for seen := 0; ; {
-		target := b.preferred(a, tried)
-		if target == nil {
-			target, turned = b.pick(tried), turned || len(tried) == 0
-		}
-		if target == nil {
-			if last != nil {
-				b.fail(missed, last)
-				return nil, last
-			}
-			if until.IsZero() {
-				until = time.Now().Add(b.holdFor(b.limits.Hold))
-			}
-			var err error
-			if target, err = b.held(ctx, a, tried, until); err != nil {
-				if missed != nil {
-					b.fail(missed, how)
-				}
-				return nil, err
-			}
-			if own := b.preferred(a, tried); own != nil {
-				b.release(target)
-				target = own
-			}
+	var state retryState
+	for {
+		target, err := b.reserveTarget(ctx, a, &state)
+		if err != nil {
+			return nil, err
 		}
 		start := time.Now()
 		status, err := a.send(ctx, target)
 		if err == nil {
-			b.count(target, start, status >= http.StatusInternalServerError, a.duplicated())
-			// Status 503 with Retry-After is how programs announce their maintenance (RFC 9110, 15.6.4).
-			if status >= http.StatusInternalServerError &&
-				(status != http.StatusServiceUnavailable || !a.retriesLater()) {
-				b.fail(target, broken(target.TaskId, "responded with status "+strconv.Itoa(status)))
-			}
+			b.countResponse(a, target, start, status)
 			return target, nil
 		}
 		b.release(target)
-		var failed *failure
-		if !errors.As(err, &failed) {
-			if errors.Is(err, errGone) && time.Since(start) >= patience {
-				b.fail(target, unanswered(target.TaskId, "did not respond before the client gave up"))
-				b.counters.add(b.key(target, false), time.Now(), func(s *span) { s.abandoned++ })
+		failed, isTasksFault := errors.AsType[*failure](err)
+		if !isTasksFault {
+			if errors.Is(err, errGone) && time.Since(start) >= abandonedAfter {
+				b.countAbandoned(target)
 			}
-			if turned && errors.Is(err, errOnlyHTTP1) {
-				b.unturn() // it will be forwarded again, by HTTP/1
+			if state.hasTakenTurn && errors.Is(err, errOnlyHTTP1) {
+				b.returnTurn() // it will be forwarded again, by HTTP/1
 			}
 			return nil, err
 		}
 		b.count(target, start, true, a.duplicated())
-		if tried == nil {
-			tried = tries{}
-		}
-		missed, how, tried[target.TaskId] = target, failed, !failed.unreached
+		state.addFailure(target, failed)
 		if failed.unreached {
-			if failed.lasting {
-				last = failed
-			}
-			continue
+			continue // the task has seen nothing, so any request can go to another one
 		}
-		if seen++; failed.answered || !a.safe() || seen == seenAtMost {
-			b.fail(target, failed)
+		if failed.answered || !a.safe() || state.seenBy == maxSeenBy {
+			b.countClientFailure(target, failed)
 			return nil, failed
 		}
-		last = failed
 	}
+}
+
+// retryState is what forward remembers between the attempts for one request.
+type retryState struct {
+	tried        tries     // nil until an attempt fails, which spares most requests an allocation
+	seenBy       int       // how many tasks may have seen the request
+	hasTakenTurn bool      // the request has advanced backend.turn
+	holdUntil    time.Time // zero until the request is first held
+
+	lastTarget  *api.Target // of the latest attempt that has failed
+	lastFailure *failure
+	// finalFailure, if set, is what the client gets once all targets were tried. Otherwise the request is held then.
+	finalFailure *failure
+}
+
+func (s *retryState) addFailure(target *api.Target, failed *failure) {
+	if s.tried == nil {
+		s.tried = tries{}
+	}
+	wasReached := !failed.unreached
+	s.tried[target.TaskId] = wasReached
+	s.lastTarget, s.lastFailure = target, failed
+	if wasReached {
+		s.seenBy++
+	}
+	// Waiting helps with a task that doesn't listen yet, but not with one that drops requests or fails TLS handshakes.
+	if wasReached || failed.lasting {
+		s.finalFailure = failed
+	}
+}
+
+// reserveTarget returns the target for a request's next attempt. It holds the request while there is none.
+func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryState) (*api.Target, error) {
+	if sticky := b.pickSticky(a, state.tried); sticky != nil {
+		return sticky, nil
+	}
+	if len(state.tried) == 0 {
+		state.hasTakenTurn = true
+	}
+	if target := b.pick(state.tried); target != nil {
+		return target, nil
+	}
+	if state.finalFailure != nil {
+		b.countClientFailure(state.lastTarget, state.finalFailure)
+		return nil, state.finalFailure
+	}
+	if state.holdUntil.IsZero() {
+		state.holdUntil = time.Now().Add(b.holdFor(b.limits.Hold))
+	}
+	target, err := b.holdRequest(ctx, a, state.tried, state.holdUntil)
+	if err != nil {
+		if state.lastTarget != nil {
+			b.countClientFailure(state.lastTarget, state.lastFailure)
+		}
+		return nil, err
+	}
+	// The task that the client's cookie names may have come back while the request was held.
+	if sticky := b.pickSticky(a, state.tried); sticky != nil {
+		b.release(target)
+		return sticky, nil
+	}
+	return target, nil
+}
+
+// countResponse counts a request to which a task has responded.
+func (b *backend) countResponse(a attempt, target *api.Target, start time.Time, status int) {
+	isServerError := status >= http.StatusInternalServerError
+	b.count(target, start, isServerError, a.duplicated())
+	// Status 503 with Retry-After is how programs announce their maintenance (RFC 9110, 15.6.4).
+	isMaintenance := status == http.StatusServiceUnavailable && a.retriesLater()
+	if isServerError && !isMaintenance {
+		b.countClientFailure(target, broken(target.TaskId, "responded with status "+strconv.Itoa(status)))
+	}
+}
+
+// countAbandoned counts a request whose client gave up. A task that hangs may show in no other way.
+func (b *backend) countAbandoned(target *api.Target) {
+	b.countClientFailure(target, unanswered(target.TaskId, "did not respond before the client gave up"))
+	b.counters.add(b.key(target), time.Now(), func(s *span) { s.abandoned++ })
 }
 
 // holdFor returns how long to wait for a task: as long as usual, unless the service has autoscale.
@@ -125,18 +166,19 @@ func (b *backend) holdFor(usual time.Duration) time.Duration {
 	return usual
 }
 
-// held waits for a target as long as the client stays connected, but no longer than until.
-func (b *backend) held(ctx context.Context, a attempt, tried tries, until time.Time) (*api.Target, error) {
+// holdRequest waits for a target as long as the client stays connected, but no longer than until.
+func (b *backend) holdRequest(ctx context.Context, a attempt, tried tries, until time.Time) (*api.Target, error) {
 	for {
 		if a.safe() && b.meter.Load().staysAsleep() { // it has gone to sleep since this ignored request arrived
 			return nil, errAsleep
 		}
-		left := min(time.Until(until), lookEvery)
+		// Nothing signals that an HTTP/1 client has left, so the wait is interrupted now and then to check.
+		left := min(time.Until(until), watchInterval)
 		if left <= 0 {
 			return nil, errNoTask
 		}
 		wait, cancel := context.WithTimeout(ctx, left)
-		target := b.next(wait, tried)
+		target := b.pickOrWait(wait, tried)
 		full := target == nil && wait.Err() == nil // too many requests wait, or the port isn't published
 		cancel()
 		switch {

@@ -33,17 +33,17 @@ type authDialKey struct{}
 func newAuthClient(own *certificates) *authClient {
 	c := &authClient{}
 	for _, t := range []*http.Transport{&c.tasks, &c.outside} {
-		t.MaxIdleConnsPerHost, t.IdleConnTimeout = idlePerTask, unusedFor
-		t.DisableCompression, t.MaxResponseHeaderBytes = true, answerMax
+		t.MaxIdleConnsPerHost, t.IdleConnTimeout = maxIdlePerTask, poolIdleTimeout
+		t.DisableCompression, t.MaxResponseHeaderBytes = true, maxResponseHead
 	}
 	c.tasks.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := ctx.Value(authDialKey{}).(func(context.Context) (net.Conn, error))(ctx)
 		if err != nil {
-			return nil, undialed{err}
+			return nil, dialError{err}
 		}
 		return conn, nil
 	}
-	dialer := &net.Dialer{Timeout: hold} // net/http goes on connecting after a request has ended
+	dialer := &net.Dialer{Timeout: holdTimeout} // net/http goes on connecting after a request has ended
 	c.outside.DialContext = dialer.DialContext
 	c.outside.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, _ := net.SplitHostPort(address)
@@ -69,41 +69,42 @@ func (f *frontend) check(
 		return nil, nil, refusalOf(loop)
 	}
 	c := &authCall{
-		client: f.auth, to: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h), left: gone,
-		timeout: rule.ForwardAuth.Timeout.AsDuration(), site: to.to.affinity.Load(),
+		client: f.auth, to: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h),
+		hasClientLeft: gone,
+		timeout:       rule.ForwardAuth.Timeout.AsDuration(), site: to.to.affinity.Load(),
 	}
 	if to.authURL != nil {
-		refused = f.askURL(ctx, c, to.authURL, q)
+		refused = f.checkAtURL(ctx, c, to.authURL, q)
 	} else {
 		refused = c.run(ctx)
 	}
-	switch {
-	case refused != nil:
-	case c.status/100 != 2:
-		refused = refusalOf(rule.Denial(c.status, c.answer, c.body))
-	default:
-		request, response = rule.Admission(c.answer)
+	if refused != nil {
+		return nil, nil, refused
 	}
-	return request, response, refused
+	if c.status/100 != 2 {
+		return nil, nil, refusalOf(rule.Denial(c.status, c.responseHeader, c.body))
+	}
+	request, response = rule.Admission(c.responseHeader)
+	return request, response, nil
 }
 
 // authCall is one request to an authentication service. Its tasks are chosen, retried and drained like any others.
 type authCall struct {
-	client  *authClient
-	to      *backend // nil: the service is outside the cluster, or stopped
-	outside *url.URL // nil: the service is in the cluster
-	host    string   // for tasks; empty: the one that the client has asked for
-	path    string
-	header  http.Header
-	left    func() bool
-	site    *affinity // of the protected route, whose cookie the response must not overwrite
-	timeout time.Duration
-	within  time.Duration // for each task; 0: the call as a whole has a limit
+	client        *authClient
+	to            *backend // nil: the service is outside the cluster, or stopped
+	outside       *url.URL // nil: the service is in the cluster
+	host          string   // for tasks; empty: the one that the client has asked for
+	path          string
+	header        http.Header
+	hasClientLeft func() bool
+	site          *affinity // of the protected route, whose cookie the response must not overwrite
+	timeout       time.Duration
+	taskTimeout   time.Duration // for each task; 0: the call as a whole has a limit
 
 	// The response:
-	status int
-	answer http.Header
-	body   []byte
+	status         int
+	responseHeader http.Header
+	body           []byte
 }
 
 // run sends the request, and returns a refusal unless the whole response has arrived.
@@ -118,19 +119,37 @@ func (c *authCall) run(ctx context.Context) *refusal {
 		v := c.to.meter.Load().arrive()
 		defer v.end()
 		if v.gauge != nil { // waking the service doesn't count toward the timeout
-			limited, c.within = ctx, c.timeout
+			limited, c.taskTimeout = ctx, c.timeout
 		}
-		var target *api.Target
-		if target, err = c.to.forward(limited, c); err == nil {
-			c.to.release(target)
-			if a := c.to.affinity.Load(); a != nil && (c.site == nil || c.site.cookie != a.cookie) {
-				c.to.stick(c, c.answer, target.TaskId, c.header.Get("X-Forwarded-Proto"))
-			}
-		}
+		err = c.sendToTasks(limited)
 	}
-	if err == nil {
+	if err != nil {
+		return authRefusal(ctx, limited, err)
+	}
+	return nil
+}
+
+// sendToTasks sends the request to a service in the cluster.
+func (c *authCall) sendToTasks(ctx context.Context) error {
+	target, err := c.to.forward(ctx, c)
+	if err != nil {
+		return err
+	}
+	c.to.release(target) // send has read the whole response
+	sticky := c.to.affinity.Load()
+	if sticky == nil {
 		return nil
 	}
+	overwritesSiteCookie := c.site != nil && c.site.cookie == sticky.cookie
+	if !overwritesSiteCookie {
+		c.to.stick(c, c.responseHeader, target.TaskId, c.header.Get("X-Forwarded-Proto"))
+	}
+	return nil
+}
+
+// authRefusal returns the response to a client whose check has failed. ctx belongs to the client's request, and limited
+// adds the check's timeout to it.
+func authRefusal(ctx, limited context.Context, err error) *refusal {
 	status := statusOf(err)
 	switch {
 	case ctx.Err() != nil, errors.Is(err, errGone) && limited.Err() == nil:
@@ -148,15 +167,12 @@ func (c *authCall) retriesLater() bool { return false }
 
 // send implements attempt.
 func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
-	if c.within > 0 {
+	if c.taskTimeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.within)
+		ctx, cancel = context.WithTimeout(ctx, c.taskTimeout)
 		defer cancel()
 	}
-	secure, serial := c.to.secure.Load(), uint64(0)
-	if secure != nil {
-		serial = secure.serial
-	}
+	secure := c.to.secure.Load()
 	dial := func(ctx context.Context) (net.Conn, error) {
 		conn, err := c.to.reach(ctx, target)
 		if err != nil || secure == nil {
@@ -164,11 +180,7 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 		}
 		return secure.http1(ctx, conn)
 	}
-	var buffer [256]byte
-	b := hex.AppendEncode(append(buffer[:0], "http://"...), []byte(target.TaskId))
-	b = strconv.AppendUint(append(b, '.'), uint64(target.Port), 10)
-	b = strconv.AppendUint(append(b, '.'), serial, 10)
-	u, err := url.Parse(string(append(append(b, ".task"...), c.path...)))
+	u, err := taskURL(target, secure, c.path)
 	if err != nil {
 		return 0, err
 	}
@@ -177,7 +189,7 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 	if err == nil {
 		return c.status, nil
 	}
-	var no undialed
+	var no dialError
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return 0, errGone
@@ -191,9 +203,25 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 	return 0, unanswered(target.TaskId, "sent no valid response")
 }
 
+// taskURL returns "http://TASK.PORT.SERIAL.task" with a path. Nothing resolves that name: net/http keeps connections by
+// host, so each task, port and TLS setting needs its own. Unlike fmt, appending allocates nothing for the parts.
+func taskURL(target *api.Target, secure *taskTLS, path string) (*url.URL, error) {
+	var serial uint64
+	if secure != nil {
+		serial = secure.serial
+	}
+	var buffer [256]byte
+	b := hex.AppendEncode(append(buffer[:0], "http://"...), []byte(target.TaskId))
+	b = strconv.AppendUint(append(b, '.'), uint64(target.Port), 10)
+	b = strconv.AppendUint(append(b, '.'), serial, 10)
+	b = append(b, ".task"...)
+	b = append(b, path...)
+	return url.Parse(string(b))
+}
+
 func (c *authCall) cookies() []string { return c.header["Cookie"] }
 func (c *authCall) safe() bool        { return true }
-func (c *authCall) gone() bool        { return c.left() }
+func (c *authCall) gone() bool        { return c.hasClientLeft() }
 func (c *authCall) duplicated() bool  { return false }
 
 // fetch sends the request to a URL, and reads the response. It follows no redirects. An empty host means the one
@@ -209,10 +237,12 @@ func (c *authCall) fetch(ctx context.Context, t *http.Transport, u *url.URL, hos
 		return err
 	}
 	defer a.Body.Close()
-	if c.status, c.answer = a.StatusCode, a.Header; c.status < http.StatusOK {
+	c.status, c.responseHeader = a.StatusCode, a.Header
+	if c.status < http.StatusOK {
 		return fmt.Errorf("status %d ends no request", c.status)
 	}
-	if c.body, err = io.ReadAll(io.LimitReader(a.Body, maxAuthBody+1)); len(c.body) > maxAuthBody {
+	c.body, err = io.ReadAll(io.LimitReader(a.Body, maxAuthBody+1))
+	if len(c.body) > maxAuthBody {
 		return fmt.Errorf("the body is larger than %d bytes", maxAuthBody)
 	}
 	return err

@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -26,8 +25,8 @@ const (
 	clusterField = "X-Orch-Cluster"
 	// referralField has the target that has arrived, a space, and the portal: a rule's name or a port's address.
 	referralField = "X-Orch-Portal"
-	// referralFor is how long a referral is reused. The URL's host name may move out of the cluster.
-	referralFor = time.Minute
+	// referralTTL is how long a referral is reused. The URL's host name may move out of the cluster.
+	referralTTL = time.Minute
 )
 
 // portals is what a node needs to send and follow referrals. It is safe for concurrent use.
@@ -39,7 +38,7 @@ type portals struct {
 func (p *portals) set(all map[string]*frontend) {
 	var fronts []*frontend
 	for _, f := range all {
-		if f.protocol == api.ProtocolHTTP || f.secure() {
+		if f.protocol == api.ProtocolHTTP || f.isHTTPS() {
 			fronts = append(fronts, f)
 		}
 	}
@@ -102,16 +101,32 @@ func authURLOf(r *api.Route) *authURL {
 	if err != nil || u.Host == "" {
 		return nil
 	}
-	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
+
 	return &authURL{
-		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(), port: uint32(port),
+		URL: u, host: []byte(u.Host), target: []byte(u.RequestURI()), path: u.RequestURI(), port: portOfURL(u),
 	}
+}
+
+// portOfURL returns the port that a URL names, or else its scheme's default.
+func portOfURL(u *url.URL) uint32 {
+	switch {
+	case u.Port() != "":
+		port, _ := strconv.ParseUint(u.Port(), 10, 16)
+		return uint32(port)
+	case u.Scheme == "http":
+		return 80
+	case u.Scheme == "https":
+		return 443
+	}
+	return 0
 }
 
 // mayReach reports whether a referral may name a port. An outside server must not direct checks to a private one.
 func (u *authURL) mayReach(f *frontend) bool {
-	return f.hostIP == "" || f.hostIP == "0.0.0.0" ||
-		f.port == u.port && (f.hostIP == u.Hostname() || u.Hostname() == "localhost")
+	if f.hostIP == "" || f.hostIP == "0.0.0.0" {
+		return true // the port is open on all addresses
+	}
+	return f.port == u.port && (f.hostIP == u.Hostname() || u.Hostname() == "localhost")
 }
 
 // find returns the portal that a referral has named, if it takes the URL.
@@ -125,11 +140,28 @@ func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
 			continue
 		}
 		r, ambiguous := all.rules.Choose(u.host, u.target)
-		if r != nil && !ambiguous && !r.Passthrough && r.Name == referred {
+		if r == nil || ambiguous || r.Passthrough {
+			continue
+		}
+		if r.Name == referred {
 			return all.follow(r), true
 		}
 	}
 	return route{}, false
+}
+
+// cached returns the portal of a URL's recent referral, if the check for this client can go there directly.
+func (p *portals) cached(u *authURL, client string) (route, bool) {
+	r := u.referral.Load()
+	if r == nil || !time.Now().Before(r.until) {
+		return route{}, false
+	}
+	portal, ok := p.find(u, r.portal)
+	// A portal that doesn't allow the client's address may allow this node's, which only the receiver sees.
+	if portal.rule != nil && !portal.rule.Admits(client) {
+		return route{}, false
+	}
+	return portal, ok
 }
 
 var errPortal = &refusal{
@@ -137,33 +169,37 @@ var errPortal = &refusal{
 	text: "forward_auth: the url leads back to the cluster, where this node can't follow it; pass the service instead",
 }
 
-// askURL is authCall.run for a forward_auth with a URL.
-func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules.Request) *refusal {
-	portal, ok := route{}, false
-	if r := u.referral.Load(); r != nil && time.Now().Before(r.until) {
-		portal, ok = f.portals.find(u, r.portal)
-	}
-	// A portal that doesn't allow the client's address may allow this node's, which only the receiver sees.
-	if !ok || portal.rule != nil && !portal.rule.Admits(q.Client) {
+// checkAtURL is authCall.run for a forward_auth with a URL.
+func (f *frontend) checkAtURL(ctx context.Context, c *authCall, u *authURL, q *rules.Request) *refusal {
+	portal, ok := f.portals.cached(u, q.Client)
+	if !ok {
 		c.outside = u.URL
 		c.header.Set(clusterField, f.portals.cluster())
-		if refused := c.run(ctx); refused != nil || c.answer.Get(referralField) == "" {
+		if refused := c.run(ctx); refused != nil {
 			return refused
+		}
+		if c.responseHeader.Get(referralField) == "" {
+			return nil // the service is outside the cluster, and has responded itself
 		}
 		c.header = c.header.Clone() // net/http may still be reading it
 		c.header.Del(clusterField)
 		// If a proxy has rewritten the path, the URL's own may be a page that admits everybody.
-		referred, isSamePath := strings.CutPrefix(c.answer.Get(referralField), u.path+" ")
-		if portal, ok = f.portals.find(u, referred); !ok || !isSamePath {
+		referred, isSamePath := strings.CutPrefix(c.responseHeader.Get(referralField), u.path+" ")
+		portal, ok = f.portals.find(u, referred)
+		if !ok || !isSamePath {
 			return errPortal
 		}
-		u.referral.Store(&referral{referred, time.Now().Add(referralFor)})
+		u.referral.Store(&referral{referred, time.Now().Add(referralTTL)})
 	}
-	c.outside, c.status, c.to, c.host, c.path = nil, 0, portal.to, u.Host, u.path
+	// The same call goes to the portal's tasks. The status of a referral must not pass for theirs.
+	c.outside = nil
+	c.status = 0
+	c.to = portal.to
+	c.host, c.path = u.Host, u.path
 	if portal.rule == nil {
 		return c.run(ctx)
 	}
-	return f.askRoute(ctx, c, &portal, rules.Request{
+	return f.checkAtRoute(ctx, c, &portal, rules.Request{
 		Client: q.Client, Secure: true, Host: u.host, Target: u.target, Authorization: q.Authorization,
 	})
 }
@@ -171,9 +207,9 @@ func (f *frontend) askURL(ctx context.Context, c *authCall, u *authURL, q *rules
 // checkedFields describe the request that a check is about, so a portal's route can't change them.
 var checkedFields = [...]string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Method", "X-Forwarded-Uri"}
 
-// askRoute sends a check, which q describes, to the tasks of a portal's route. The route's guards apply, as they may be
-// all that the forward_auth relies on.
-func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q rules.Request) *refusal {
+// checkAtRoute sends a check, which q describes, to the tasks of a portal's route. The route's guards apply, as they
+// may be all that the forward_auth relies on.
+func (f *frontend) checkAtRoute(ctx context.Context, c *authCall, portal *route, q rules.Request) *refusal {
 	r := portal.rule
 	target, ok := r.Strip(q.Target)
 	if !ok || r.Certified {
@@ -187,7 +223,7 @@ func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q r
 		checked[i] = c.header[name]
 	}
 	if r.ForwardAuth != nil {
-		request, _, refused := f.check(ctx, portal, &q, http.MethodGet, c.header, c.left)
+		request, _, refused := f.check(ctx, portal, &q, http.MethodGet, c.header, c.hasClientLeft)
 		if refused != nil {
 			return refused
 		}
@@ -202,7 +238,7 @@ func (f *frontend) askRoute(ctx context.Context, c *authCall, portal *route, q r
 	}
 	refused := c.run(ctx)
 	if refused == nil {
-		changeFields(c.answer, r.Responses())
+		changeFields(c.responseHeader, r.Responses())
 	}
 	return refused
 }

@@ -49,22 +49,22 @@ type frontend struct {
 	work         *sync.WaitGroup         // of the publisher: connections that tasks terminate outlive the listener
 	published    atomic.Bool             // a service publishes the port, and gets what no rule takes
 	routing      atomic.Pointer[routing] // nil: there are no rules
-	rows         []*api.Route            // with rules; guarded by the publisher's mutex, like byRule
+	ruleRoutes   []*api.Route            // with rules; guarded by the publisher's mutex, like byRule
 	byRule       map[ruleKey]*backend
 	limiters     *rules.Limiters // of the publisher
 	auth         *authClient
 	portals      *portals // of the publisher
 
-	mu     sync.Mutex
-	only   netip.Prefix // clients that may connect; invalid: all
-	closed string       // why it can't listen; "" if it can
+	mu             sync.Mutex
+	allowedClients netip.Prefix // clients that may connect; invalid: all
+	listenError    string       // why it can't listen; "" if it can
 }
 
 // set replaces what the port leads to.
 func (f *frontend) set(r *api.Route) {
 	f.published.Store(true)
 	f.mu.Lock()
-	f.only, _ = netip.ParsePrefix(r.Only)
+	f.allowedClients, _ = netip.ParsePrefix(r.Only)
 	f.mu.Unlock()
 	f.backend.set(r)
 }
@@ -73,7 +73,12 @@ func (f *frontend) set(r *api.Route) {
 func (f *frontend) admits(client netip.Addr) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.only.IsValid() || f.only.Contains(client.Unmap())
+	return !f.allowedClients.IsValid() || f.allowedClients.Contains(client.Unmap())
+}
+
+// isReservedForDNS reports whether the port belongs to the DNS server at this address of the host.
+func (f *frontend) isReservedForDNS(local netip.Addr) bool {
+	return f.isGateway != nil && f.isGateway(local)
 }
 
 // allowUnread removes Limits.Unread from a connection, which its listener has set.
@@ -87,22 +92,22 @@ func allowUnread(c socket) {
 	})
 }
 
-// gated is a listener that closes the connections of clients that may not connect. It stays open
+// gatedListener is a listener that closes the connections of clients that may not connect. It stays open
 // while the host is out of file descriptors or memory: connections wait in its queue.
-type gated struct {
+type gatedListener struct {
 	net.Listener
 	ctx   context.Context // ends with the listener
 	front *frontend
 }
 
-// acceptAgain is the pause after the host had no resources for a connection.
-const acceptAgain = 50 * time.Millisecond
+// acceptPause is the pause after the host had no resources for a connection.
+const acceptPause = 50 * time.Millisecond
 
 // Accept implements net.Listener.
-func (g gated) Accept() (net.Conn, error) {
+func (g gatedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := g.Listener.Accept()
-		if exhausted(err) && wake.Sleep(g.ctx, acceptAgain) {
+		if isExhausted(err) && wake.Sleep(g.ctx, acceptPause) {
 			continue
 		}
 		if err != nil {
@@ -116,8 +121,8 @@ func (g gated) Accept() (net.Conn, error) {
 	}
 }
 
-// exhausted reports whether an error says that the host or this process lacks resources for now, see accept(2).
-func exhausted(err error) bool {
+// isExhausted reports whether an error says that the host or this process lacks resources for now, see accept(2).
+func isExhausted(err error) bool {
 	var no syscall.Errno
 	return errors.As(err, &no) &&
 		slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM}, no)

@@ -32,7 +32,7 @@ func TestAcceptWithoutDescriptors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer here.Close()
-		l := gated{&scarce{left: 3, conn: there}, t.Context(), &frontend{}}
+		l := gatedListener{&scarce{left: 3, conn: there}, t.Context(), &frontend{}}
 		if c, err := l.Accept(); c != there {
 			t.Errorf("%v, %v", c, err)
 		}

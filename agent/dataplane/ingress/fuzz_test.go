@@ -101,7 +101,7 @@ func FuzzChunks(f *testing.F) {
 		pass := func(bare bool) (out, rest []byte, err error) {
 			var to bytes.Buffer
 			in := bufio.NewReader(bytes.NewReader(b))
-			p := passage{from: over{}, in: in, to: &to, exact: exact, bare: bare}
+			p := bodyCopier{from: over{}, in: in, to: &to, requiresCRLF: exact, stripsChunks: bare}
 			if _, err := in.Peek(min(len(b), in.Size())); err != nil {
 				return nil, nil, err
 			}

@@ -21,7 +21,8 @@ func (all *gauges) set(routes []*api.Route, changed func()) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byService == nil {
-		all.process, all.byService = rand.Uint64(), map[string]*gauge{}
+		all.process = rand.Uint64()
+		all.byService = map[string]*gauge{}
 	}
 	asleep := map[string]bool{} // by service
 	for _, r := range routes {
@@ -29,14 +30,16 @@ func (all *gauges) set(routes []*api.Route, changed func()) {
 			if a == nil {
 				continue
 			}
-			if asleep[a.Service] = a.Asleep; all.byService[a.Service] == nil {
+			asleep[a.Service] = a.Asleep
+			if all.byService[a.Service] == nil {
 				all.byService[a.Service] = &gauge{changed: changed}
 			}
 		}
 	}
 	for service, g := range all.byService {
-		is, isRouted := asleep[service]
-		if g.isAsleep.Swap(is) != is && g.inFlight.Load() > 0 {
+		isAsleep, isRouted := asleep[service]
+		wasAsleep := g.isAsleep.Swap(isAsleep) // before inFlight is read, see isAwaited
+		if wasAsleep != isAsleep && g.inFlight.Load() > 0 {
 			changed()
 		}
 		if !isRouted && g.arrivals.Load() == 0 {

@@ -19,13 +19,17 @@ const (
 func isGRPC(r *http.Request) bool {
 	kind := r.Header.Get("Content-Type")
 	rest, ok := strings.CutPrefix(kind, "application/grpc")
-	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';') // not grpc-web
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '+' || rest[0] == ';' // not grpc-web
 }
 
 // grpcStatus returns the trailers for a failed request. If its deadline has passed, that is the
 // reason: some servers reset the stream at that moment.
 func grpcStatus(r *http.Request, err error) http.Header {
-	code, text := unavailable, publicText(err, routeOf(r.Context()).rule)
+	code := unavailable
+	text := publicText(err, routeOf(r.Context()).rule)
 	start, _ := r.Context().Value(startKey{}).(time.Time)
 	if within, ok := grpcTimeout(r.Header.Get("Grpc-Timeout")); ok && time.Since(start) >= within {
 		code, text = deadlineExceeded, "deadline exceeded"

@@ -2,7 +2,6 @@ package ingress
 
 import (
 	"bytes"
-	"math"
 	"slices"
 )
 
@@ -52,10 +51,15 @@ const (
 	credentialField // for this proxy, which removes it once the request is admitted
 )
 
-var fields = func() (byLength [27][]struct {
+// knownField is a field that a proxy has to handle, with its name in lower case.
+type knownField struct {
 	name string
-	is   field
-}) {
+	kind field
+}
+
+// fields lists the known fields by the length of their names. Every field of every message is looked up here, and a map
+// would need a normalized copy of its name. The array has room for the longest name.
+var fields = func() (byLength [len("cloudfront-forwarded-proto") + 1][]knownField) {
 	all := map[string]field{
 		"host": hostField, "connection": connectionField, "upgrade": upgradeField, "te": teField,
 		"content-length": lengthField, "transfer-encoding": codingField, "keep-alive": keepAliveField,
@@ -68,31 +72,28 @@ var fields = func() (byLength [27][]struct {
 	for _, name := range claims {
 		all[name] = claimField
 	}
-	for name, is := range all {
-		byLength[len(name)] = append(byLength[len(name)], struct {
-			name string
-			is   field
-		}{name, is})
+	for name, kind := range all {
+		byLength[len(name)] = append(byLength[len(name)], knownField{name, kind})
 	}
 	return byLength
 }()
 
 // fieldOf returns the field with this name. exact is false for spellings such as
 // X_Forwarded_For, which CGI applications can't distinguish from the field.
-func fieldOf(name []byte) (is field, exact bool) {
+func fieldOf(name []byte) (kind field, exact bool) {
 	if len(name) < len(fields) {
 		for _, f := range fields[len(name)] {
-			if name[0]|0x20 != f.name[0] {
+			if name[0]|lowerCaseBit != f.name[0] {
 				continue
 			}
-			if same, exact := spells(name, f.name); same {
-				return f.is, exact
+			if same, exact := compareName(name, f.name); same {
+				return f.kind, exact
 			}
 		}
 	}
-	if len(name) > len(claimPrefix) && name[0]|0x20 == claimPrefix[0] {
-		if same, exact := spells(name[:len(claimPrefix)], claimPrefix); same {
-			return claimField, exact && only(&dashed, name)
+	if len(name) > len(claimPrefix) && name[0]|lowerCaseBit == claimPrefix[0] {
+		if same, exact := compareName(name[:len(claimPrefix)], claimPrefix); same {
+			return claimField, exact && consistsOf(&dashed, name)
 		}
 	}
 	return otherField, true
@@ -103,8 +104,10 @@ func fieldIn(name []byte, isResponse bool) field {
 	f, exact := fieldOf(name)
 	switch {
 	case isResponse && (!exact || f == forwardedField):
-		return otherField
-	case !exact, isResponse && f == credentialField:
+		return otherField // these can only mislead a task, not a client
+	case !exact:
+		return hopField // it is dropped, or X_Forwarded_For could pose as this proxy's field
+	case isResponse && f == credentialField:
 		return hopField
 	}
 	return f
@@ -112,20 +115,29 @@ func fieldIn(name []byte, isResponse bool) field {
 
 // isForwarded reports whether a field stays in a head that has arrived.
 func (f field) isForwarded() bool {
-	return f == otherField || f == lengthField || f == codingField || f == claimField || f == credentialField
+	switch f {
+	case otherField, lengthField, codingField, claimField, credentialField:
+		return true
+	}
+	return false
 }
 
-// spells compares a name with one in lower case of the same length, as fieldOf does.
-func spells(name []byte, lower string) (same, exact bool) {
+// lowerCaseBit turns an ASCII letter into lower case.
+const lowerCaseBit = 0x20
+
+// compareName compares a name with one in lower case of the same length, as fieldOf does.
+func compareName(name []byte, lower string) (same, exact bool) {
 	exact = true
 	for i, c := range name {
-		switch want := lower[i]; {
-		case c|0x20 == want && c >= 'A', c == want:
-		case want == '-' && !alphanumeric[c]:
-			exact = false
-		default:
+		want := lower[i]
+		if (c|lowerCaseBit == want && c >= 'A') || c == want {
+			continue
+		}
+		standsForDash := want == '-' && !alphanumeric[c]
+		if !standsForDash {
 			return false, false
 		}
+		exact = false
 	}
 	return true, exact
 }
@@ -136,7 +148,7 @@ func (h *headers) read(b []byte) bool {
 	for len(b) > 0 {
 		var line []byte
 		line, b = cutLine(b)
-		name, value, ok := header(line)
+		name, value, ok := splitField(line)
 		if !ok || !h.add(line, name, value) {
 			return false
 		}
@@ -166,51 +178,60 @@ func (h *headers) add(line, name, value []byte) bool {
 	case connectionField:
 		h.connection(value)
 	case lengthField:
-		n, ok := decimal(value)
+		n, ok := parseDecimal(value)
 		if !ok {
 			return false
 		}
-		if h.lengths++; h.lengths > 1 {
+		h.lengths++
+		if h.lengths > 1 {
+			// A task may repeat the same length (RFC 9110, section 8.6), which is forwarded once. A client may not.
 			return h.response && n == h.length
 		}
 		h.length = n
 	case codingField:
 		h.codings++
-		h.chunked = is(value, "chunked")
+		h.chunked = equalFold(value, "chunked")
 	case upgradeField:
 		h.protocol = value
 	case teField:
-		eachToken(value, func(t []byte) { h.trailers = h.trailers || is(t, "trailers") })
+		eachToken(value, func(t []byte) { h.trailers = h.trailers || equalFold(t, "trailers") })
 	case keepAliveField:
 		h.keepAliveFor = value
 	case forwardedField:
-		switch {
-		case is(name, "x-forwarded-proto"):
+		if equalFold(name, "x-forwarded-proto") {
 			h.forwardedProto = value
-		case !is(name, "x-forwarded-for"):
-		case h.forwardedFor == nil:
-			h.forwardedFor = value
-		default: // several fields are one list (RFC 9110, section 5.3)
-			h.forwardedFor = slices.Concat(h.forwardedFor, []byte(","), value)
+		} else if equalFold(name, "x-forwarded-for") {
+			h.addForwardedFor(value)
 		}
 	case claimField:
 		h.hasClaims = true
 	}
-	if f.isForwarded() || h.isPrepared && (f == forwardedField || f == hopField) {
+	// The HTTP/2 side has removed such fields of its client, so those in a request of the translator are this proxy's.
+	isOwn := h.isPrepared && (f == forwardedField || f == hopField)
+	if f.isForwarded() || isOwn {
 		h.lines = append(h.lines, line)
 	}
 	return true
+}
+
+// addForwardedFor joins several fields into one list (RFC 9110, section 5.3). A single one needs no copy.
+func (h *headers) addForwardedFor(value []byte) {
+	if h.forwardedFor == nil {
+		h.forwardedFor = value
+		return
+	}
+	h.forwardedFor = slices.Concat(h.forwardedFor, []byte(","), value)
 }
 
 // connection parses the options of a Connection field.
 func (h *headers) connection(value []byte) {
 	eachToken(value, func(t []byte) {
 		switch {
-		case is(t, "close"):
+		case equalFold(t, "close"):
 			h.close = true
-		case is(t, "keep-alive"):
+		case equalFold(t, "keep-alive"):
 			h.keepAlive = true
-		case is(t, "upgrade"):
+		case equalFold(t, "upgrade"):
 			h.upgrade = true
 		default:
 			if f, _ := fieldOf(t); f == otherField || f == claimField { // the others are handled anyway
@@ -237,114 +258,4 @@ func (h *headers) write(out []byte) []byte {
 		out = append(append(out, l...), crlf...)
 	}
 	return out
-}
-
-var (
-	crlf  = []byte("\r\n")
-	colon = []byte(":")
-)
-
-// headSize returns the size of the head at the start of b, including its empty line, or 0 if it
-// isn't complete. The first `from` bytes were already checked.
-func headSize(b []byte, from int) int {
-	for i := max(0, from-3); i < len(b); i++ {
-		n := bytes.IndexByte(b[i:], '\n')
-		if n < 0 {
-			return 0
-		}
-		i += n
-		switch rest := b[i+1:]; {
-		case len(rest) > 0 && rest[0] == '\n':
-			return i + 2
-		case len(rest) > 1 && rest[0] == '\r' && rest[1] == '\n':
-			return i + 3
-		}
-	}
-	return 0
-}
-
-// cutLine returns the first line without its end, and the rest.
-func cutLine(b []byte) (line, rest []byte) {
-	i := bytes.IndexByte(b, '\n')
-	if i < 0 {
-		return b, nil
-	}
-	line, rest = b[:i], b[i+1:]
-	if i > 0 && line[i-1] == '\r' {
-		line = line[:i-1]
-	}
-	return line, rest
-}
-
-// header splits a field into name and value. Folded fields are invalid.
-func header(line []byte) (name, value []byte, ok bool) {
-	name, value, ok = bytes.Cut(line, colon)
-	if !ok || len(name) == 0 || !printable(value) {
-		return nil, nil, false
-	}
-	for _, c := range name {
-		if !token[c] {
-			return nil, nil, false
-		}
-	}
-	return name, bytes.Trim(value, " \t"), true
-}
-
-func eachToken(list []byte, do func([]byte)) {
-	for len(list) > 0 {
-		var t []byte
-		t, list, _ = bytes.Cut(list, []byte(","))
-		if t = bytes.Trim(t, " \t"); len(t) > 0 {
-			do(t)
-		}
-	}
-}
-
-// decimal parses a number that consists of digits only.
-func decimal(b []byte) (n int64, ok bool) {
-	for _, c := range b {
-		if c < '0' || c > '9' || n > (math.MaxInt64-9)/10 {
-			return 0, false
-		}
-		n = 10*n + int64(c-'0')
-	}
-	return n, len(b) > 0
-}
-
-var (
-	alphanumeric = set("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
-	dashed       = set("-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
-	token        = set("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
-	hexadecimal  = set("0123456789abcdefABCDEF")
-	hostname     = set("!$%&()*+,-.:;=[']_~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
-)
-
-func set(of string) (all [256]bool) {
-	for _, c := range []byte(of) {
-		all[c] = true
-	}
-	return all
-}
-
-func only(of *[256]bool, b []byte) bool {
-	for _, c := range b {
-		if !of[c] {
-			return false
-		}
-	}
-	return true
-}
-
-// printable reports whether b has no control characters except tabs.
-func printable(b []byte) bool {
-	for _, c := range b {
-		if c < ' ' && c != '\t' || c == 0x7f {
-			return false
-		}
-	}
-	return true
-}
-
-func is(b []byte, lower string) bool {
-	return len(b) == len(lower) && bytes.EqualFold(b, []byte(lower))
 }

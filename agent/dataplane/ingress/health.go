@@ -27,9 +27,10 @@ func (p *Publisher) Drain(so bool) { p.draining.Store(so) }
 
 // health returns the response to a request for the health path, or nil for another target.
 func (f *frontend) health(target []byte) *refusal {
-	rest, is := bytes.CutPrefix(target, []byte(healthPath))
+	rest, hasPrefix := bytes.CutPrefix(target, []byte(healthPath))
+	isHealthPath := hasPrefix && (len(rest) == 0 || rest[0] == '?')
 	switch {
-	case !is || len(rest) > 0 && rest[0] != '?':
+	case !isHealthPath:
 		return nil
 	case f.draining.Load():
 		return draining
@@ -61,7 +62,7 @@ func (n *nameless) certificate() (*tls.Certificate, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.pair, n.renews = pair, now.Add(30*time.Minute)
+		n.pair, n.renews = pair, now.Add(30*time.Minute) // half of its lifetime
 	}
 	return n.pair, nil
 }

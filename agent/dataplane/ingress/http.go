@@ -13,14 +13,14 @@ import (
 // that only speak HTTP/1 are always reached by http1.go, also for clients that speak HTTP/2.
 
 const (
-	idleFor    = 5 * time.Minute
-	mostHeader = 64 << 10
+	idleTimeout = 5 * time.Minute
+	maxHeader   = 64 << 10
 )
 
 // serveHTTP serves until ctx ends. Requests in flight continue until conns ends.
 func (f *frontend) serveHTTP(ctx, conns context.Context, l net.Listener) {
-	kept := &pool{dial: f.reach}
-	copies := newMirror(kept)
+	idle := &pool{dial: f.reach}
+	copies := newMirror(idle)
 	f.auth = newAuthClient(f.certificates)
 	defer f.auth.close()
 	two := newHTTP2(f, l, newTranslator(conns, f, copies))
@@ -33,5 +33,5 @@ func (f *frontend) serveHTTP(ctx, conns context.Context, l net.Listener) {
 	one.end() // returns with the last request, or with conns
 	two.end(conns)
 	copies.close()
-	kept.close()
+	idle.close()
 }

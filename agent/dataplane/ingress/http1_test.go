@@ -156,7 +156,7 @@ func TestBadResponses(t *testing.T) {
 		"HTTP/1.1 2x0 OK\r\n\r\n",
 		"HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n",
 		"SSH-2.0-OpenSSH\r\n\r\n",
-		"HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", answerMax) + "\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", maxResponseHead) + "\r\n\r\n",
 	} {
 		p, at := start(t), free(t)
 		dialable(t, p, onHTTP(at, to(speaks(t, says, false))...))

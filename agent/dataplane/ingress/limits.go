@@ -41,9 +41,9 @@ type Limits struct {
 
 func (l Limits) orDefault() Limits {
 	l.Handshake = cmp.Or(l.Handshake, 10*time.Second)
-	l.Idle = cmp.Or(l.Idle, idleFor)
+	l.Idle = cmp.Or(l.Idle, idleTimeout)
 	l.Request = cmp.Or(l.Request, 30*time.Second)
-	l.Hold = cmp.Or(l.Hold, hold)
+	l.Hold = cmp.Or(l.Hold, holdTimeout)
 	l.WakeHold = cmp.Or(l.WakeHold, maxWakeHold)
 	l.Silence = cmp.Or(l.Silence, 15*time.Minute)
 	l.Head = cmp.Or(l.Head, 10*time.Second)

@@ -38,7 +38,8 @@ func (v *visit) answered() {
 func (v *visit) end() {
 	if g := v.gauge; g != nil {
 		v.answered()
-		if v.gauge = nil; g.inFlight.Add(-1) == 0 && g.isAsleep.Load() {
+		v.gauge = nil
+		if g.inFlight.Add(-1) == 0 && g.isAsleep.Load() {
 			g.changed()
 		}
 	}
@@ -66,7 +67,10 @@ func (m *meter) arrive() visit {
 
 // ignores reports whether a request is a monitor's.
 func (m *meter) ignores(method, target []byte) bool {
-	if m == nil || string(method) != http.MethodGet && string(method) != http.MethodHead {
+	if m == nil {
+		return false
+	}
+	if string(method) != http.MethodGet && string(method) != http.MethodHead {
 		return false
 	}
 	return slices.ContainsFunc(m.ignore, func(path string) bool { return path == string(target) })

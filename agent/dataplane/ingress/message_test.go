@@ -140,7 +140,7 @@ func newSpeaker2(in io.Reader, out io.Writer) *speaker2 {
 func (c *speaker2) write(m message) {
 	hasBody := m.IsStreamed || m.Body != ""
 	c.writeFields(m.Head, !hasBody && !m.isInformational())
-	for part := range slices.Chunk([]byte(m.Body), mostFrame) {
+	for part := range slices.Chunk([]byte(m.Body), maxFrame) {
 		_ = c.WriteData(c.stream, false, part)
 	}
 	if len(m.Trailers) > 0 {

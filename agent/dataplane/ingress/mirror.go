@@ -16,10 +16,10 @@ import (
 // counted as such.
 
 const (
-	// mostCopies is how many copies of a port's requests may be unanswered at a time.
-	mostCopies = 128
-	// mostCopied is the maximum size in bytes of the body of a copied request.
-	mostCopied = 256 << 10
+	// maxCopies is how many copies of a port's requests may be unanswered at a time.
+	maxCopies = 128
+	// maxCopied is the maximum size in bytes of the body of a copied request.
+	maxCopied = 256 << 10
 	// copyMark is a header field of copies only, so that a task can avoid side effects. A client's is dropped.
 	copyMark = "X-Orch-Mirrored"
 )
@@ -40,14 +40,14 @@ func shareOf(r *api.Route) *share {
 
 func (s *share) has(method string) bool {
 	if len(s.methods) == 0 {
-		return safeMethod(method)
+		return isSafeMethod(method)
 	}
 	return slices.Contains(s.methods, method)
 }
 
 // mirror copies the requests of a port. It is safe for concurrent use.
 type mirror struct {
-	kept *pool // connections to tasks that speak HTTP/1
+	pool *pool // connections to tasks that speak HTTP/1
 
 	turn   atomic.Uint64 // counts the requests that may be copied
 	copies atomic.Uint64 // counts those that are
@@ -60,8 +60,8 @@ type mirror struct {
 	work   sync.WaitGroup
 }
 
-func newMirror(kept *pool) *mirror {
-	m := &mirror{kept: kept}
+func newMirror(idle *pool) *mirror {
+	m := &mirror{pool: idle}
 	m.ctx, m.end = context.WithCancel(context.Background())
 	return m
 }
@@ -81,14 +81,22 @@ type duplicate struct {
 	*mirror
 	to     *backend
 	target *api.Target // one of to's
-	// ask sends it, and returns the status of the response and what reads the rest.
-	ask func(context.Context, *duplicate) (status int, rest func() error, err error)
+	// roundTrip sends it, and returns the status of the response and what reads the rest.
+	roundTrip func(context.Context, *duplicate) (status int, rest func() error, err error)
 
 	filling sync.Mutex
 	body    []byte
-	ended   bool // it was sent or dropped
-	dropped bool
+	state   copyState
 }
+
+// copyState is what has become of a copy. It changes once.
+type copyState uint8
+
+const (
+	copyFilling copyState = iota // the request's body is still arriving
+	copySent
+	copyDropped
+)
 
 // take returns the copy of a request that a task is about to get, or nil if it isn't copied.
 func (m *mirror) take(to *backend, method string) *duplicate {
@@ -100,13 +108,13 @@ func (m *mirror) take(to *backend, method string) *duplicate {
 	if m.turn.Add(1)*s.percent%100 >= s.percent {
 		return nil
 	}
-	target := to.dark(m.copies.Add(1))
+	target := to.mirrorTarget(m.copies.Add(1))
 	if target == nil {
 		return nil
 	}
-	if m.open.Add(1) > mostCopies {
+	if m.open.Add(1) > maxCopies {
 		m.open.Add(-1)
-		to.counters.uncopied(to.key(target, true), time.Now(), false)
+		to.counters.add(to.mirrorKey(target), time.Now(), func(s *span) { s.dropped++ })
 		return nil
 	}
 	return &duplicate{mirror: m, to: to, target: target}
@@ -119,7 +127,7 @@ func (d *duplicate) write(b []byte) {
 	}
 	d.filling.Lock()
 	size := len(d.body) + len(b)
-	if !d.ended && size <= mostCopied {
+	if d.state == copyFilling && size <= maxCopied {
 		d.body = append(d.body, b...)
 	}
 	d.filling.Unlock()
@@ -128,24 +136,24 @@ func (d *duplicate) write(b []byte) {
 
 // fits reports whether the copy may have a body of this size. If not, it is dropped.
 func (d *duplicate) fits(size int64) bool {
-	if size <= mostCopied {
+	if size <= maxCopied {
 		return true
 	}
-	if d.finish(true) {
+	if d.finish(copyDropped) {
 		d.open.Add(-1)
-		d.to.counters.uncopied(d.to.key(d.target, true), time.Now(), true)
+		d.to.counters.add(d.to.mirrorKey(d.target), time.Now(), func(s *span) { s.tooLarge++ })
 	}
 	return false
 }
 
-// finish reports whether the copy was neither sent nor dropped before. Now it is.
-func (d *duplicate) finish(dropped bool) bool {
+// finish gives the copy its final state. It returns false if it already has one.
+func (d *duplicate) finish(final copyState) bool {
 	d.filling.Lock()
 	defer d.filling.Unlock()
-	if d.ended {
+	if d.state != copyFilling {
 		return false
 	}
-	d.ended, d.dropped = true, dropped
+	d.state = final
 	return true
 }
 
@@ -156,19 +164,19 @@ func (d *duplicate) exists() bool {
 	}
 	d.filling.Lock()
 	defer d.filling.Unlock()
-	return !d.dropped
+	return d.state != copyDropped
 }
 
 // drop gives up a copy whose request isn't complete.
 func (d *duplicate) drop() {
-	if d != nil && d.finish(true) {
+	if d != nil && d.finish(copyDropped) {
 		d.open.Add(-1)
 	}
 }
 
 // send sends the copy in the background.
 func (d *duplicate) send() {
-	if d == nil || !d.finish(false) {
+	if d == nil || !d.finish(copySent) {
 		return
 	}
 	d.mu.Lock()
@@ -188,19 +196,24 @@ func (d *duplicate) exchange() {
 	ctx, cancel := context.WithTimeout(d.ctx, d.to.limits.Copy)
 	defer cancel()
 	start := time.Now()
-	status, rest, err := d.ask(ctx, d)
+	status, rest, err := d.roundTrip(ctx, d)
 	if d.ctx.Err() != nil {
 		return // the port was closed
 	}
-	now, key, counters := time.Now(), d.to.key(d.target, true), d.to.counters
+	now := time.Now()
+	key := d.to.mirrorKey(d.target)
+	counters := d.to.counters
 	counters.count(key, now, now.Sub(start), err != nil || status >= http.StatusInternalServerError)
-	if err == nil && rest() != nil && ctx.Err() == nil { // a response that takes longer is no failure
-		counters.broke(key, time.Now())
+	if err != nil {
+		return
+	}
+	if err := rest(); err != nil && ctx.Err() == nil { // a response that outlasts Limits.Copy is no failure
+		counters.countIncomplete(key, time.Now())
 	}
 }
 
-// dark returns the task for the nth copy, or nil if none of the new version is ready.
-func (b *backend) dark(n uint64) *api.Target {
+// mirrorTarget returns the task for the nth copy, or nil if none of the new version is ready.
+func (b *backend) mirrorTarget(n uint64) *api.Target {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(b.targets), func(t *api.Target) bool { return !t.Fresh })

@@ -21,7 +21,8 @@ func (x *exchange) duplicate(size int) *duplicate {
 		return nil
 	}
 	d := x.mirror.take(x.to, string(x.request.method))
-	if x.copy = d; d == nil {
+	x.copy = d
+	if d == nil {
 		return nil
 	}
 	if b := x.request.body; b.ends == byLength && !d.fits(b.length) {
@@ -29,18 +30,18 @@ func (x *exchange) duplicate(size int) *duplicate {
 	}
 	w := &copyHTTP1{toHead: string(x.request.method) == http.MethodHead, safe: x.request.safe()}
 	w.head = append(append([]byte(nil), x.out[:size-len(crlf)]...), copyMark+": true\r\n\r\n"...)
-	d.ask = w.ask
+	d.roundTrip = w.roundTrip
 	return d
 }
 
-// ask sends the copy, and returns the status of the response and how to read the rest.
-func (w *copyHTTP1) ask(ctx context.Context, d *duplicate) (status int, rest func() error, err error) {
+// roundTrip sends the copy, and returns the status of the response and how to read the rest.
+func (w *copyHTTP1) roundTrip(ctx context.Context, d *duplicate) (status int, rest func() error, err error) {
 	secure := d.to.secure.Load()
-	u := d.kept.take(portOf(d.target, secure), w.safe)
-	kept := u != nil
+	u := d.pool.take(portOf(d.target, secure), w.safe)
 	for {
+		isReused := u != nil
 		if u == nil {
-			if u, err = d.kept.open(ctx, d.target, secure); err != nil {
+			if u, err = d.pool.open(ctx, d.target, secure); err != nil {
 				return 0, nil, unreachable(d.target, err)
 			}
 		}
@@ -56,10 +57,10 @@ func (w *copyHTTP1) ask(ctx context.Context, d *duplicate) (status int, rest fun
 		}
 		stop()
 		u.Close()
-		if !kept || failed.answered || !w.safe {
+		if !isReused || failed.answered || !w.safe {
 			return 0, nil, failed
 		}
-		u, kept = nil, false // the task may have closed an idle connection at that moment: try a new one
+		u = nil // the task may have closed an idle connection at that moment: try a new one
 	}
 }
 
@@ -83,12 +84,13 @@ func (w *copyHTTP1) response(u *upstream) (*response, *failure) {
 
 // discard reads the rest of a response, and keeps its connection if it can take another request.
 func (m *mirror) discard(u *upstream, r *response, stop func() bool) error {
-	p := passage{from: u.Conn, in: u.in, to: io.Discard}
+	p := bodyCopier{from: u.Conn, in: u.in, to: io.Discard}
 	err := p.copy(r.body)
-	if !stop() || err != nil || r.ends {
+	wasCanceled := !stop() // the end of the copy's context has closed the connection
+	if wasCanceled || err != nil || r.closesConn {
 		u.Close()
 		return err
 	}
-	m.kept.put(u, r.keptFor)
+	m.pool.put(u, r.keepAliveTimeout)
 	return nil
 }

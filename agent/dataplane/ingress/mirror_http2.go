@@ -15,20 +15,21 @@ func (c *call) copied(r *http.Request) *http.Request {
 	if c.copy != nil || c.to.share.Load() == nil {
 		return r
 	}
-	if c.copy = c.old.http1.mirror.take(c.to, r.Method); c.copy == nil || !c.copy.fits(r.ContentLength) {
+	c.copy = c.translator.http1.mirror.take(c.to, r.Method)
+	if c.copy == nil || !c.copy.fits(r.ContentLength) {
 		return r
 	}
 	again := r.Clone(context.Background())
 	again.Header.Set(copyMark, "true")
-	c.copy.ask = func(ctx context.Context, d *duplicate) (int, func() error, error) {
+	c.copy.roundTrip = func(ctx context.Context, d *duplicate) (int, func() error, error) {
 		again.Trailer = r.Trailer.Clone() // the values arrived after the body
-		return c.askCopy(ctx, d, again)
+		return c.sendCopy(ctx, d, again)
 	}
 	if r.Body == nil || r.Body == http.NoBody {
 		c.copy.send()
 		return r
 	}
-	r = r.WithContext(r.Context())
+	r = r.WithContext(r.Context()) // a shallow copy, so that the caller's request keeps its body
 	r.Body = &copying{r.Body, c.copy}
 	return r
 }
@@ -58,9 +59,9 @@ func (c *copying) Close() error {
 	return c.ReadCloser.Close()
 }
 
-// askCopy sends a copy by HTTP/2 to a task that supports it, otherwise by HTTP/1.
-func (two *http2) askCopy(ctx context.Context, d *duplicate, r *http.Request) (int, func() error, error) {
-	transport := &two.grpc
+// sendCopy sends a copy by HTTP/2 to a task that supports it, otherwise by HTTP/1.
+func (two *http2) sendCopy(ctx context.Context, d *duplicate, r *http.Request) (int, func() error, error) {
+	transport := &two.untimed
 	if !isGRPC(r) {
 		transport = &two.tasks
 		is, err := d.to.supportsHTTP2(ctx, d.target, r.RequestURI)
@@ -71,12 +72,13 @@ func (two *http2) askCopy(ctx context.Context, d *duplicate, r *http.Request) (i
 			w := &copyHTTP1{
 				head: headAsHTTP1(r, len(d.body)), toHead: r.Method == http.MethodHead, safe: len(d.body) == 0,
 			}
-			return w.ask(ctx, d)
+			return w.roundTrip(ctx, d)
 		}
 	}
 	ctx = context.WithValue(ctx, targetKey{}, d.target)
 	r = d.to.addressed(ctx, r, d.target)
-	r.Body, r.ContentLength = http.NoBody, int64(len(d.body))
+	r.Body = http.NoBody
+	r.ContentLength = int64(len(d.body))
 	if len(d.body) > 0 {
 		r.Body = io.NopCloser(bytes.NewReader(d.body))
 	}
@@ -96,7 +98,7 @@ func headAsHTTP1(r *http.Request, size int) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "%s %s HTTP/1.1\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Host)
 	_ = r.Header.Write(&out) // a Buffer never fails
-	if r.Header.Get("Content-Length") == "" && (size > 0 || !safeMethod(r.Method)) {
+	if r.Header.Get("Content-Length") == "" && (size > 0 || !isSafeMethod(r.Method)) {
 		out.WriteString("Content-Length: " + strconv.Itoa(size) + "\r\n")
 	}
 	out.Write(crlf)

@@ -190,7 +190,7 @@ func TestSlowMirror(t *testing.T) {
 	r := mirrored(at, 100, served(t, "live", false, new(recorder)), served(t, "dark", false, slow))
 	defer close(over)
 	dialable(t, p, r)
-	for range mostCopies + 50 {
+	for range maxCopies + 50 {
 		if status, _ := fetch(t, http.DefaultClient, "GET", "http://"+at, ""); status != 200 {
 			t.Fatalf("status %d", status)
 		}

@@ -27,18 +27,19 @@ func newPeek(c *net.TCPConn) *peek {
 	return p
 }
 
-func (p *peek) anything() bool {
+func (p *peek) isReadable() bool {
 	return p.raw.Control(p.poll) != nil || p.ready
 }
 
-// gone reports whether a client has closed its connection, without consuming what it sent.
-func gone(c socket) bool {
+// hasHungUp reports whether a client has closed its connection, without consuming what it sent.
+func hasHungUp(c socket) bool {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return true
 	}
 	over := false
-	if _, encrypted := c.(*secured); encrypted { // its end follows on the one of TLS, which is data
+	if _, encrypted := c.(*secured); encrypted {
+		// A TLS client sends an alert before it closes. Peeking would find that data instead of the end.
 		err = raw.Control(func(fd uintptr) {
 			polls := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
 			n, _ := unix.Poll(polls, 0)
@@ -48,7 +49,9 @@ func gone(c socket) bool {
 	}
 	err = raw.Control(func(fd uintptr) {
 		n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		over = n == 0 && err == nil || err != nil && err != unix.EAGAIN && err != unix.EINTR
+		isEOF := err == nil && n == 0
+		isBroken := err != nil && err != unix.EAGAIN && err != unix.EINTR
+		over = isEOF || isBroken
 	})
 	return err != nil || over
 }

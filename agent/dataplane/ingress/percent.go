@@ -27,25 +27,42 @@ const (
 	headersFrame = 1
 	paddedFlag   = 0x08
 	priorityFlag = 0x20
+	prioritySize = 5 // bytes in front of the fields, with priorityFlag
+
+	// These entries of HPACK's static table have the name :path (RFC 7541, appendix A).
+	rootPathIndex  = 4
+	indexPathIndex = 5
 )
 
 // Read implements net.Conn. net/http asks for a frame's whole payload at once, so no buffer is needed.
 func (c *maskingConn) Read(p []byte) (n int, err error) {
 	if c.left == 0 {
-		c.known %= len(c.header)
-		n, err = c.Conn.Read(p[:min(len(p), len(c.header)-c.known)])
-		if c.known += copy(c.header[c.known:], p[:n]); c.known == len(c.header) {
-			c.left = int(binary.BigEndian.Uint32(c.header[:]) >> 8)
-		}
-		return n, err
+		return c.readFrameHeader(p)
 	}
-	if p = p[:min(len(p), c.left)]; c.known > 0 && c.header[3] == headersFrame {
+	p = p[:min(len(p), c.left)]
+	startsPayload := c.known > 0
+	frameType, flags := c.header[3], c.header[4]
+	if startsPayload && frameType == headersFrame {
 		n, err = io.ReadFull(c.Conn, p)
-		maskBlock(blockIn(p[:n], c.header[4]))
+		maskBlock(blockIn(p[:n], flags))
 	} else {
 		n, err = c.Conn.Read(p)
 	}
-	c.known, c.left = 0, c.left-n
+	c.known = 0
+	c.left -= n
+	return n, err
+}
+
+// readFrameHeader reads no further than the end of a frame's header, and remembers that header.
+func (c *maskingConn) readFrameHeader(p []byte) (int, error) {
+	if c.known == len(c.header) {
+		c.known = 0 // the previous frame had no payload
+	}
+	n, err := c.Conn.Read(p[:min(len(p), len(c.header)-c.known)])
+	c.known += copy(c.header[c.known:], p[:n])
+	if c.known == len(c.header) {
+		c.left = int(binary.BigEndian.Uint32(c.header[:]) >> 8) // the first three bytes are the payload's size
+	}
 	return n, err
 }
 
@@ -56,7 +73,7 @@ func blockIn(payload []byte, flags byte) []byte {
 		from, to = 1, to-int(payload[0])
 	}
 	if flags&priorityFlag != 0 {
-		from += 5
+		from += prioritySize
 	}
 	if from > to {
 		return nil
@@ -73,21 +90,23 @@ func maskBlock(b []byte) {
 		case b[0]&0x80 != 0: // an indexed field
 			_, b = cutInteger(b, 0x7f)
 			continue
-		case b[0]&0x40 != 0:
+		case b[0]&0x40 != 0: // a literal field that enters the table
 			index, b = cutInteger(b, 0x3f)
 		case b[0]&0x20 != 0: // the table's size
 			_, b = cutInteger(b, 0x1f)
 			continue
-		default:
+		default: // a literal field that doesn't
 			index, b = cutInteger(b, 0x0f)
 		}
 		var name, value literal
-		if index == 0 {
-			if name, b = cutLiteral(b); !strings.HasPrefix(name.text(), ":") {
+		if index == 0 { // the name is a literal, too
+			name, b = cutLiteral(b)
+			if !strings.HasPrefix(name.text(), ":") {
 				return // pseudo-fields come first
 			}
 		}
-		if value, b = cutLiteral(b); index == 4 || index == 5 || name.text() == ":path" {
+		value, b = cutLiteral(b)
+		if index == rootPathIndex || index == indexPathIndex || name.text() == ":path" {
 			if target := value.text(); strings.HasPrefix(target, "/") && strings.ContainsAny(target, "% ") {
 				value.overwrite(maskPercent(target))
 			}
@@ -149,7 +168,7 @@ func maskPercent(target string) string {
 	}
 	b := []byte(target)
 	for i := range len(path) {
-		if b[i] == '%' && (i+3 > len(path) || !only(&hexadecimal, b[i+1:i+3])) {
+		if b[i] == '%' && (i+3 > len(path) || !consistsOf(&hexadecimal, b[i+1:i+3])) {
 			b[i] = ' '
 		}
 	}

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	idlePerTask = 256 // connections that are kept for later requests
-	// unusedFor is how long an idle connection to a task is kept. One through a relay keeps the
+	maxIdlePerTask = 256 // connections that are kept for later requests
+	// poolIdleTimeout is how long an idle connection to a task is kept. One through a relay keeps the
 	// process of the other node from ending after it was replaced.
-	unusedFor = 30 * time.Second
-	// recent is how long a connection may have been idle to be used for a request that can't be
+	poolIdleTimeout = 30 * time.Second
+	// maxIdleForUnsafe is how long a connection may have been idle to be used for a request that can't be
 	// sent twice: the task may close an older one at the same moment.
-	recent = time.Second
+	maxIdleForUnsafe = time.Second
 
 	smallHead = 4 << 10 // initial buffer size in bytes for a response's head
 )
@@ -47,8 +47,8 @@ func portOf(t *api.Target, s *taskTLS) taskPort { return taskPort{t.TaskId, t.Po
 type upstream struct {
 	net.Conn
 	in     *bufio.Reader
-	peek   *peek   // nil: the connection is through a relay, or uses TLS
-	direct *direct // nil if peek is
+	peek   *peek      // nil: the connection is through a relay, or uses TLS
+	direct *rawSocket // nil if peek is
 	taskPort
 	since time.Time // when it became idle
 	until time.Time // when the task may close it; zero: unknown
@@ -66,7 +66,7 @@ func (p *pool) open(ctx context.Context, target *api.Target, s *taskTLS) (*upstr
 	u := &upstream{Conn: c, taskPort: portOf(target, s)}
 	if tcp, ok := c.(*net.TCPConn); ok {
 		u.peek = newPeek(tcp)
-		u.direct = newDirect(u.peek.raw)
+		u.direct = newRawSocket(u.peek.raw)
 	}
 	u.newBuffer()
 	return u, nil
@@ -88,14 +88,14 @@ func (u *upstream) grow() {
 	u.in = bufio.NewReaderSize(&resumed{Conn: u.Conn, read: rest}, 2*u.in.Size())
 }
 
-// quiet reports whether there is nothing to read from the task. Anything else would be taken for
+// isQuiet reports whether there is nothing to read from the task. Anything else would be taken for
 // the response to the next request.
-func (u *upstream) quiet() bool {
+func (u *upstream) isQuiet() bool {
 	if u.in.Buffered() > 0 {
 		return false
 	}
 	if u.peek != nil {
-		return !u.peek.anything()
+		return !u.peek.isReadable()
 	}
 	c, ok := u.Conn.(interface{ Quiet() bool })
 	return ok && c.Quiet()
@@ -106,7 +106,7 @@ func (u *upstream) quiet() bool {
 func (p *pool) take(to taskPort, safe bool) *upstream {
 	for {
 		u := p.candidate(to, safe)
-		if u == nil || u.quiet() {
+		if u == nil || u.isQuiet() {
 			return u
 		}
 		u.Close()
@@ -116,20 +116,20 @@ func (p *pool) take(to taskPort, safe bool) *upstream {
 // candidate is take, except that the caller has to check whether the connection is quiet.
 func (p *pool) candidate(to taskPort, safe bool) *upstream {
 	for {
-		u := p.last(to)
+		u := p.popNewest(to)
 		if u == nil {
 			return nil
 		}
 		now := time.Now()
-		old := !u.until.IsZero() && now.After(u.until)
-		if !old && (safe || now.Sub(u.since) < recent) {
+		hasExpired := !u.until.IsZero() && now.After(u.until)
+		if !hasExpired && (safe || now.Sub(u.since) < maxIdleForUnsafe) {
 			return u
 		}
 		u.Close()
 	}
 }
 
-func (p *pool) last(to taskPort) *upstream {
+func (p *pool) popNewest(to taskPort) *upstream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := p.idle[to]
@@ -142,9 +142,9 @@ func (p *pool) last(to taskPort) *upstream {
 	return u
 }
 
-// put keeps a connection for later requests. kept is how long the task keeps it; 0 if unknown.
-func (p *pool) put(u *upstream, kept time.Duration) {
-	if u.in.Buffered() > 0 { // take notices what arrives later
+// put keeps a connection for later requests. keepAlive is how long the task keeps it; 0 if unknown.
+func (p *pool) put(u *upstream, keepAlive time.Duration) {
+	if u.in.Buffered() > 0 { // the task has sent more than its response; take notices what arrives later
 		u.Close()
 		return
 	}
@@ -152,12 +152,12 @@ func (p *pool) put(u *upstream, kept time.Duration) {
 		u.newBuffer()
 	}
 	u.since, u.until = time.Now(), time.Time{}
-	if kept > 0 {
-		u.until = u.since.Add(kept * 3 / 4)
+	if keepAlive > 0 {
+		u.until = u.since.Add(keepAlive * 3 / 4) // with a margin, so that no request arrives just as the task closes it
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || len(p.idle[u.taskPort]) >= idlePerTask {
+	if p.closed || len(p.idle[u.taskPort]) >= maxIdlePerTask {
 		u.Close()
 		return
 	}
@@ -166,12 +166,12 @@ func (p *pool) put(u *upstream, kept time.Duration) {
 	}
 	p.idle[u.taskPort] = append(p.idle[u.taskPort], u)
 	if p.sweep == nil {
-		p.sweep = time.AfterFunc(unusedFor, p.tidy)
+		p.sweep = time.AfterFunc(poolIdleTimeout, p.closeExpired)
 	}
 }
 
-// tidy closes connections that were idle for unusedFor.
-func (p *pool) tidy() {
+// closeExpired closes connections that were idle for poolIdleTimeout.
+func (p *pool) closeExpired() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -179,7 +179,7 @@ func (p *pool) tidy() {
 	}
 	for to, all := range p.idle {
 		p.idle[to] = slices.DeleteFunc(all, func(u *upstream) bool {
-			old := time.Since(u.since) >= unusedFor
+			old := time.Since(u.since) >= poolIdleTimeout
 			if old {
 				u.Close()
 			}
@@ -189,7 +189,7 @@ func (p *pool) tidy() {
 			delete(p.idle, to)
 		}
 	}
-	p.sweep.Reset(unusedFor)
+	p.sweep.Reset(poolIdleTimeout)
 }
 
 // close closes the idle connections, and all that are put back later.

@@ -22,8 +22,11 @@ var errNoTLS = errors.New("neither TLS nor a request for it")
 
 // answerPostgres answers the question if the connection starts with it.
 func (w *wire) answerPostgres() error {
-	if err := w.fill(); err != nil || w.rest.in[w.rest.from] != sslRequest[0] { // TLS starts with 22
+	if err := w.fill(); err != nil {
 		return err
+	}
+	if w.rest.in[w.rest.from] != sslRequest[0] {
+		return nil // this may be TLS, whose first byte is 22
 	}
 	var first []byte
 	for len(first) < len(sslRequest) {
@@ -31,7 +34,8 @@ func (w *wire) answerPostgres() error {
 			return err
 		}
 		b := make([]byte, len(sslRequest)-len(first))
-		first = append(first, b[:w.rest.take(b, len(b))]...)
+		n := w.rest.take(b, len(b))
+		first = append(first, b[:n]...)
 	}
 	if !bytes.Equal(first, sslRequest) {
 		return errNoTLS

@@ -57,7 +57,8 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 		}
 		q.target = target
 	}
-	if to.visit, refused = to.to.meter.Load().request(q.method, asked.Target); refused == nil {
+	to.visit, refused = to.to.meter.Load().request(q.method, asked.Target)
+	if refused == nil {
 		to.changeRequest(q)
 	}
 	return to, refused

@@ -1,22 +1,15 @@
-// Package ingress serves a node's published ports and forwards their traffic to the tasks in
-// rotation. A connection goes to the task with the fewest; a task that can't be reached is
-// skipped.
 package ingress
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
 
 	"orch/agent/dataplane/accesslog"
 	"orch/agent/dataplane/pump"
@@ -27,9 +20,6 @@ import (
 	"orch/engine/api"
 	"orch/internal/wake"
 )
-
-// rebind is the pause before retrying a port that is taken.
-const rebind = 250 * time.Millisecond
 
 // Publisher listens on the published ports.
 type Publisher struct {
@@ -64,15 +54,15 @@ type Publisher struct {
 	draining     atomic.Bool
 	portals      portals
 
-	mu        sync.Mutex
-	ctx       context.Context
-	retired   bool
-	frontends map[string]*frontend
-	limiters  rules.Limiters
-	closed    []*backend // no longer published, but may have connections
-	created   int        // backends so far
-	work      sync.WaitGroup
-	answers   sync.WaitGroup // of awaitAnswers
+	mu          sync.Mutex
+	ctx         context.Context
+	retired     bool
+	frontends   map[string]*frontend
+	limiters    rules.Limiters
+	unpublished []*backend // no longer published, but may have connections
+	created     int        // backends so far
+	work        sync.WaitGroup
+	answers     sync.WaitGroup // of awaitAnswers
 }
 
 // Start makes the publisher serve its ports; Run must follow.
@@ -103,7 +93,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 func (p *Publisher) awaitAnswers() {
 	if ctx := p.ctx; ctx != nil && p.Ended != nil {
 		p.answers.Go(func() {
-			if wake.Sleep(ctx, answerWithin) {
+			if wake.Sleep(ctx, datagramTimeout) {
 				p.Ended()
 			}
 		})
@@ -122,31 +112,22 @@ func (p *Publisher) Publish(routes []*api.Route) {
 func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.forget()
+	p.pruneUnpublished()
 	p.gauges.set(routes, p.awaitedChanged)
 	if p.frontends == nil {
 		p.frontends = map[string]*frontend{}
 	}
-	wanted, published, rows := map[string]bool{}, map[string]bool{}, map[string][]*api.Route{}
+	// These have the same keys as p.frontends.
+	wanted := map[string]bool{}       // the port has any route
+	published := map[string]bool{}    // it has a route without a rule, which gets what no rule matches
+	rows := map[string][]*api.Route{} // its routes with rules
 	for _, r := range routes {
 		address := net.JoinHostPort(r.HostIp, strconv.FormatUint(uint64(r.Port), 10))
 		key := address + "/" + r.Protocol
 		wanted[key] = true
 		f := p.frontends[key]
 		if f == nil {
-			f = &frontend{
-				backend: p.backend(r), hostIP: r.HostIp, port: r.Port, address: address, protocol: r.Protocol,
-				inside: r.Inside, sockets: p.Sockets, logger: p.Logger, tried: make(chan struct{}),
-				certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
-				logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
-			}
-			if p.IsGateway != nil && (r.Port == api.DNSPort || r.Port == api.SpareDNSPort) {
-				f.isGateway = func(a netip.Addr) bool { return p.IsGateway(a, r.Port) }
-			}
-			if f.secure() {
-				f.tls = newTLS(&p.certificates, &p.tickets)
-				f.tls.GetConfigForClient = f.forHello
-			}
+			f = p.newFrontend(r, address)
 			p.frontends[key] = f
 		}
 		if r.Rule != nil {
@@ -158,21 +139,14 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 	}
 	p.portals.set(p.frontends) // before a new rule sends its first check
 	for key, f := range p.frontends {
-		p.closed = append(p.closed, f.setRules(rows[key], p.backend)...)
+		p.unpublished = append(p.unpublished, f.setRules(rows[key], p.newBackend)...)
 		if !wanted[key] {
 			delete(p.frontends, key)
-			p.closed = append(p.closed, f.backend)
-			if f.cancel != nil {
-				f.cancel()
-			}
-			f.leave()
-			if p.Closed != nil { // the port may have been closed
-				p.Closed()
-			}
+			p.closeFrontend(f)
 			continue
 		}
 		if !published[key] && f.published.Swap(false) {
-			f.leave()
+			f.unpublish() // the service has stopped publishing the port, which stays open for its rules
 		}
 		p.open(f) // last: its first request may come at once, and needs the rules
 		if f.cancel != nil {
@@ -182,13 +156,43 @@ func (p *Publisher) publish(routes []*api.Route) (listening []*frontend) {
 	return listening
 }
 
-// backend returns the backend of a new route, which has no targets yet.
-func (p *Publisher) backend(r *api.Route) *backend {
+// newFrontend returns the frontend for a route's port, which doesn't listen yet; p.mu is held.
+func (p *Publisher) newFrontend(r *api.Route, address string) *frontend {
+	f := &frontend{
+		backend: p.newBackend(r), hostIP: r.HostIp, port: r.Port, address: address, protocol: r.Protocol,
+		inside: r.Inside, sockets: p.Sockets, logger: p.Logger, tried: make(chan struct{}),
+		certificates: &p.certificates, proxies: &p.proxies, work: &p.work, portals: &p.portals,
+		logAccess: p.LogAccess, trace: p.Trace, limiters: &p.limiters, draining: &p.draining,
+	}
+	if p.IsGateway != nil && (r.Port == api.DNSPort || r.Port == api.SpareDNSPort) {
+		f.isGateway = func(a netip.Addr) bool { return p.IsGateway(a, r.Port) }
+	}
+	if f.isHTTPS() {
+		f.tls = newTLS(&p.certificates, &p.tickets)
+		f.tls.GetConfigForClient = f.forHello
+	}
+	return f
+}
+
+// closeFrontend stops listening on a port without routes; p.mu is held. Its open connections still count as in flight.
+func (p *Publisher) closeFrontend(f *frontend) {
+	p.unpublished = append(p.unpublished, f.backend)
+	if f.cancel != nil {
+		f.cancel()
+	}
+	f.unpublish()
+	if p.Closed != nil { // ClosedPorts may have listed the port
+		p.Closed()
+	}
+}
+
+// newBackend returns the backend of a new route, which has no targets yet.
+func (p *Publisher) newBackend(r *api.Route) *backend {
 	p.created++
 	b := &backend{
 		name: fmt.Sprintf("%d.service", p.created), counters: &p.counters, dial: p.Dial, ended: p.Ended,
 		limits: p.Limits.orDefault(), pump: &p.pump, sources: &p.sources, gauges: &p.gauges,
-		counts: map[string]int{}, tenures: map[string]tenure{}, news: make(chan struct{}),
+		counts: map[string]int{}, tenures: map[string]tenure{}, targetsChanged: make(chan struct{}),
 	}
 	if r.Protocol == api.ProtocolUDP {
 		b.awaitAnswers = p.awaitAnswers
@@ -222,110 +226,6 @@ func (p *Publisher) Retire() {
 	p.work.Wait()
 }
 
-// open starts to listen; p.mu is held.
-func (p *Publisher) open(f *frontend) {
-	if p.ctx == nil || f.cancel != nil || p.retired {
-		return
-	}
-	conns := p.ctx
-	ctx, cancel := context.WithCancel(p.ctx)
-	f.cancel = cancel
-	p.work.Go(func() { p.listen(ctx, conns, f) })
-}
-
-// listen accepts connections until ctx ends; they continue until conns ends.
-func (p *Publisher) listen(ctx, conns context.Context, f *frontend) {
-	tried := sync.OnceFunc(func() { close(f.tried) })
-	defer tried()
-	logged, holder := false, ""
-	up := func() { p.setClosed(f, ""); tried() }
-	failed := func(err error) {
-		if !logged && errors.Is(err, syscall.EADDRINUSE) {
-			holder = heldBy(f)
-		}
-		p.setClosed(f, plainly(err)+holder)
-		tried()
-		if !logged && ctx.Err() == nil {
-			logged = true
-			p.Logger.Error("cannot listen on a published port; retrying", "address", f.address, "error", err)
-		}
-		wake.Sleep(ctx, rebind)
-	}
-	for ctx.Err() == nil {
-		if f.protocol == api.ProtocolUDP {
-			if err := f.serveUDP(ctx, up); err != nil {
-				failed(err)
-			}
-			continue
-		}
-		if err := p.pump.Start(); err != nil {
-			failed(err)
-			continue
-		}
-		l, err := f.sockets.Listen(ctx, "tcp", f.address, f.inside)
-		if err != nil {
-			failed(err)
-			continue
-		}
-		if f.protocol == api.ProtocolHTTP || f.secure() {
-			if l, err = pump.NewListener(l.(*net.TCPListener), f.limits.Unread); err != nil {
-				failed(err)
-				continue
-			}
-			up()
-			f.serveHTTP(ctx, conns, gated{l, ctx, f})
-			continue
-		}
-		up()
-		if err := f.serveTCP(ctx, conns, l.(*net.TCPListener)); err != nil && ctx.Err() == nil {
-			failed(err)
-		}
-	}
-}
-
-// heldBy returns " by " and the process that uses a frontend's port, or "" if it isn't known.
-func heldBy(f *frontend) string {
-	network := "tcp"
-	if f.protocol == api.ProtocolUDP {
-		network = "udp"
-	}
-	return sockets.InUse(network, f.hostIP, f.port)
-}
-
-// setClosed records why a frontend can't listen, or "" if it listens.
-func (p *Publisher) setClosed(f *frontend, why string) {
-	f.mu.Lock()
-	changed := f.closed != why
-	f.closed = why
-	f.mu.Unlock()
-	if changed && p.Closed != nil {
-		p.Closed()
-	}
-}
-
-// plainly returns the message of the error number in err, without that of the call, if it has one.
-func plainly(err error) string {
-	if no, ok := errors.AsType[syscall.Errno](err); ok {
-		return no.Error()
-	}
-	return err.Error()
-}
-
-// ClosedPorts returns the published ports that this process can't listen on, in order.
-func (p *Publisher) ClosedPorts() (all []*api.ClosedPort) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, key := range slices.Sorted(maps.Keys(p.frontends)) {
-		f := p.frontends[key]
-		f.mu.Lock()
-		if f.closed != "" {
-			all = append(all, &api.ClosedPort{HostIp: f.hostIP, Port: f.port, Protocol: f.protocol, Why: f.closed})
-		}
-		f.mu.Unlock()
-	}
-	return all
-}
-
 // InFlight counts the connections to each of the tasks, leaving out those without any. It
 // includes connections of ports that are no longer published.
 func (p *Publisher) InFlight(tasks map[string]bool) map[string]uint32 {
@@ -355,12 +255,12 @@ func (p *Publisher) eachBackend(do func(*backend)) {
 			do(b)
 		}
 	}
-	for _, b := range p.closed {
+	for _, b := range p.unpublished {
 		do(b)
 	}
 }
 
-// forget removes ports that are no longer published and have no connections; p.mu is held.
-func (p *Publisher) forget() {
-	p.closed = slices.DeleteFunc(p.closed, func(b *backend) bool { return !b.busy() })
+// pruneUnpublished removes ports that are no longer published and have no connections; p.mu is held.
+func (p *Publisher) pruneUnpublished() {
+	p.unpublished = slices.DeleteFunc(p.unpublished, func(b *backend) bool { return !b.isBusy() })
 }

@@ -163,7 +163,7 @@ func TestWaitingConnectionEndsWithItsPort(t *testing.T) {
 	}
 	f.backend.mu.Lock()
 	defer f.backend.mu.Unlock()
-	if !f.gone {
+	if !f.isUnpublished {
 		t.Error("the connection ended by itself")
 	}
 }
@@ -353,10 +353,10 @@ func TestNothingIsReportedAfterRun(t *testing.T) {
 			p.mu.Lock()
 			p.awaitAnswers()
 			p.mu.Unlock()
-			time.Sleep(time.Duration(c.runs) * answerWithin)
+			time.Sleep(time.Duration(c.runs) * datagramTimeout)
 			cancel()
 			_ = p.Run(ctx)
-			time.Sleep(2 * answerWithin)
+			time.Sleep(2 * datagramTimeout)
 			if calls != c.want {
 				t.Errorf("%d reports of a publisher that ran for %d times the delay, want %d", calls, c.runs, c.want)
 			}

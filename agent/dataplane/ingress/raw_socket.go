@@ -10,37 +10,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// direct reads and writes a socket of package net, with its deadlines, for the few calls that every request makes.
+// rawSocket reads and writes a socket of package net, with its deadlines, for the few calls that every request makes.
 // Unlike package net, it doesn't announce them to Go's scheduler. They never block, but a write to a task on this host
 // takes long enough for the scheduler to hand the processor to another thread.
 //
 // One goroutine may read while another one writes.
-type direct struct {
+type rawSocket struct {
 	raw  syscall.RawConn
 	more atomic.Bool // the kernel may hold back what is written, as CloseWrite follows
 
 	in, out transfer
-	// These are the methods of the same names. A method value would be allocated for each call.
-	receiving, sending, asking func(fd uintptr) bool
+	// These hold the methods receive, send and sendIfQuiet. A method value would be allocated for each call.
+	receiving, sending, sendingIfQuiet func(fd uintptr) bool
 }
 
 // transfer is the state of a read or a write.
 type transfer struct {
-	b     []byte
-	n     int
-	err   error
-	chunk *[chunk]byte // of a read without b
-	asked bool
+	b        []byte
+	n        int
+	err      error
+	chunk    *[chunk]byte // of a read without b
+	wasQuiet bool         // sendIfQuiet has found nothing to read, and has started to write
 }
 
-func newDirect(raw syscall.RawConn) *direct {
-	d := &direct{raw: raw}
-	d.receiving, d.sending, d.asking = d.receive, d.send, d.ask
+func newRawSocket(raw syscall.RawConn) *rawSocket {
+	d := &rawSocket{raw: raw}
+	d.receiving = d.receive
+	d.sending = d.send
+	d.sendingIfQuiet = d.sendIfQuiet
 	return d
 }
 
 // Read implements io.Reader.
-func (d *direct) Read(b []byte) (int, error) {
+func (d *rawSocket) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
@@ -49,7 +51,7 @@ func (d *direct) Read(b []byte) (int, error) {
 }
 
 // next waits for data, without a buffer, and reads it into one from chunks. It returns either that or an error.
-func (d *direct) next() (b *[chunk]byte, n int, err error) {
+func (d *rawSocket) next() (b *[chunk]byte, n int, err error) {
 	d.in = transfer{}
 	err = d.raw.Read(d.receiving)
 	b = d.in.chunk
@@ -58,7 +60,7 @@ func (d *direct) next() (b *[chunk]byte, n int, err error) {
 }
 
 // Write implements io.Writer.
-func (d *direct) Write(b []byte) (int, error) {
+func (d *rawSocket) Write(b []byte) (int, error) {
 	d.out = transfer{b: b}
 	return d.out.result(d.raw.Write(d.sending))
 }
@@ -66,20 +68,22 @@ func (d *direct) Write(b []byte) (int, error) {
 // request writes b if there is nothing to read, and reports whether that was so. If the socket has room for all of b,
 // it then waits until there is something to read, which saves a read that would find nothing. Errors are left for the
 // next read to find.
-func (d *direct) request(b []byte) (quiet bool) {
+func (d *rawSocket) request(b []byte) (quiet bool) {
 	d.out = transfer{b: b}
-	_ = d.raw.Read(d.asking)
+	_ = d.raw.Read(d.sendingIfQuiet)
 	t := d.out
-	if d.out = (transfer{}); t.asked && t.err == nil && t.n < len(b) {
+	d.out = transfer{}
+	if t.wasQuiet && t.err == nil && t.n < len(b) {
 		_, _ = d.Write(b[t.n:])
 	}
-	return t.asked
+	return t.wasQuiet
 }
 
 // result ends a transfer. broken is the error of the wait.
 func (t *transfer) result(broken error) (int, error) {
 	n, err := t.n, t.err
-	if *t = (transfer{}); broken != nil {
+	*t = transfer{}
+	if broken != nil {
 		return n, broken
 	}
 	return n, err
@@ -87,7 +91,7 @@ func (t *transfer) result(broken error) (int, error) {
 
 // The following return false to wait for the socket, see syscall.RawConn.
 
-func (d *direct) receive(fd uintptr) bool {
+func (d *rawSocket) receive(fd uintptr) bool {
 	t := &d.in
 	b := t.b
 	if b == nil {
@@ -95,7 +99,8 @@ func (d *direct) receive(fd uintptr) bool {
 		b = t.chunk[:]
 	}
 	n, no := rawTransfer(unix.SYS_RECVFROM, fd, b, 0)
-	if t.n = n; n == 0 && t.chunk != nil {
+	t.n = n
+	if n == 0 && t.chunk != nil {
 		chunks.Put(t.chunk)
 		t.chunk = nil
 	}
@@ -110,7 +115,7 @@ func (d *direct) receive(fd uintptr) bool {
 	return true
 }
 
-func (d *direct) send(fd uintptr) bool {
+func (d *rawSocket) send(fd uintptr) bool {
 	flags := unix.MSG_NOSIGNAL
 	if d.more.Load() {
 		flags |= unix.MSG_MORE
@@ -120,7 +125,8 @@ func (d *direct) send(fd uintptr) bool {
 		if no == unix.EAGAIN {
 			return false
 		}
-		if t.n += n; no != 0 {
+		t.n += n
+		if no != 0 {
 			t.err = os.NewSyscallError("sendto", no)
 			break
 		}
@@ -128,17 +134,21 @@ func (d *direct) send(fd uintptr) bool {
 	return true
 }
 
-// ask has to find the socket empty within the same RawConn.Read that waits: Go forgets earlier events when that starts.
-func (d *direct) ask(fd uintptr) bool {
-	if d.out.asked {
-		return true
+// sendIfQuiet has to find the socket empty within the same RawConn.Read that waits: Go forgets earlier events when that
+// starts.
+func (d *rawSocket) sendIfQuiet(fd uintptr) bool {
+	if d.out.wasQuiet {
+		return true // this is the second call, so the response has begun to arrive
 	}
 	var probe [1]byte
 	if _, no := rawTransfer(unix.SYS_RECVFROM, fd, probe[:], unix.MSG_PEEK); no != unix.EAGAIN {
-		return true
+		return true // the task has closed the idle connection, or sent something on it
 	}
-	d.out.asked = true
-	return !d.send(fd) || d.out.err != nil
+	d.out.wasQuiet = true
+	if !d.send(fd) {
+		return true // the socket is full, so request writes the rest
+	}
+	return d.out.err != nil // otherwise, wait for the response
 }
 
 // rawTransfer calls recvfrom(2) or sendto(2) without an address.

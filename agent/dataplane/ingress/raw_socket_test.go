@@ -34,7 +34,7 @@ func TestDirectRequest(t *testing.T) {
 				got <- b
 			}()
 			raw, _ := here.SyscallConn()
-			d := newDirect(raw)
+			d := newRawSocket(raw)
 			sent := d.request(request)
 			if sent {
 				if b, err := io.ReadAll(d); string(b) != "ok" || err != nil {

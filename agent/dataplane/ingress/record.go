@@ -18,14 +18,14 @@ type record struct {
 	logged         bool
 	span           *tracing.Span // nil: it isn't traced
 	start          time.Time
-	sent, received tally
+	sent, received byteCounter
 	failure        error // why no task answered, or why the response isn't complete
 }
 
-// tally counts bytes. A nil tally counts nothing.
-type tally struct{ atomic.Int64 }
+// byteCounter counts bytes. A nil tally counts nothing.
+type byteCounter struct{ atomic.Int64 }
 
-func (t *tally) add(n int) {
+func (t *byteCounter) add(n int) {
 	if t != nil {
 		t.Add(int64(n))
 	}
@@ -60,37 +60,45 @@ func (r *record) begin(q *incoming) {
 	if r == nil {
 		return
 	}
-	r.Method, r.Host, r.URI, r.Protocol = string(q.method), string(q.host), string(q.target), q.protocol
+	r.Method = string(q.method)
+	r.Host = string(q.host)
+	r.URI = string(q.target)
+	r.Protocol = q.protocol
 	f := q.fields
-	r.UserAgent, r.Referer, r.RequestID = f.Get("User-Agent"), f.Get("Referer"), f.Get("X-Request-Id")
+	r.UserAgent = f.Get("User-Agent")
+	r.Referer = f.Get("Referer")
+	r.RequestID = f.Get("X-Request-Id")
 	if r.span != nil {
 		f.Del("Traceparent")
 		f.Add("traceparent", r.span.Traceparent())
 	}
 }
 
-// answers records that the response begins, and which task sent it, if any.
-func (r *record) answers(status int, task string) {
+// noteResponse records that the response begins, and which task sent it, if any.
+func (r *record) noteResponse(status int, task string) {
 	if r != nil {
-		r.Status, r.Task, r.FirstByte = status, task, accesslog.Seconds(time.Since(r.start))
+		r.Status = status
+		r.Task = task
+		r.FirstByte = accesslog.Seconds(time.Since(r.start))
 	}
 }
 
-// answeredBy records which task's response is about to begin.
-func (r *record) answeredBy(task string) {
+// noteTask records which task's response is about to begin.
+func (r *record) noteTask(task string) {
 	if r != nil {
 		r.Task = task
 	}
 }
 
-// fails records why no task answered, or why the response isn't complete. The first reason counts.
-func (r *record) fails(err error) {
+// noteFailure records why no task answered, or why the response isn't complete. The first reason counts.
+func (r *record) noteFailure(err error) {
 	if r == nil || r.failure != nil {
 		return
 	}
-	if refused, is := err.(*refusal); !is || refused.status >= http.StatusBadRequest { // a redirect is no failure
-		r.failure = err
+	if refused, ok := err.(*refusal); ok && refused.status < http.StatusBadRequest {
+		return // a redirect is no failure
 	}
+	r.failure = err
 }
 
 // end adds the request to the log.
@@ -115,7 +123,7 @@ func (r *record) end() {
 }
 
 // toClient returns what counts the bytes of the response's body.
-func (r *record) toClient() *tally {
+func (r *record) toClient() *byteCounter {
 	if r == nil {
 		return nil
 	}
@@ -123,7 +131,7 @@ func (r *record) toClient() *tally {
 }
 
 // fromClient returns what counts the bytes of the request's body.
-func (r *record) fromClient() *tally {
+func (r *record) fromClient() *byteCounter {
 	if r == nil {
 		return nil
 	}

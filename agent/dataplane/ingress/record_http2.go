@@ -26,7 +26,7 @@ func (r *record) endHTTP2(q *http.Request) {
 // countedBody is the body of an HTTP/2 request.
 type countedBody struct {
 	io.ReadCloser
-	count *tally
+	count *byteCounter
 }
 
 // Read implements io.Reader.
@@ -49,7 +49,7 @@ func (c *countedResponse) Unwrap() http.ResponseWriter { return c.ResponseWriter
 // WriteHeader implements http.ResponseWriter.
 func (c *countedResponse) WriteHeader(status int) {
 	if status >= http.StatusOK && c.request.Context().Err() == nil {
-		c.record.answers(status, c.record.Task) // the task is known
+		c.record.noteResponse(status, c.record.Task) // the task is known
 	}
 	c.ResponseWriter.WriteHeader(status)
 }
@@ -91,7 +91,7 @@ type recordedBody struct {
 func (b *recordedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		b.record.fails(broken(b.record.Task, "sent an invalid response body"))
+		b.record.noteFailure(broken(b.record.Task, "sent an invalid response body"))
 	}
 	return n, err
 }

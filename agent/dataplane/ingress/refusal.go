@@ -46,7 +46,9 @@ type reply struct {
 func replyTo(err error, rule *rules.Rule, pages bool) reply {
 	r, contentType := reply{status: statusOf(err)}, ""
 	if refused, ok := errors.AsType[*refusal](err); ok {
-		r.fields, r.body, contentType = append(r.fields, refused.fields...), refused.body, refused.contentType
+		r.fields = append(r.fields, refused.fields...)
+		r.body = refused.body
+		contentType = refused.contentType
 	}
 	if r.status == http.StatusNoContent || r.status == http.StatusNotModified { // RFC 9110, section 6.4.1
 		r.body = nil
@@ -58,7 +60,8 @@ func replyTo(err error, rule *rules.Rule, pages bool) reply {
 		}
 	}
 	if r.body == nil {
-		r.body, contentType = []byte(publicText(err, rule)+"\n"), rules.PlainText
+		r.body = []byte(publicText(err, rule) + "\n")
+		contentType = rules.PlainText
 	}
 	if contentType != "" {
 		r.fields = append(r.fields, "Content-Type: "+contentType, "X-Content-Type-Options: nosniff")
@@ -121,14 +124,14 @@ func (r *refusal) write(w http.ResponseWriter, q *http.Request, to *route) {
 	to.reply(r, !isGRPC(q)).write(w)
 }
 
-// reported is a failure in the translator.
-type reported struct {
+// translatorError is a failure in the translator.
+type translatorError struct {
 	status int
 	text   string
 }
 
 // Error implements error.
-func (r *reported) Error() string { return r.text }
+func (r *translatorError) Error() string { return r.text }
 
 // failureIn returns the failure that a response of the translator stands for, and then closes the response. It returns
 // nil if a task has responded.
@@ -142,5 +145,5 @@ func failureIn(a *http.Response) error {
 		return nil
 	}
 	a.Body.Close()
-	return &reported{status: a.StatusCode, text: text}
+	return &translatorError{status: a.StatusCode, text: text}
 }

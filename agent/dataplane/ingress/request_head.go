@@ -13,8 +13,8 @@ type request struct {
 	headers
 	method, target []byte
 	authority      []byte // the requested host; may be empty
-	old            bool   // HTTP/1.0
-	last           bool   // the client's connection closes after the response
+	isHTTP10       bool   // HTTP/1.0
+	isLast         bool   // the client's connection closes after the response
 	body           framing
 	upgrades       bool // the client asks for another protocol
 }
@@ -47,10 +47,12 @@ func (r *request) parse(b []byte) *refusal {
 		r.authority = r.host
 	}
 	switch {
-	case r.hosts > 1, r.hosts == 0 && !r.old, !only(&hostname, r.host), !only(&hostname, r.authority):
+	case r.hosts > 1, r.hosts == 0 && !r.isHTTP10: // only HTTP/1.0 may leave it out (RFC 9112, section 3.2)
 		return errHost
-	case r.codings > 0 && (r.lengths > 0 || r.old):
-		return errFraming
+	case !consistsOf(&hostname, r.host), !consistsOf(&hostname, r.authority):
+		return errHost
+	case r.codings > 0 && (r.lengths > 0 || r.isHTTP10):
+		return errFraming // servers disagree on where such a body ends, which allows request smuggling
 	case r.codings > 1, r.codings == 1 && !r.chunked:
 		return errCoding
 	case r.chunked:
@@ -58,30 +60,50 @@ func (r *request) parse(b []byte) *refusal {
 	default:
 		r.body = framing{length: max(0, r.length)}
 	}
-	r.last = r.close || r.old && !r.keepAlive
-	r.upgrades = r.upgrade && !r.old && len(r.protocol) > 0
-	eachToken(r.protocol, func(t []byte) { r.upgrades = r.upgrades && !is(t, "h2c") }) // HTTP/2 is per hop
+	r.isLast = r.close || (r.isHTTP10 && !r.keepAlive)
+	r.upgrades = r.upgrade && !r.isHTTP10 && len(r.protocol) > 0
+	eachToken(r.protocol, func(t []byte) {
+		if equalFold(t, "h2c") {
+			r.upgrades = false // HTTP/2 is per hop, and its requests would pass through a tunnel unchecked
+		}
+	})
 	return nil
 }
 
 func (r *request) parseLine(line []byte) *refusal {
 	var version []byte
 	var ok bool
-	if r.method, line, ok = bytes.Cut(line, space); !ok {
+	r.method, line, ok = bytes.Cut(line, space)
+	if !ok {
 		return errRequestLine
 	}
 	r.target, version, ok = bytes.Cut(line, space)
-	if !ok || len(version) != 8 || !bytes.HasPrefix(version, []byte("HTTP/")) {
+	if !ok || len(version) != versionSize || !bytes.HasPrefix(version, []byte("HTTP/")) {
 		return errRequestLine
 	}
-	if version[5] != '1' || version[6] != '.' || version[7] < '0' || version[7] > '9' {
+	if !isHTTP1Version(version) {
 		return errVersion
 	}
-	r.old = version[7] == '0'
-	if refused := checkLine(r.method, r.target); refused != nil || isLocalTarget(r.method, r.target) {
+	r.isHTTP10 = string(version) == "HTTP/1.0"
+	if refused := checkLine(r.method, r.target); refused != nil {
 		return refused
 	}
-	// An absolute URL: its host takes precedence over the Host field.
+	if isLocalTarget(r.method, r.target) {
+		return nil
+	}
+	return r.splitAbsoluteTarget()
+}
+
+const versionSize = len("HTTP/1.1")
+
+// isHTTP1Version reports whether a text of versionSize bytes is "HTTP/1." and a digit.
+func isHTTP1Version(version []byte) bool {
+	minor := version[versionSize-1]
+	return string(version[:versionSize-1]) == "HTTP/1." && '0' <= minor && minor <= '9'
+}
+
+// splitAbsoluteTarget handles a target such as "http://host/path", whose host takes precedence over the Host field.
+func (r *request) splitAbsoluteTarget() *refusal {
 	if len(r.target) < len(scheme) || !bytes.EqualFold(r.target[:len(scheme)], scheme) {
 		return errRequestLine
 	}
@@ -104,7 +126,7 @@ func (r *request) parseLine(line []byte) *refusal {
 func checkLine(method, target []byte) *refusal {
 	isInvalid := func(c byte) bool { return c <= ' ' || c == 0x7f }
 	switch {
-	case len(method) == 0, !only(&token, method), slices.ContainsFunc(target, isInvalid):
+	case len(method) == 0, !consistsOf(&token, method), slices.ContainsFunc(target, isInvalid):
 		return errRequestLine
 	case string(method) == http.MethodConnect:
 		return errConnect
@@ -114,7 +136,10 @@ func checkLine(method, target []byte) *refusal {
 
 // isLocalTarget reports whether a target is valid without a scheme and a host.
 func isLocalTarget(method, target []byte) bool {
-	return len(target) > 0 && target[0] == '/' || string(target) == "*" && string(method) == http.MethodOptions
+	if string(target) == "*" {
+		return string(method) == http.MethodOptions
+	}
+	return len(target) > 0 && target[0] == '/'
 }
 
 var (
@@ -125,11 +150,11 @@ var (
 // safe reports whether the request may be sent twice: it changes nothing, and has no body to
 // repeat.
 func (r *request) safe() bool {
-	return r.body.empty() && safeMethod(string(r.method))
+	return r.body.empty() && isSafeMethod(string(r.method))
 }
 
-// safeMethod reports whether a request of this method changes nothing.
-func safeMethod(method string) bool {
+// isSafeMethod reports whether a request of this method changes nothing.
+func isSafeMethod(method string) bool {
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
@@ -151,7 +176,8 @@ func (r *request) write(out []byte, to *route) []byte {
 	}
 	for i, value := range [...][]byte{[]byte(to.from.address), r.authority, []byte(to.from.scheme)} {
 		if name := clientFields[i]; !r.isPrepared && !to.rule.Reserves([]byte(name)) {
-			out = append(append(append(append(out, name...), ": "...), value...), crlf...)
+			out = append(append(out, name...), ": "...)
+			out = append(append(out, value...), crlf...)
 		}
 	}
 	return append(out, crlf...)

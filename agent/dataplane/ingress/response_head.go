@@ -9,12 +9,12 @@ import (
 // response is the head of a task's HTTP/1 response.
 type response struct {
 	headers
-	status  int
-	reason  []byte // with the space before it
-	body    framing
-	ends    bool          // the task's connection can't be reused
-	keptFor time.Duration // how long the task keeps its connection open; 0: unknown
-	encoder *encoder      // nil: the body is forwarded as it is
+	status           int
+	reason           []byte // with the space before it
+	body             framing
+	closesConn       bool          // the task's connection can't be reused
+	keepAliveTimeout time.Duration // how long the task keeps its connection open; 0: unknown
+	encoder          *encoder      // nil: the body is forwarded as it is
 }
 
 // parse parses a complete head, including its empty line. toHead means that the request's method
@@ -23,15 +23,9 @@ func (r *response) parse(b []byte, toHead bool) (problem string) {
 	*r = response{headers: r.headers}
 	r.response = true
 	line, rest := cutLine(b)
-	if len(line) < 12 || string(line[:7]) != "HTTP/1." || line[7] < '0' || line[7] > '9' || line[8] != ' ' ||
-		len(line) > 12 && line[12] != ' ' || !printable(line) {
+	if !r.parseStatusLine(line) {
 		return "sent an invalid status line"
 	}
-	status, ok := decimal(line[9:12])
-	if !ok || status < 100 {
-		return "sent an invalid status line"
-	}
-	r.status, r.reason = int(status), line[12:]
 	if !r.read(withoutEnd(rest)) {
 		return "sent an invalid header field"
 	}
@@ -41,32 +35,64 @@ func (r *response) parse(b []byte, toHead bool) (problem string) {
 	case r.codings > 1, r.codings == 1 && !r.chunked:
 		return "sent an unsupported Transfer-Encoding"
 	}
+	r.closesConn = r.close
+	isHTTP10 := string(line[:versionSize]) == "HTTP/1.0"
 	// Chunks are understood in HTTP/1.0, too, but a server that sends them may not frame its next response correctly.
-	r.ends = r.close || line[7] == '0' && (!r.keepAlive || r.chunked)
-	r.keptFor = keptFor(r.keepAliveFor)
+	if isHTTP10 && (!r.keepAlive || r.chunked) {
+		r.closesConn = true
+	}
+	r.keepAliveTimeout = keepAliveTimeout(r.keepAliveFor)
+	r.setFraming(toHead)
+	return ""
+}
+
+// parseStatusLine parses a line such as "HTTP/1.1 200 OK", and reports whether it is valid. The reason is optional.
+func (r *response) parseStatusLine(line []byte) bool {
+	const statusEnd = len("HTTP/1.1 200")
+	if len(line) < statusEnd || !isPrintable(line) {
+		return false
+	}
+	if !isHTTP1Version(line[:versionSize]) || line[versionSize] != ' ' {
+		return false
+	}
+	reason := line[statusEnd:]
+	if len(reason) > 0 && reason[0] != ' ' {
+		return false
+	}
+	status, ok := parseDecimal(line[versionSize+1 : statusEnd])
+	if !ok || status < http.StatusContinue {
+		return false
+	}
+	r.status, r.reason = int(status), reason
+	return true
+}
+
+// setFraming determines where the body ends (RFC 9112, section 6.3).
+func (r *response) setFraming(toHead bool) {
 	switch {
-	case r.status < 200, r.status == http.StatusNoContent:
-		r.drop(isFraming)
+	case r.status < http.StatusOK, r.status == http.StatusNoContent:
+		r.drop(isFraming) // these have no body, and must not announce one
 	case toHead, r.status == http.StatusNotModified:
+		return // no body follows, but the fields stay, as they describe the one that a plain GET would have
 	case r.chunked:
 		r.body = framing{ends: byChunks}
 	case r.length >= 0:
 		r.body = framing{length: r.length}
 		if r.lengths > 1 {
-			r.once()
+			r.dropRepeatedLengths()
 		}
 	default:
-		r.body, r.ends = framing{ends: byClose}, true
+		r.body = framing{ends: byClose}
+		r.closesConn = true
 	}
-	return ""
 }
 
-// once removes all but one of several equal Content-Length fields.
-func (r *response) once() {
+// dropRepeatedLengths removes all but one of several equal Content-Length fields.
+func (r *response) dropRepeatedLengths() {
 	seen := false
 	r.drop(func(name []byte) bool {
-		again := seen && is(name, "content-length")
-		seen = seen || is(name, "content-length")
+		again := seen && equalFold(name, "content-length")
+		seen = seen || equalFold(name, "content-length")
 		return again
 	})
 }
@@ -84,11 +110,12 @@ func isFraming(name []byte) bool {
 	return f == lengthField || f == codingField
 }
 
-// keptFor parses the timeout of a Keep-Alive field, as Apache and Node.js send it.
-func keptFor(value []byte) (d time.Duration) {
+// keepAliveTimeout parses the timeout of a Keep-Alive field, as Apache and Node.js send it.
+func keepAliveTimeout(value []byte) (d time.Duration) {
 	eachToken(value, func(t []byte) {
 		if text, ok := bytes.CutPrefix(t, []byte("timeout=")); ok {
-			if n, ok := decimal(text); ok && n < 1<<20 {
+			const maxSeconds = 1 << 20 // far below what would overflow a Duration
+			if n, ok := parseDecimal(text); ok && n < maxSeconds {
 				d = time.Duration(n) * time.Second
 			}
 		}

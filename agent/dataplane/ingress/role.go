@@ -8,8 +8,8 @@ import (
 	"orch/engine/api"
 )
 
-// roleHold replaces hold for a port with a role. It bridges a switchover, while a failover may take much longer than a
-// client without a timeout should hang.
+// roleHold replaces holdTimeout for a port with a role. It bridges a switchover, while a failover may take much longer
+// than a client without a timeout should hang.
 const roleHold = 3 * time.Second
 
 // tenure is the time during which a task has the role of a port.
@@ -20,10 +20,11 @@ type tenure struct {
 
 // setTenures ends the tenures of the tasks that a route no longer has, and starts them for new ones; b.mu is held.
 func (b *backend) setTenures(r *api.Route) {
-	if b.forRole.Store(r.GetForRole()); !r.GetForRole() && len(b.tenures) == 0 {
+	b.forRole.Store(r.GetForRole())
+	if !r.GetForRole() && len(b.tenures) == 0 {
 		return
 	}
-	tasks := slices.Clone(r.GetKept())
+	tasks := slices.Clone(r.GetKept()) // these get no new connections, but keep their open ones
 	for _, t := range r.GetTargets() {
 		tasks = append(tasks, t.TaskId)
 	}
@@ -51,6 +52,7 @@ func (b *backend) tenureOf(target *api.Target) context.Context {
 	if t, has := b.tenures[target.TaskId]; has {
 		return t.ctx
 	}
+	// The task has lost the role since it was picked.
 	over, end := context.WithCancel(context.Background())
 	end()
 	return over

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"orch/agent/dataplane/rules"
-	"orch/engine/api"
 )
 
 // A port for HTTP or HTTPS may lead to the tasks of several services: rules choose by host name and path. What no rule
@@ -32,7 +30,7 @@ type route struct {
 	to   *backend
 	rule *rules.Rule // nil: no rule took it
 	from client
-	late *pause // HTTP/2: ends the request if the response doesn't start in time
+	late *stallTimer // HTTP/2: ends the request if the response doesn't start in time
 	// lateAfter, unless it is 0, is that time. It starts once there is a task, as the service may have to wake first.
 	lateAfter time.Duration
 	visit     visit
@@ -65,26 +63,25 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 		}
 	}
 	rule, ambiguous := all.rules.Choose(q.Host, q.Target)
-	if rule == nil && f.published.Load() {
+	if rule == nil {
+		if !f.published.Load() {
+			return route{from: from}, refusalOf(rules.Unknown)
+		}
 		if ambiguous {
 			return route{}, errPath
 		}
 		return route{to: f.backend, from: from}, f.refer(q, f.address)
 	}
-	to, answer := route{from: from}, rules.Unknown
-	if rule != nil {
-		to = all.follow(rule)
-		to.from = from
-		to.record = f.record(to, traceparent) // before the answer: checking a password takes time
-		if ambiguous {
-			return to, errPath
-		}
-		if referral := f.refer(q, rule.Name); referral != nil && rule.Admits(q.Client) {
-			return to, referral
-		}
-		answer = rule.Answer(q)
+	to := all.follow(rule)
+	to.from = from
+	to.record = f.record(to, traceparent) // before the answer: checking a password takes time
+	if ambiguous {
+		return to, errPath
 	}
-	if answer != nil {
+	if referral := f.refer(q, rule.Name); referral != nil && rule.Admits(q.Client) {
+		return to, referral
+	}
+	if answer := rule.Answer(q); answer != nil {
 		return to, refusalOf(answer)
 	}
 	return to, nil
@@ -109,7 +106,7 @@ var errPath = &refusal{
 // request that tasks don't get.
 func (x *exchange) choose(ctx context.Context) *refusal {
 	q := &x.request
-	if x.fixed != nil {
+	if x.fixed != nil { // the request is from the translator, and the HTTP/2 side has applied its rule
 		x.route = route{to: x.fixed, from: client{scheme: q.Get(schemeField)}}
 		q.Del(schemeField)
 		x.limits = x.fixed.translatedLimits()
@@ -118,11 +115,11 @@ func (x *exchange) choose(ctx context.Context) *refusal {
 	in := incoming{
 		protocol: "HTTP/1.1", method: q.method, host: q.authority, target: q.target, fields: &q.headers,
 		length: q.body.length, isBare: q.body.empty() && !q.upgrades,
-		canEncode:     !q.old, // without chunks, a client couldn't tell that a body was cut short
+		canEncode:     !q.isHTTP10, // without chunks, a client couldn't tell that a body was cut short
 		authorization: q.value("authorization"), forwardedFor: q.forwardedFor, forwardedProto: q.forwardedProto,
 		hasClaims: q.hasClaims, address: x.address, client: x,
 	}
-	if q.old {
+	if q.isHTTP10 {
 		in.protocol = "HTTP/1.0"
 	}
 	if x.secured != nil {
@@ -130,7 +127,7 @@ func (x *exchange) choose(ctx context.Context) *refusal {
 	}
 	var refused *refusal
 	x.route, refused = x.front.prepare(ctx, &in)
-	if x.whole {
+	if x.hasWholeBody {
 		x.record.fromClient().add(int(q.body.length))
 	}
 	if refused == nil {
@@ -143,64 +140,3 @@ type routeKey struct{}
 
 // routeOf returns where an HTTP/2 client's request goes.
 func routeOf(ctx context.Context) *route { return ctx.Value(routeKey{}).(*route) }
-
-// ruleKey identifies a backend of a rule of a frontend.
-type ruleKey struct {
-	host, path string
-	service    string // so requests that an earlier rule admitted never reach another service
-	// Of the rule's forward_auth, for that backend.
-	authService string
-	authPort    uint32
-}
-
-// setRules replaces the rules of a frontend, as routes with rules give them. It returns the backends that no rule leads
-// to any more.
-func (f *frontend) setRules(rows []*api.Route, create func(*api.Route) *backend) (left []*backend) {
-	if slices.Equal(rows, f.rows) {
-		return nil
-	}
-	f.rows = rows
-	before := f.byRule
-	f.byRule = map[ruleKey]*backend{}
-	all := &routing{to: make([]*backend, len(rows)), auth: make([]*backend, len(rows))}
-	served := make(map[ruleKey]bool, len(rows))
-	use := func(k ruleKey, r *api.Route) *backend {
-		b := before[k]
-		if b == nil {
-			b = create(r)
-		}
-		delete(before, k)
-		b.set(r)
-		f.byRule[k] = b
-		return b
-	}
-	for i, r := range rows {
-		k := ruleKey{host: r.Rule.Host, path: r.Rule.Path, service: r.Service}
-		served[ruleKey{host: k.host, path: k.path}] = true
-		all.to[i], all.urls = use(k, r), append(all.urls, authURLOf(r))
-		all.to[i].timeout.Store(int64(r.Rule.Timeout.AsDuration()))
-		if auth := authRoute(r); auth != nil {
-			k.authService, k.authPort = auth.Service, r.Rule.ForwardAuth.Port
-			all.auth[i] = use(k, auth)
-		}
-	}
-	for k, b := range before {
-		if served[ruleKey{host: k.host, path: k.path}] {
-			b.handOver()
-		} else {
-			b.leave()
-		}
-		left = append(left, b)
-	}
-	if len(rows) == 0 {
-		f.routing.Store(nil)
-		return left
-	}
-	all.rules = rules.New(rows)
-	f.limiters.Share(all.rules)
-	if earlier := f.routing.Load(); earlier != nil {
-		all.rules.Remember(earlier.rules)
-	}
-	f.routing.Store(all)
-	return left
-}

@@ -55,7 +55,9 @@ func affinityOf(r *api.Route) *affinity {
 	for _, t := range r.Targets {
 		version := hash(t.Version)
 		value := version + "." + hash(t.TaskId)
-		a.values[t.TaskId], a.tasks[value], a.versions[version] = value, t.TaskId, t.Version
+		a.values[t.TaskId] = value
+		a.tasks[value] = t.TaskId
+		a.versions[version] = t.Version
 	}
 	return a
 }
@@ -63,7 +65,7 @@ func affinityOf(r *api.Route) *affinity {
 // preference is the task and the version that a client's cookie names, as far as they are in rotation.
 type preference struct {
 	task, version string
-	any           bool
+	exists        bool // a cookie names a version in rotation
 }
 
 // cookied is an attempt that has a client's cookies.
@@ -86,7 +88,8 @@ func (a *affinity) preference(request any) (p preference) {
 			name, value, _ := strings.Cut(strings.TrimSpace(pair), "=")
 			hash, _, _ := strings.Cut(value, ".")
 			if version, ok := a.versions[hash]; ok && name == a.cookie {
-				if p = (preference{a.tasks[value], version, true}); p.task != "" {
+				p = preference{task: a.tasks[value], version: version, exists: true}
+				if p.task != "" {
 					return p
 				}
 			}
@@ -108,33 +111,36 @@ func (a *affinity) setCookie(request cookied, task, scheme string) string {
 	return a.cookie + "=" + value + a.plain
 }
 
-// preferred reserves the task that a request's cookie names, or else another one of that version. It returns nil if the
-// request is to be balanced like any other. It takes no turn, so only new clients are split between versions.
-func (b *backend) preferred(request attempt, tried tries) (best *api.Target) {
+// pickSticky reserves the task that a request's cookie names, or else another one of that version. It returns nil if
+// the request is to be balanced like any other. It takes no turn, so only new clients are split between versions.
+func (b *backend) pickSticky(request attempt, tried tries) (best *api.Target) {
 	a := b.affinity.Load()
 	if a == nil {
 		return nil
 	}
 	p := a.preference(request)
-	if !p.any {
+	if !p.exists {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	left := func(t *api.Target) bool { _, was := tried[t.TaskId]; return !was }
 	// Clients leave a version without a share, unless there is nowhere else to go.
-	others := slices.ContainsFunc(b.targets, func(t *api.Target) bool { return b.hasShare(t) && left(t) })
+	hasAlternative := slices.ContainsFunc(b.targets, func(t *api.Target) bool { return b.hasShare(t) && !tried.has(t) })
+	// A random start spreads the clients of a task that has gone. IntN would panic for 0.
 	first := rand.IntN(len(b.targets) + 1)
 	for i := range b.targets {
 		t := b.targets[(first+i)%len(b.targets)]
-		if t.Version != p.version || !left(t) || others && !b.hasShare(t) {
+		if t.Version != p.version || tried.has(t) {
+			continue
+		}
+		if hasAlternative && !b.hasShare(t) {
 			continue
 		}
 		if t.TaskId == p.task {
 			best = t
 			break
 		}
-		if best == nil || b.better(t, best, t.Fresh) {
+		if best == nil || b.isBetter(t, best, t.Fresh) {
 			best = t
 		}
 	}
@@ -146,7 +152,13 @@ func (b *backend) preferred(request attempt, tried tries) (best *api.Target) {
 
 // hasShare reports whether a target's version is to get any traffic; b.mu is held.
 func (b *backend) hasShare(t *api.Target) bool {
-	return !b.steered || t.Fresh && b.newPercent > 0 || !t.Fresh && b.newPercent < 100
+	if !b.steered {
+		return true
+	}
+	if t.Fresh {
+		return b.newPercent > 0
+	}
+	return b.newPercent < 100
 }
 
 // stick adds the cookie for the task that responds, if the client needs it. The translator's requests get theirs from

@@ -18,7 +18,7 @@ type stream struct {
 	limits   *Limits
 	cancel   context.CancelCauseFunc // of the request
 	answered atomic.Bool             // the response has started
-	unread   pause
+	unread   stallTimer
 
 	mu    sync.Mutex
 	ended bool // the handler returns, after which net/http's ResponseWriter panics
@@ -32,7 +32,7 @@ var past = time.Unix(1, 0)
 
 func newStream(w http.ResponseWriter, l *Limits, cancel context.CancelCauseFunc) *stream {
 	s := &stream{ResponseWriter: w, limits: l, cancel: cancel}
-	s.unread.late = func() { _ = http.NewResponseController(w).SetWriteDeadline(past) } // resets the stream
+	s.unread.onTimeout = func() { _ = http.NewResponseController(w).SetWriteDeadline(past) } // resets the stream
 	return s
 }
 
@@ -43,6 +43,7 @@ func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
 	if s.informed {
 		return nil
 	}
+	// net/http sends all responses from one map, so the final response's fields are put back afterward.
 	h := s.Header()
 	final := maps.Clone(h)
 	maps.Copy(h, fields)
@@ -78,14 +79,19 @@ func (s *stream) Write(b []byte) (int, error) {
 func (s *stream) copy(body io.Reader, length int64) error {
 	b := chunks.Get().(*[chunk]byte)
 	defer chunks.Put(b)
-	for sent := int64(0); ; {
-		if length < 0 || 0 < sent && sent < length {
+	var sent int64
+	for {
+		// The next read may take long. Only with a known length does the head wait for the first part, and the last
+		// part for the end of the stream, which saves small responses a write.
+		isMidway := 0 < sent && sent < length
+		if length < 0 || isMidway {
 			if err := s.flush(); err != nil {
 				return err
 			}
 		}
 		n, err := body.Read(b[:])
-		if sent += int64(n); n > 0 {
+		sent += int64(n)
+		if n > 0 {
 			if _, err := s.Write(b[:n]); err != nil {
 				return err
 			}
@@ -131,66 +137,17 @@ func (s *stream) upload(body io.ReadCloser) io.ReadCloser {
 			s.abort(errSlow)
 		}
 	}
-	return &streamBody{ReadCloser: body, within: s.limits.Body, pause: pause{late: late}}
+	return &streamBody{ReadCloser: body, timeout: s.limits.Body, pause: stallTimer{onTimeout: late}}
 }
 
 type streamBody struct {
 	io.ReadCloser
-	within time.Duration
-	pause  pause
+	timeout time.Duration
+	pause   stallTimer
 }
 
 func (b *streamBody) Read(p []byte) (int, error) {
-	b.pause.begin(b.within)
+	b.pause.begin(b.timeout)
 	defer b.pause.end()
 	return b.ReadCloser.Read(p)
-}
-
-// pause limits the time until something happens.
-type pause struct {
-	late func() // called once the time is over, but not after end
-
-	mu      sync.Mutex
-	timer   *time.Timer
-	waiting bool
-	closed  bool // begin has no effect any more
-}
-
-func (p *pause) begin(within time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed {
-		return
-	}
-	p.waiting = true
-	if p.timer == nil {
-		p.timer = time.AfterFunc(within, p.over)
-	} else {
-		p.timer.Reset(within)
-	}
-}
-
-func (p *pause) end() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waiting = false
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-}
-
-// close ends the pause for good.
-func (p *pause) close() {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
-	p.end()
-}
-
-func (p *pause) over() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waiting {
-		p.late()
-	}
 }

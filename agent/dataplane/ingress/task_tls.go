@@ -26,7 +26,7 @@ import (
 type taskTLS struct {
 	serial    uint64 // unique in this process
 	rule      *api.Rule
-	within    time.Duration // for a handshake
+	timeout   time.Duration // for a handshake
 	config    *tls.Config
 	protocols protocols
 }
@@ -55,7 +55,7 @@ func taskTLSOf(r *api.Rule, before *taskTLS, within time.Duration) *taskTLS {
 			}
 		}
 	}
-	return &taskTLS{serial: taskTLSSerials.Add(1), rule: r, within: within, config: config}
+	return &taskTLS{serial: taskTLSSerials.Add(1), rule: r, timeout: within, config: config}
 }
 
 // handshakeError is why a task that was reached can't be talked to over TLS.
@@ -76,7 +76,7 @@ func (e handshakeError) failure(task string) *failure {
 func (s *taskTLS) handshake(ctx context.Context, c net.Conn, protocols ...string) (*tls.Conn, error) {
 	config := s.config.Clone()
 	config.NextProtos = protocols
-	limited, cancel := context.WithTimeout(ctx, s.within)
+	limited, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	secure := tls.Client(c, config)
 	err := secure.HandshakeContext(limited)
@@ -95,7 +95,7 @@ func (s *taskTLS) explain(err error) string {
 	var plain tls.RecordHeaderError
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError
-	why := strings.TrimPrefix(plainly(err), "tls: failed to verify certificate: x509: ")
+	why := strings.TrimPrefix(errnoText(err), "tls: failed to verify certificate: x509: ")
 	switch ca := s.rule.TaskTls.Ca; {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "it timed out"
@@ -120,7 +120,7 @@ func (s *taskTLS) http1(ctx context.Context, c net.Conn) (net.Conn, error) {
 	switch c := c.(type) {
 	case *net.TCPConn:
 		p := newPeek(c)
-		below.quiet = func() bool { return !p.anything() }
+		below.quiet = func() bool { return !p.isReadable() }
 	case interface{ Quiet() bool }:
 		below.quiet = c.Quiet
 	}
@@ -190,11 +190,11 @@ func (two *http2) dialTLS(ctx context.Context, network, address string) (net.Con
 	}
 	secure, err := ctx.Value(taskTLSKey{}).(*taskTLS).handshake(ctx, c, "h2")
 	if err != nil {
-		return nil, undialed{err}
+		return nil, dialError{err}
 	}
 	if secure.ConnectionState().NegotiatedProtocol != "h2" {
 		c.Close()
-		return nil, undialed{handshakeError{"it doesn't offer HTTP/2"}}
+		return nil, dialError{handshakeError{"it doesn't offer HTTP/2"}}
 	}
 	return secure, nil
 }
@@ -203,10 +203,10 @@ func (two *http2) dialTLS(ctx context.Context, network, address string) (net.Con
 func (b *backend) addressed(ctx context.Context, r *http.Request, target *api.Target) *http.Request {
 	s := b.secure.Load()
 	if s == nil {
-		return at(r, ctx, fmt.Sprintf("%x.%d.task", target.TaskId, target.Port))
+		return withHost(r, ctx, fmt.Sprintf("%x.%d.task", target.TaskId, target.Port))
 	}
 	ctx = context.WithValue(ctx, taskTLSKey{}, s)
-	r = at(r, ctx, fmt.Sprintf("%x.%d.%d.task", target.TaskId, target.Port, s.serial))
+	r = withHost(r, ctx, fmt.Sprintf("%x.%d.%d.task", target.TaskId, target.Port, s.serial))
 	r.URL.Scheme = "https"
 	return r
 }

@@ -19,25 +19,34 @@ import (
 // serveTCP serves until ctx ends or the listener fails. Connections continue until conns ends.
 func (f *frontend) serveTCP(ctx, conns context.Context, l *net.TCPListener) error {
 	defer l.Close()
-	return f.pump.Serve(ctx, l, func(client pump.Client) (r pump.Route) {
-		if !f.admits(client.From.Addr()) || f.isGateway != nil && f.isGateway(client.To().Addr()) {
-			return r
-		}
-		f.work.Add(1)
-		c := &caller{ctx: conns, to: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
-		c.visit = f.meter.Load().arrive()
-		if r.Call = c; c.target == nil || f.isRelayed(c.target) || f.forRole.Load() {
-			return r
-		}
-		if at, err := netip.ParseAddrPort(c.target.Address); err == nil && at.Addr().Zone() == "" {
-			r.Server = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
-			r.Source = f.sources.Local(client.From.Addr(), c.target)
-		}
-		if f.sendsAddress() {
-			r.Header = proxyHeader(net.TCPAddrFromAddrPort(client.From), net.TCPAddrFromAddrPort(client.To()))
-		}
-		return r
-	})
+	return f.pump.Serve(ctx, l, func(client pump.Client) pump.Route { return f.routeTCP(conns, client) })
+}
+
+// routeTCP decides what becomes of a new connection. It runs in an event loop, so it must not block.
+func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Route {
+	if !f.admits(client.From.Addr()) {
+		return pump.Route{}
+	}
+	if f.isGateway != nil && f.isGateway(client.To().Addr()) { // in this order, as To costs a system call
+		return pump.Route{}
+	}
+	f.work.Add(1)
+	c := &caller{ctx: conns, to: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
+	c.visit = f.meter.Load().arrive()
+	r := pump.Route{Call: c}
+	needsGoroutine := c.target == nil || f.isRelayed(c.target) || f.forRole.Load()
+	if needsGoroutine {
+		return r // without a server, the pump calls Divert
+	}
+	// The pump handles neither host names nor IPv6 zones, so such targets are diverted, too.
+	if at, err := netip.ParseAddrPort(c.target.Address); err == nil && at.Addr().Zone() == "" {
+		r.Server = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+		r.Source = f.sources.Local(client.From.Addr(), c.target)
+	}
+	if f.sendsAddress() {
+		r.Header = proxyHeader(net.TCPAddrFromAddrPort(client.From), net.TCPAddrFromAddrPort(client.To()))
+	}
+	return r
 }
 
 // caller is a client's connection that is forwarded to a task as a whole. It counts in work until it has ended.
@@ -126,38 +135,46 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 	if start(server) != nil {
 		return
 	}
-	if joined = c.tenure == nil && c.to.join(client, server, nil, nil, c.Ended); !joined {
-		pourBoth(client, server, nil, nil)
+	if c.tenure == nil { // once the pump has a connection, it can't be closed when its task loses the role
+		joined = c.to.join(client, server, nil, nil, c.Ended)
+	}
+	if !joined {
+		copyBothWays(client, server, nil, nil)
 	}
 }
 
 // connect connects to the reserved target, or else to another one. It waits while none is in rotation.
 func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
-	patience := hold
+	usualHold := holdTimeout
 	if c.to.forRole.Load() {
-		patience = roleHold
+		usualHold = roleHold
 	}
-	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(patience)))
+	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(usualHold)))
 	defer cancel()
 	var missed *api.Target // the last one that couldn't be reached
 	var why error
 	for {
 		if c.target == nil {
-			if c.target = c.to.next(ctx, tried); c.target == nil {
+			c.target = c.to.pickOrWait(ctx, tried)
+			if c.target == nil {
 				if missed != nil && c.ctx.Err() == nil {
-					c.to.fail(missed, unreachable(missed, why))
+					c.to.countClientFailure(missed, unreachable(missed, why))
 				}
 				return nil
 			}
 		}
-		c.start, c.tenure = time.Now(), c.to.tenureOf(c.target)
+		c.start = time.Now()
+		c.tenure = c.to.tenureOf(c.target)
 		server, err := c.reach(onBehalfOf(ctx, client, c.target))
-		c.to.count(c.target, c.start, err != nil && ctx.Err() == nil, false)
+		isTasksFault := err != nil && ctx.Err() == nil
+		c.to.count(c.target, c.start, isTasksFault, false)
 		if err == nil {
 			c.visit.answered()
 			return server
 		}
-		missed, why, tried[c.target.TaskId] = c.target, err, false
+		missed = c.target
+		why = err
+		tried[c.target.TaskId] = false
 		c.release()
 	}
 }
@@ -185,23 +202,23 @@ func onBehalfOf(ctx context.Context, client netip.Addr, t *api.Target) context.C
 }
 
 // splice copies in both directions until both have ended, and counts the bytes to each side.
-func (b *backend) splice(client, server net.Conn, toClient, toServer *tally) {
+func (b *backend) splice(client, server net.Conn, toClient, toServer *byteCounter) {
 	ended := make(chan struct{})
 	if b.join(client, server, toClient, toServer, func() { close(ended) }) {
 		<-ended
 		return
 	}
-	pourBoth(client, server, toClient, toServer)
+	copyBothWays(client, server, toClient, toServer)
 }
 
 // join leaves two connections to the pump, and reports whether it has taken them. It only takes plain sockets.
-func (b *backend) join(client, server net.Conn, toClient, toServer *tally, ended func()) bool {
-	one, other := plain(client), plain(server)
+func (b *backend) join(client, server net.Conn, toClient, toServer *byteCounter, ended func()) bool {
+	one, other := plainSocket(client), plainSocket(server)
 	return one != nil && other != nil && b.pump.Join(one, other, toClient.counter(), toServer.counter(), ended) == nil
 }
 
-// plain returns nil unless the bytes of a connection are those of a TCP socket.
-func plain(c net.Conn) pump.Socket {
+// plainSocket returns nil unless the bytes of a connection are those of a TCP socket.
+func plainSocket(c net.Conn) pump.Socket {
 	switch c := c.(type) {
 	case *net.TCPConn:
 		return c
@@ -211,7 +228,7 @@ func plain(c net.Conn) pump.Socket {
 	return nil
 }
 
-func (t *tally) counter() *atomic.Int64 {
+func (t *byteCounter) counter() *atomic.Int64 {
 	if t == nil {
 		return nil
 	}

@@ -14,9 +14,9 @@ import (
 // TLS settings refer to it instead of having the keys, so that a rotation reaches all of them, and also those that are
 // derived for one connection.
 type tickets struct {
-	mu   sync.Mutex
-	keys [][]byte
-	now  *tls.Config // that has the keys; nil: none yet
+	mu      sync.Mutex
+	keys    [][]byte
+	current *tls.Config // that has the keys; nil: none yet
 }
 
 // set replaces the keys, of 32 bytes each. The first one encrypts, and all decrypt. Without keys, it has its own again.
@@ -26,7 +26,7 @@ func (t *tickets) set(keys [][]byte) {
 	if slices.EqualFunc(keys, t.keys, bytes.Equal) {
 		return
 	}
-	t.keys, t.now = keys, &tls.Config{}
+	t.keys, t.current = keys, &tls.Config{}
 	var all [][32]byte
 	for _, k := range keys {
 		if len(k) == 32 {
@@ -34,7 +34,7 @@ func (t *tickets) set(keys [][]byte) {
 		}
 	}
 	if len(all) > 0 {
-		t.now.SetSessionTicketKeys(all)
+		t.current.SetSessionTicketKeys(all)
 	}
 }
 
@@ -42,10 +42,10 @@ func (t *tickets) set(keys [][]byte) {
 func (t *tickets) config() *tls.Config {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.now == nil {
-		t.now = &tls.Config{}
+	if t.current == nil {
+		t.current = &tls.Config{}
 	}
-	return t.now
+	return t.current
 }
 
 func (t *tickets) wrap(c tls.ConnectionState, s *tls.SessionState) ([]byte, error) {

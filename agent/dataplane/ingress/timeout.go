@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// taskTime limits how long a task may take to accept the next part of an HTTP/2 request's body, and after the last one
-// to start its response. The time that the client takes doesn't count.
-type taskTime struct {
+// taskTimedBody limits how long a task may take to accept the next part of an HTTP/2 request's body, and after the last
+// one to start its response. The time that the client takes doesn't count.
+type taskTimedBody struct {
 	io.ReadCloser
-	late   *pause
-	within time.Duration
+	late    *stallTimer
+	timeout time.Duration
 }
 
-func (b *taskTime) Read(p []byte) (int, error) {
+func (b *taskTimedBody) Read(p []byte) (int, error) {
 	b.late.end()
-	defer b.late.begin(b.within)
+	defer b.late.begin(b.timeout)
 	return b.ReadCloser.Read(p)
 }
 

@@ -9,12 +9,12 @@ import (
 	"orch/engine/api"
 )
 
-// secure reports whether the frontend's clients use TLS.
-func (f *frontend) secure() bool { return f.protocol == api.ProtocolHTTPS }
+// isHTTPS reports whether the frontend's clients use TLS.
+func (f *frontend) isHTTPS() bool { return f.protocol == api.ProtocolHTTPS }
 
 // scheme returns the scheme of the URLs by which clients reach the frontend.
 func (f *frontend) scheme() string {
-	if f.secure() {
+	if f.isHTTPS() {
 		return "https"
 	}
 	return "http"
@@ -60,7 +60,8 @@ func (f *frontend) handshake(
 	if errors.Is(err, errPassthrough) {
 		return s, false
 	}
-	if notTLS := new(tls.RecordHeaderError); errors.As(err, notTLS) && token[notTLS.RecordHeader[0]] {
+	var notTLS tls.RecordHeaderError
+	if errors.As(err, &notTLS) && token[notTLS.RecordHeader[0]] { // it starts like an HTTP method
 		_, _ = io.WriteString(c, plainRequest)
 	}
 	state := s.ConnectionState()
@@ -69,7 +70,8 @@ func (f *frontend) handshake(
 		return nil, false
 	}
 	if h := s.wire.hello; h != nil {
-		if s.wire.hello = nil; h.question != nil {
+		s.wire.hello = nil
+		if h.question != nil {
 			s.peer = h.question.Answered(state.PeerCertificates)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"orch/agent/dataplane/rules"
 )
 
-// mostPlaintext is the maximum size in bytes of what one TLS record holds (RFC 8446, section 5.1).
-const mostPlaintext = 16 << 10
+// maxPlaintext is the maximum size in bytes of what one TLS record holds (RFC 8446, section 5.1).
+const maxPlaintext = 16 << 10
 
 // secured is a client's connection with TLS. Like one without, it holds no buffer while it is idle. Only one goroutine
 // may read from it at a time.
@@ -27,7 +27,7 @@ func newSecured(c socket, read []byte, config *tls.Config) (*secured, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{socket: c, direct: newDirect(raw)}
+	w := &wire{socket: c, direct: newRawSocket(raw)}
 	if len(read) > 0 {
 		b := chunks.Get().(*[chunk]byte)
 		w.rest = rest{in: b, to: copy(b[:], read)}
@@ -46,8 +46,8 @@ func (s *secured) CloseWrite() error {
 // Read implements net.Conn. What doesn't fit into p stays here, not in the tls.Conn, which doesn't show whether it has
 // something.
 func (s *secured) Read(p []byte) (int, error) {
-	if !s.rest.any() {
-		if len(p) >= mostPlaintext {
+	if !s.rest.hasData() {
+		if len(p) >= maxPlaintext {
 			return s.Conn.Read(p)
 		}
 		b := chunks.Get().(*[chunk]byte)
@@ -64,25 +64,26 @@ func (s *secured) Read(p []byte) (int, error) {
 // next waits for data, calls begun, and reads it into a buffer from chunks. At the end of the connection n is 0 and b
 // nil.
 func (s *secured) next(begun func()) (b *[chunk]byte, n int, err error) {
-	if !s.rest.any() {
+	if !s.rest.hasData() {
 		if err := s.wire.fill(); err != nil {
-			return nil, 0, noEnd(err)
+			return nil, 0, ignoreEOF(err)
 		}
 	}
 	begun() // the rest of a record may take long
 	b = chunks.Get().(*[chunk]byte)
-	if n, err = s.Read(b[:]); n > 0 {
+	n, err = s.Read(b[:])
+	if n > 0 {
 		return b, n, nil
 	}
 	chunks.Put(b)
-	return nil, 0, noEnd(err)
+	return nil, 0, ignoreEOF(err)
 }
 
 // wire is the TCP connection below TLS. It returns the header of a record and its content one by one, so that the
 // tls.Conn reads nothing beyond the current record: what has arrived after that stays here, or in the socket.
 type wire struct {
 	socket
-	direct  *direct
+	direct  *rawSocket
 	rest    rest
 	header  [5]byte // of the record; its last two bytes are the size of the content (RFC 8446, section 5.1)
 	known   int     // how many bytes of header were read
@@ -92,7 +93,7 @@ type wire struct {
 
 // fill waits until there is something to read, without a buffer. At the end of the connection it returns io.EOF.
 func (w *wire) fill() error {
-	if w.rest.any() {
+	if w.rest.hasData() {
 		return nil
 	}
 	b, n, err := w.direct.next()
@@ -108,6 +109,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	if h == nil || h.known {
 		return w.record(p)
 	}
+	// Until the host name is known, a task may turn out to terminate the connection, so everything is kept for replay.
 	if h.read == nil {
 		if err := w.answerPostgres(); err != nil {
 			return 0, err
@@ -138,8 +140,10 @@ func (w *wire) record(p []byte) (int, error) {
 	}
 	n := w.rest.take(p, len(w.header)-w.known)
 	copy(w.header[w.known:], p[:n])
-	if w.known += n; w.known == len(w.header) {
-		w.known, w.content = 0, int(binary.BigEndian.Uint16(w.header[3:]))
+	w.known += n
+	if w.known == len(w.header) {
+		w.known = 0
+		w.content = int(binary.BigEndian.Uint16(w.header[3:]))
 	}
 	return n, nil
 }
@@ -150,12 +154,13 @@ type rest struct {
 	from, to int
 }
 
-func (r *rest) any() bool { return r.in != nil }
+func (r *rest) hasData() bool { return r.in != nil }
 
 // take moves up to most bytes to p.
 func (r *rest) take(p []byte, most int) int {
 	n := copy(p[:min(len(p), most)], r.in[r.from:r.to])
-	if r.from += n; r.from == r.to {
+	r.from += n
+	if r.from == r.to {
 		r.release()
 	}
 	return n

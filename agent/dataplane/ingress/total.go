@@ -29,9 +29,9 @@ func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool
 	t.latencies += took
 }
 
-// fail counts a request or connection that has failed for its client. t and f describe its last attempt.
-func (b *backend) fail(t *api.Target, f *failure) {
-	key, c := b.key(t, false), b.counters
+// countClientFailure counts a request or connection that has failed for its client. t and f describe its last attempt.
+func (b *backend) countClientFailure(t *api.Target, f *failure) {
+	key, c := b.key(t), b.counters
 	if c == nil || key.service == "" {
 		return
 	}
@@ -39,13 +39,14 @@ func (b *backend) fail(t *api.Target, f *failure) {
 	defer c.mu.Unlock()
 	sum := c.total(key)
 	sum.newest, sum.lastFailure = time.Now(), f.Error()
-	if sum.failed++; f.unreached {
+	sum.failed++
+	if f.unreached {
 		sum.unreached++
 	}
 }
 
-// mostTotals is how many totals are kept. They take a thirtieth of the memory of a history, so there can be more.
-const mostTotals = 16 * mostCounted
+// maxTotals is how many totals are kept. They take a thirtieth of the memory of a history, so there can be more.
+const maxTotals = 16 * maxCounted
 
 // total returns the total of a version; c.mu is held.
 func (c *counters) total(key countKey) *total {
@@ -56,7 +57,7 @@ func (c *counters) total(key countKey) *total {
 	if c.totals == nil {
 		c.totals = map[countKey]*total{}
 	}
-	if len(c.totals) >= mostTotals {
+	if len(c.totals) >= maxTotals {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(c.totals)), func(a, b countKey) int {
 			return c.totals[a].newest.Compare(c.totals[b].newest)
 		})

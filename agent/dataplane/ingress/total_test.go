@@ -85,8 +85,8 @@ func TestAClientFailsOnceHoweverManyAttemptsDo(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := &Publisher{}, time.Now()
 			b := &backend{
-				counters: &p.counters, service: "s/a", limits: Limits{Hold: hold}, counts: map[string]int{},
-				targets: []*api.Target{{TaskId: "s/a.1#1"}, {TaskId: "s/a.2#1"}}, news: make(chan struct{}),
+				counters: &p.counters, service: "s/a", limits: Limits{Hold: holdTimeout}, counts: map[string]int{},
+				targets: []*api.Target{{TaskId: "s/a.1#1"}, {TaskId: "s/a.2#1"}}, targetsChanged: make(chan struct{}),
 			}
 			send := func(target *api.Target) (int, error) { return c.send(target, time.Since(began)) }
 			_, _ = b.forward(t.Context(), fakeAttempt(send))

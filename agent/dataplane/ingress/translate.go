@@ -32,8 +32,10 @@ type translator struct {
 // newTranslator returns a translator that serves until conns ends.
 func newTranslator(conns context.Context, f *frontend, m *mirror) *translator {
 	t := &translator{http1: newHTTP1(conns, f, m)}
-	t.http1.inner = true
-	t.MaxIdleConnsPerHost, t.IdleConnTimeout, t.DisableCompression = idlePerTask, unusedFor, true
+	t.http1.isTranslator = true
+	t.MaxIdleConnsPerHost = maxIdlePerTask
+	t.IdleConnTimeout = poolIdleTimeout
+	t.DisableCompression = true
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		to := routeOf(ctx).to // connections aren't shared between backends: see http2.roundTrip
 		here, there, err := socketPair()
@@ -62,7 +64,7 @@ const hiddenPrefix = "X-Orch-Hidden-"
 func (r *response) hideFields() {
 	for i, line := range r.lines {
 		name, _, _ := bytes.Cut(line, colon)
-		if slices.ContainsFunc(hiddenFields, func(hidden string) bool { return is(name, hidden) }) {
+		if slices.ContainsFunc(hiddenFields, func(hidden string) bool { return equalFold(name, hidden) }) {
 			r.lines[i] = append([]byte(hiddenPrefix), line...)
 		}
 	}
@@ -83,24 +85,28 @@ func socketPair() (a, b socket, err error) {
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
 	}
-	var both [2]socket
-	for i, fd := range fds {
-		f := os.NewFile(uintptr(fd), "")
-		c, broken := net.FileConn(f)
-		f.Close()
-		if broken != nil {
-			err = broken
-			continue
+	a, errA := socketOf(fds[0])
+	b, errB := socketOf(fds[1])
+	if errB != nil {
+		if errA == nil {
+			a.Close()
 		}
-		both[i] = c.(*net.UnixConn)
+		return nil, nil, errB
 	}
+	if errA != nil {
+		b.Close()
+		return nil, nil, errA
+	}
+	return a, b, nil
+}
+
+// socketOf takes over the descriptor of a Unix socket, even if it fails.
+func socketOf(fd int) (socket, error) {
+	f := os.NewFile(uintptr(fd), "")
+	defer f.Close() // FileConn duplicates it
+	c, err := net.FileConn(f)
 	if err != nil {
-		for _, c := range both {
-			if c != nil {
-				c.Close()
-			}
-		}
-		return nil, nil, err
+		return nil, err
 	}
-	return both[0], both[1], nil
+	return c.(*net.UnixConn), nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -19,11 +18,11 @@ import (
 const (
 	// flowIdle is how long a flow is kept without a datagram.
 	flowIdle = time.Minute
-	// mostFlows is how many flows a port may have; further clients aren't served.
-	mostFlows = 16384
-	// answerWithin is how long a datagram counts as in flight if it isn't answered.
-	answerWithin = time.Second
-	mostDatagram = 65535
+	// maxFlows is how many flows a port may have; further clients aren't served.
+	maxFlows = 16384
+	// datagramTimeout is how long a datagram counts as in flight if it isn't answered.
+	datagramTimeout = time.Second
+	maxDatagram     = 65535
 )
 
 // flow is the datagrams between one client and its task.
@@ -31,36 +30,43 @@ type flow struct {
 	target *api.Target
 	conn   net.Conn
 
-	mu    sync.Mutex
-	asked time.Time // of the newest datagram if it isn't answered; zero otherwise
-	last  time.Time // of the newest datagram in either direction
+	mu           sync.Mutex
+	unansweredAt time.Time // of the newest datagram if it isn't answered; zero otherwise
+	last         time.Time // of the newest datagram in either direction
 }
 
-func (w *flow) note(asked bool) {
+// noteRequest records a datagram from the client.
+func (w *flow) noteRequest() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last = time.Now()
-	if w.asked = (time.Time{}); asked {
-		w.asked = w.last
-	}
+	w.unansweredAt = w.last
 }
 
-// asker is a client and the address of this host that it sends to, from which it expects the
+// noteResponse records a datagram from the task.
+func (w *flow) noteResponse() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last = time.Now()
+	w.unansweredAt = time.Time{}
+}
+
+// flowKey is a client and the address of this host that it sends to, from which it expects the
 // answers.
-type asker struct {
+type flowKey struct {
 	client netip.AddrPort
-	asked  netip.Addr
+	local  netip.Addr
 }
 
 // flows holds the flows of a port. It is guarded by the backend's mutex.
-type flows map[asker]*flow
+type flows map[flowKey]*flow
 
 // unanswered counts the datagrams in flight by task.
 func (all flows) unanswered() map[string]uint32 {
 	counts := map[string]uint32{}
 	for _, w := range all {
 		w.mu.Lock()
-		if !w.asked.IsZero() && time.Since(w.asked) < answerWithin {
+		if !w.unansweredAt.IsZero() && time.Since(w.unansweredAt) < datagramTimeout {
 			counts[w.target.TaskId]++
 		}
 		w.mu.Unlock()
@@ -83,11 +89,13 @@ func (f *frontend) serveUDP(ctx context.Context, up func()) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer in.Close()
+	// A retired process still passes on the responses in flight. So flows get a context of their own, and the end of
+	// listening only interrupts the read instead of closing the socket.
 	listening := ctx
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(listening, func() { _ = in.SetReadDeadline(time.Unix(1, 0)) })()
-	buf := make([]byte, mostDatagram)
+	defer context.AfterFunc(listening, func() { _ = in.SetReadDeadline(past) })()
+	buf := make([]byte, maxDatagram)
 	for {
 		n, client, at, err := in.ReadFrom(buf)
 		if err != nil {
@@ -95,35 +103,36 @@ func (f *frontend) serveUDP(ctx context.Context, up func()) error {
 				return err
 			}
 			if f.retired.Load() { // wait for answers in flight
-				wake.Sleep(ctx, answerWithin)
+				wake.Sleep(ctx, datagramTimeout)
 			}
 			return nil
 		}
-		if !f.admits(client.Addr()) || f.isGateway != nil && f.isGateway(at) {
+		if !f.admits(client.Addr()) || f.isReservedForDNS(at) {
 			continue
 		}
-		from := asker{client, at}
+		from := flowKey{client, at}
 		w := f.flowOf(ctx, from)
 		if w == nil {
-			if w = f.newFlow(ctx, from); w == nil {
+			w = f.newFlow(ctx, from)
+			if w == nil {
 				continue
 			}
-			work.Go(func() { f.answers(ctx, in, from, w) })
+			work.Go(func() { f.forwardResponses(ctx, in, from, w) })
 		}
-		w.note(true)
+		w.noteRequest()
 		_, _ = w.conn.Write(buf[:n]) // lost, as any datagram may be
 	}
 }
 
 // flowOf returns the client's flow, or nil if it has none whose task is still in rotation.
-func (b *backend) flowOf(ctx context.Context, from asker) *flow {
+func (b *backend) flowOf(ctx context.Context, from flowKey) *flow {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	w := b.flows[from]
 	if w == nil || ctx.Err() != nil {
 		return nil
 	}
-	if !slices.ContainsFunc(b.targets, func(t *api.Target) bool { return t.TaskId == w.target.TaskId }) {
+	if !b.hasTarget(w.target) {
 		return nil
 	}
 	return w
@@ -131,7 +140,7 @@ func (b *backend) flowOf(ctx context.Context, from asker) *flow {
 
 // newFlow assigns a task to the client, or returns nil if none can be reached. The client's
 // previous flow still returns answers until it is idle.
-func (b *backend) newFlow(ctx context.Context, from asker) *flow {
+func (b *backend) newFlow(ctx context.Context, from flowKey) *flow {
 	tried := tries{}
 	for {
 		target := b.pick(tried)
@@ -140,47 +149,50 @@ func (b *backend) newFlow(ctx context.Context, from asker) *flow {
 		}
 		tried[target.TaskId] = true
 		conn, err := b.reachByDatagrams(onBehalfOf(ctx, from.client.Addr(), target), target)
-		if err != nil {
-			b.release(target)
-			continue
-		}
 		b.release(target) // flows have no end, so they don't count as connections
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if b.flows == nil {
-			b.flows = flows{}
+		if err == nil {
+			return b.addFlow(ctx, from, target, conn)
 		}
-		if len(b.flows) >= mostFlows || ctx.Err() != nil {
-			conn.Close()
-			return nil
-		}
-		w := &flow{target: target, conn: conn}
-		w.note(true)
-		b.flows[from] = w
-		return w
 	}
 }
 
-// answers returns a task's datagrams to the client until the flow is idle.
-func (b *backend) answers(ctx context.Context, in sockets.Datagrams, to asker, w *flow) {
+// addFlow records a new flow. If the port has too many, or is closing, it closes conn and returns nil.
+func (b *backend) addFlow(ctx context.Context, from flowKey, target *api.Target, conn net.Conn) *flow {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.flows == nil {
+		b.flows = flows{}
+	}
+	if len(b.flows) >= maxFlows || ctx.Err() != nil {
+		conn.Close()
+		return nil
+	}
+	w := &flow{target: target, conn: conn}
+	w.noteRequest()
+	b.flows[from] = w
+	return w
+}
+
+// forwardResponses returns a task's datagrams to the client until the flow is idle.
+func (b *backend) forwardResponses(ctx context.Context, in sockets.Datagrams, to flowKey, w *flow) {
 	defer context.AfterFunc(ctx, func() { w.conn.Close() })()
 	idle := time.AfterFunc(flowIdle, w.expire)
 	defer idle.Stop()
-	buf := make([]byte, mostDatagram)
+	buf := make([]byte, maxDatagram)
 	for {
 		n, err := w.conn.Read(buf)
 		if err != nil {
 			break
 		}
-		w.note(false)
-		if err := in.WriteTo(buf[:n], to.client, to.asked); err != nil {
+		w.noteResponse()
+		if err := in.WriteTo(buf[:n], to.client, to.local); err != nil {
 			break
 		}
 	}
 	w.conn.Close()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.flows[to] == w {
+	if b.flows[to] == w { // otherwise the client already has a flow to another task
 		delete(b.flows, to)
 	}
 }

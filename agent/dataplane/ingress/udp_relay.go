@@ -8,18 +8,18 @@ import (
 	"orch/engine/api"
 )
 
-// mostUnsent is how many datagrams of a flow wait for another node; further ones are dropped, as in any network.
-const mostUnsent = 16
+// maxUnsent is how many datagrams of a flow wait for another node; further ones are dropped, as in any network.
+const maxUnsent = 16
 
 // reachByDatagrams is reach for a flow. All clients of a port share one goroutine, so it doesn't wait for another node,
 // neither to connect nor to take datagrams.
 func (b *backend) reachByDatagrams(ctx context.Context, t *api.Target) (net.Conn, error) {
-	if t.Node == "" || b.dial == nil {
+	if !b.isRelayed(t) {
 		return b.reach(ctx, t)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r := &relayed{
-		unsent: make(chan []byte, mostUnsent), reached: make(chan struct{}), ended: make(chan struct{}), cancel: cancel,
+		unsent: make(chan []byte, maxUnsent), reached: make(chan struct{}), ended: make(chan struct{}), cancel: cancel,
 	}
 	go r.run(ctx, func() (net.Conn, error) { return b.reach(ctx, t) }) // ends with Close
 	return r, nil

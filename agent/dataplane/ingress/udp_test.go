@@ -19,7 +19,7 @@ func namesEach(t *testing.T, name string) *api.Target {
 	}
 	t.Cleanup(func() { c.Close() })
 	go func() {
-		b := make([]byte, mostDatagram)
+		b := make([]byte, maxDatagram)
 		for {
 			n, from, err := c.ReadFrom(b)
 			if err != nil {
@@ -50,7 +50,7 @@ func onUDP(address string, targets ...*api.Target) *api.Route {
 // be open yet.
 func question(t *testing.T, c net.Conn, text string) string {
 	t.Helper()
-	b := make([]byte, mostDatagram)
+	b := make([]byte, maxDatagram)
 	for t.Context().Err() == nil {
 		if _, err := c.Write([]byte(text)); err != nil {
 			continue // refused: the port isn't open yet
@@ -112,12 +112,12 @@ func TestFlowsMove(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	f := flow{target: a}
-	f.note(true)
+	f.noteRequest()
 	all := flows{{}: &f}
 	if n := all.unanswered(); n["a"] != 1 {
 		t.Errorf("unanswered: %v", n)
 	}
-	f.asked = f.asked.Add(-answerWithin)
+	f.unansweredAt = f.unansweredAt.Add(-datagramTimeout)
 	if n := all.unanswered(); len(n) != 0 {
 		t.Errorf("long unanswered: %v", n)
 	}

@@ -11,7 +11,7 @@ import (
 
 // upload sends a request's body to a task, while the response is awaited or forwarded.
 type upload struct {
-	passage
+	bodyCopier
 	source *resumed
 	sink   *sink
 	ended  atomic.Bool // everything was read; set before the last part is written
@@ -21,14 +21,15 @@ type upload struct {
 // upload starts to send the body, also to the request's copy. If the client doesn't complete it, the
 // exchange with the task is aborted.
 func (x *exchange) upload(to *upstream, dup *duplicate) *upload {
-	source := &resumed{Conn: &patient{socket: x.client, within: x.front.limits.Body, watch: x.watch}, read: x.in}
+	source := &resumed{Conn: &uploadSource{socket: x.client, timeout: x.front.limits.Body, watch: x.watch}, read: x.in}
 	b := &upload{source: source, sink: &sink{Conn: to, watch: x.watch, copy: dup}, done: make(chan struct{})}
-	b.passage = passage{
-		from: source, in: bufio.NewReaderSize(source, 4<<10), to: b.sink, exact: true, count: x.record.fromClient(),
+	b.bodyCopier = bodyCopier{
+		from: source, in: bufio.NewReaderSize(source, 4<<10), to: b.sink, requiresCRLF: true,
+		count: x.record.fromClient(),
 	}
-	b.read = func() { b.ended.Store(true) }
+	b.onAllRead = func() { b.ended.Store(true) }
 	if x.rule != nil {
-		b.most, b.rule = x.rule.MaxBody, x.rule
+		b.maxSize, b.rule = x.rule.MaxBody, x.rule
 	}
 	framing, silence := x.request.body, x.limits.Silence // x.request may soon be the next one
 	go func() {
@@ -79,17 +80,17 @@ func (s *sink) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// patient is a client's connection with a limit on its pauses, which no longer applies once the
+// uploadSource is a client's connection with a limit on its pauses, which no longer applies once the
 // response has started.
-type patient struct {
+type uploadSource struct {
 	socket
-	within time.Duration
-	watch  *watch
+	timeout time.Duration
+	watch   *watch
 }
 
-func (p *patient) Read(b []byte) (int, error) {
+func (p *uploadSource) Read(b []byte) (int, error) {
 	for {
-		_ = p.SetReadDeadline(time.Now().Add(p.within))
+		_ = p.SetReadDeadline(time.Now().Add(p.timeout))
 		n, err := p.socket.Read(b)
 		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && p.watch.responding() {
 			continue

@@ -127,16 +127,16 @@ func TestNoRequestIsLostAroundSleep(t *testing.T) {
 }
 
 func TestATaskThatHasJustWokenIsRetriedSooner(t *testing.T) {
-	for autoscaled, first := range map[*api.Autoscaled]time.Duration{{}: firstUnreachedFor, nil: unreachedFor} {
+	for autoscaled, first := range map[*api.Autoscaled]time.Duration{{}: minRetryPause, nil: maxRetryPause} {
 		var p Publisher
 		r := &api.Route{Protocol: api.ProtocolHTTP, Autoscaled: autoscaled}
 		p.gauges.set([]*api.Route{r}, nil)
-		b := p.backend(r)
+		b := p.newBackend(r)
 		b.set(r)
 		woke := time.Now()
 		r.Targets = []*api.Target{{TaskId: "s/web.1#1"}}
 		b.set(r)
 		require.Equal(t, first, b.retryPause(woke))
-		require.Equal(t, unreachedFor, b.retryPause(woke.Add(time.Hour)))
+		require.Equal(t, maxRetryPause, b.retryPause(woke.Add(time.Hour)))
 	}
 }

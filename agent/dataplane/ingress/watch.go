@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// lookEvery is how often to check whether a client that waits for its response is still connected.
-const lookEvery = 2 * time.Second
+// watchInterval is how often to check whether a client that waits for its response is still connected.
+const watchInterval = 2 * time.Second
 
 // watch closes the connection to a task when the client has left, or when the task exceeds its
 // limits. So reads need no deadlines, which connections through a relay don't support. The timer stays set after a
@@ -18,7 +18,7 @@ type watch struct {
 	mu       sync.Mutex
 	timer    *time.Timer
 	firesAt  time.Time // of the timer; zero: it isn't set
-	lookAt   time.Time // when the request is due for its next check
+	checkAt  time.Time // when the request is due for its next check
 	upstream *upstream // nil: no request is in flight
 	until    time.Time // deadline for what the task should send next; zero: none
 	responds bool      // the response's head has arrived
@@ -30,20 +30,23 @@ type watch struct {
 func (w *watch) begin(u *upstream) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.upstream, w.until, w.responds, w.why = u, time.Time{}, false, nil
-	w.lookAt = time.Now().Add(w.pause())
-	if w.firesAt.IsZero() || w.firesAt.After(w.lookAt) {
+	w.upstream = u
+	w.until = time.Time{}
+	w.responds = false
+	w.why = nil
+	w.checkAt = time.Now().Add(w.interval())
+	if w.firesAt.IsZero() || w.firesAt.After(w.checkAt) {
 		w.arm()
 	}
 }
 
-// arm sets the timer to lookAt; w.mu is held.
+// arm sets the timer to checkAt; w.mu is held.
 func (w *watch) arm() {
-	w.firesAt = w.lookAt
+	w.firesAt = w.checkAt
 	if w.timer == nil {
-		w.timer = time.AfterFunc(time.Until(w.lookAt), w.look)
+		w.timer = time.AfterFunc(time.Until(w.checkAt), w.check)
 	} else {
-		w.timer.Reset(time.Until(w.lookAt))
+		w.timer.Reset(time.Until(w.checkAt))
 	}
 }
 
@@ -58,8 +61,8 @@ func (w *watch) expect(within time.Duration) {
 	}
 }
 
-// response records that the head has arrived; the body has no limit.
-func (w *watch) response() {
+// markResponding records that the head has arrived; the body has no limit.
+func (w *watch) markResponding() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.responds, w.until = true, time.Time{}
@@ -93,24 +96,28 @@ func (w *watch) stop(why error) {
 	}
 }
 
-func (w *watch) pause() time.Duration {
-	return min(lookEvery, w.limits.Silence, w.limits.Head)
+func (w *watch) interval() time.Duration {
+	return min(watchInterval, w.limits.Silence, w.limits.Head)
 }
 
-func (w *watch) look() {
+// check runs when the timer fires.
+func (w *watch) check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.firesAt = time.Time{}
-	switch now := time.Now(); {
-	case w.upstream == nil:
-	case now.Before(w.lookAt): // the timer was set for an earlier request
+	if w.upstream == nil {
+		return // the next request sets the timer again
+	}
+	now := time.Now()
+	switch {
+	case now.Before(w.checkAt): // the timer was set for an earlier request
 		w.arm()
-	case gone(w.client):
+	case hasHungUp(w.client):
 		w.stop(errGone)
 	case !w.until.IsZero() && now.After(w.until):
 		w.stop(overdue(w.upstream.task))
 	default:
-		w.lookAt = now.Add(w.pause())
+		w.checkAt = now.Add(w.interval())
 		w.arm()
 	}
 }

@@ -39,7 +39,8 @@ func dialAgent(ctx context.Context, dir, node string) (net.Conn, error) {
 func (c *Proxy) ServeBulk(ctx context.Context, serve func(ctx context.Context, node string, c net.Conn)) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	for logged := ""; ; {
+	logged := "" // an error that repeats is logged once
+	for {
 		err := c.acceptBulk(ctx, func(conn *net.UnixConn) {
 			work.Go(func() {
 				defer conn.Close()
@@ -52,7 +53,7 @@ func (c *Proxy) ServeBulk(ctx context.Context, serve func(ctx context.Context, n
 			logged = err.Error()
 			c.Logger.Error("cannot accept connections for volumes; retrying (they can't leave this node)", "error", err)
 		}
-		if !wake.Sleep(ctx, again) {
+		if !wake.Sleep(ctx, retryPause) {
 			return
 		}
 	}
@@ -79,7 +80,7 @@ func (c *Proxy) acceptBulk(ctx context.Context, accepted func(*net.UnixConn)) er
 }
 
 func readNode(c net.Conn) (string, error) {
-	if err := c.SetReadDeadline(time.Now().Add(within)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return "", err
 	}
 	var size [1]byte

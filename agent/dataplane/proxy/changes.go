@@ -21,8 +21,8 @@ func keyOf(r *api.Route) routeKey {
 	return routeKey{r.HostIp, r.Protocol, r.Port, r.Rule.GetHost(), r.Rule.GetPath()}
 }
 
-// removed returns a route that only has what identifies r.
-func removed(r *api.Route) *api.Route {
+// keyOnly returns a route that only has what identifies r.
+func keyOnly(r *api.Route) *api.Route {
 	key := &api.Route{HostIp: r.HostIp, Protocol: r.Protocol, Port: r.Port}
 	if r.Rule != nil {
 		key.Rule = &api.Rule{Host: r.Rule.Host, Path: r.Rule.Path}
@@ -42,32 +42,8 @@ func changes(from, to *api.Published) *api.PublishRequest {
 		}
 	}
 	q := &api.PublishRequest{TrustedProxies: to.TrustedProxies, Draining: to.Draining, DnsPorts: to.DnsPorts}
-	before := make(map[routeKey]*api.Route, len(from.Routes))
-	for _, r := range from.Routes {
-		before[keyOf(r)] = r
-	}
-	for _, r := range to.Routes {
-		if !proto.Equal(before[keyOf(r)], r) {
-			q.Routes = append(q.Routes, r)
-		}
-		delete(before, keyOf(r))
-	}
-	for _, r := range from.Routes {
-		if before[keyOf(r)] != nil {
-			q.Removed = append(q.Removed, removed(r))
-		}
-	}
-	had := make(map[string]*api.NameCertificate, len(from.Certificates))
-	for _, c := range from.Certificates {
-		had[c.Name] = c
-	}
-	for _, c := range to.Certificates {
-		if before := had[c.Name]; before != c && !proto.Equal(before, c) {
-			q.Certificates = append(q.Certificates, c)
-		}
-		delete(had, c.Name)
-	}
-	q.RemovedCertificates = slices.Sorted(maps.Keys(had))
+	q.Routes, q.Removed = diffRoutes(from.Routes, to.Routes)
+	q.Certificates, q.RemovedCertificates = diffCertificates(from.Certificates, to.Certificates)
 	if !slices.EqualFunc(from.Nodes, to.Nodes, func(a, b *api.RelayNode) bool { return proto.Equal(a, b) }) {
 		q.Nodes = to.Nodes
 	}
@@ -83,8 +59,43 @@ func changes(from, to *api.Published) *api.PublishRequest {
 	return q
 }
 
-// follow applies changes to from, and returns the result.
-func follow(from *api.Published, q *api.PublishRequest) *api.Published {
+// diffRoutes returns the routes that are new or have changed, and the keys of those that are gone.
+func diffRoutes(from, to []*api.Route) (changed, gone []*api.Route) {
+	unmatched := make(map[routeKey]*api.Route, len(from))
+	for _, r := range from {
+		unmatched[keyOf(r)] = r
+	}
+	for _, r := range to {
+		if !proto.Equal(unmatched[keyOf(r)], r) {
+			changed = append(changed, r)
+		}
+		delete(unmatched, keyOf(r))
+	}
+	for _, r := range from {
+		if unmatched[keyOf(r)] != nil {
+			gone = append(gone, keyOnly(r))
+		}
+	}
+	return changed, gone
+}
+
+// diffCertificates returns the certificates that are new or have changed, and the names of those that are gone.
+func diffCertificates(from, to []*api.NameCertificate) (changed []*api.NameCertificate, gone []string) {
+	unmatched := make(map[string]*api.NameCertificate, len(from))
+	for _, c := range from {
+		unmatched[c.Name] = c
+	}
+	for _, c := range to {
+		if before := unmatched[c.Name]; before != c && !proto.Equal(before, c) {
+			changed = append(changed, c)
+		}
+		delete(unmatched, c.Name)
+	}
+	return changed, slices.Sorted(maps.Keys(unmatched))
+}
+
+// applyChanges applies changes to from, and returns the result.
+func applyChanges(from *api.Published, q *api.PublishRequest) *api.Published {
 	to := &api.Published{
 		Nodes: q.Nodes, Reachable: q.Reachable, Forwarded: q.Forwarded, TrustedProxies: q.TrustedProxies,
 		TicketKeys: q.TicketKeys, Draining: q.Draining, DnsPorts: q.DnsPorts,
@@ -93,28 +104,8 @@ func follow(from *api.Published, q *api.PublishRequest) *api.Published {
 		to.Routes, to.Certificates = q.Routes, q.Certificates
 		return to
 	}
-	to.Certificates = from.Certificates
-	if len(q.Certificates)+len(q.RemovedCertificates) > 0 {
-		gone := map[string]bool{}
-		for _, name := range q.RemovedCertificates {
-			gone[name] = true
-		}
-		for _, c := range q.Certificates {
-			gone[c.Name] = true
-		}
-		is := func(c *api.NameCertificate) bool { return gone[c.Name] }
-		to.Certificates = append(slices.DeleteFunc(slices.Clone(from.Certificates), is), q.Certificates...)
-	}
-	other := map[routeKey]bool{}
-	for _, r := range slices.Concat(q.Routes, q.Removed) {
-		other[keyOf(r)] = true
-	}
-	for _, r := range from.Routes {
-		if !other[keyOf(r)] {
-			to.Routes = append(to.Routes, r)
-		}
-	}
-	to.Routes = append(to.Routes, q.Routes...)
+	to.Certificates = patchCertificates(from.Certificates, q)
+	to.Routes = patchRoutes(from.Routes, q)
 	if len(q.Nodes) == 0 {
 		to.Nodes = from.Nodes
 	}
@@ -128,4 +119,35 @@ func follow(from *api.Published, q *api.PublishRequest) *api.Published {
 		to.TicketKeys = from.TicketKeys
 	}
 	return to
+}
+
+// patchRoutes applies the changes of routes. The others keep their pointers, by which the ingress knows to skip them.
+func patchRoutes(from []*api.Route, q *api.PublishRequest) []*api.Route {
+	isOutdated := map[routeKey]bool{}
+	for _, r := range slices.Concat(q.Routes, q.Removed) {
+		isOutdated[keyOf(r)] = true
+	}
+	var unchanged []*api.Route
+	for _, r := range from {
+		if !isOutdated[keyOf(r)] {
+			unchanged = append(unchanged, r)
+		}
+	}
+	return append(unchanged, q.Routes...)
+}
+
+// patchCertificates is patchRoutes for certificates.
+func patchCertificates(from []*api.NameCertificate, q *api.PublishRequest) []*api.NameCertificate {
+	if len(q.Certificates) == 0 && len(q.RemovedCertificates) == 0 {
+		return from
+	}
+	isOutdated := map[string]bool{}
+	for _, name := range q.RemovedCertificates {
+		isOutdated[name] = true
+	}
+	for _, c := range q.Certificates {
+		isOutdated[c.Name] = true
+	}
+	unchanged := slices.DeleteFunc(slices.Clone(from), func(c *api.NameCertificate) bool { return isOutdated[c.Name] })
+	return append(unchanged, q.Certificates...)
 }

@@ -47,7 +47,7 @@ func TestChanges(t *testing.T) {
 			if sent != nil && proto.Equal(sent, next) && proto.Size(q) > 0 {
 				t.Fatalf("nothing changed, but %v", q)
 			}
-			sent, received = next, follow(received, q)
+			sent, received = next, applyChanges(received, q)
 			slices.SortFunc(received.Routes, func(a, b *api.Route) int {
 				return slices.Index(keys(next), keyOf(a)) - slices.Index(keys(next), keyOf(b))
 			})

@@ -35,7 +35,8 @@ const meshRelayDown = "the mesh relay for nodes behind NAT is down: "
 func (f *forwarder) serve(ctx context.Context, port uint32, keys []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ended || f.relay == nil && len(keys) == 0 {
+	isNeeded := f.relay != nil || len(keys) > 0 // one that runs has to learn that no nodes are left
+	if f.ended || !isNeeded {
 		return
 	}
 	if f.relay == nil {
@@ -52,8 +53,8 @@ func (f *forwarder) serve(ctx context.Context, port uint32, keys []string) {
 	f.listen(ctx)
 }
 
-// again retries to listen, if that has failed.
-func (f *forwarder) again(ctx context.Context) {
+// retry tries to listen again, if that has failed.
+func (f *forwarder) retry(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.listen(ctx)
@@ -76,7 +77,7 @@ func (f *forwarder) listen(ctx context.Context) {
 	go f.forward(ctx, conn)
 }
 
-// forward forwards datagrams until conn is closed or ctx ends. After a failure, again listens on another socket.
+// forward forwards datagrams until conn is closed or ctx ends. After a failure, retry listens on another socket.
 func (f *forwarder) forward(ctx context.Context, conn *net.UDPConn) {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err := f.relay.Run(conn)
@@ -107,8 +108,8 @@ func (f *forwarder) end() {
 	}
 }
 
-// write saves the relay's state for a successor.
-func (f *forwarder) write() {
+// saveState saves the relay's state for a successor.
+func (f *forwarder) saveState() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.relay == nil {
@@ -123,8 +124,8 @@ func (f *forwarder) write() {
 	}
 }
 
-// read loads the state of the previous process, if it has left any.
-func (f *forwarder) read() {
+// loadState loads the state of the previous process, if it has left any.
+func (f *forwarder) loadState() {
 	text, err := os.ReadFile(f.file)
 	if errors.Is(err, os.ErrNotExist) {
 		return

@@ -50,13 +50,13 @@ func TestForwarderListens(t *testing.T) {
 		t.Errorf("its port is taken: at %q, %q", f.at(), f.trouble())
 	}
 	taken.Close()
-	f.again(ctx)
+	f.retry(ctx)
 	if f.at() != fmt.Sprintf("[::]:%d", port) || f.trouble() != "" {
 		t.Errorf("its port is free again: at %q, %q", f.at(), f.trouble())
 	}
 	f.end()
 	f.serve(ctx, port, keys)
-	f.again(ctx)
+	f.retry(ctx)
 	again, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(port)})
 	if err != nil {
 		t.Errorf("it still listens after its end: %v", err)
@@ -79,7 +79,7 @@ func TestForwarderFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the failure isn't reported", func() bool { return f.trouble() != "" })
-	f.again(ctx)
+	f.retry(ctx)
 	if f.at() != fmt.Sprintf("[::]:%d", port) || f.trouble() != "" {
 		t.Errorf("after the failure: at %q, %q", f.at(), f.trouble())
 	}
@@ -90,27 +90,27 @@ func TestForwarderFails(t *testing.T) {
 func TestForwarderHandsOver(t *testing.T) {
 	dir := t.TempDir()
 	before := newForwarder(t, dir)
-	before.write()
+	before.saveState()
 	next := newForwarder(t, dir)
-	next.read()
+	next.loadState()
 	if next.relay != nil {
 		t.Error("a state although the relay was never needed")
 	}
 	before.serve(t.Context(), 0, []string{base64.StdEncoding.EncodeToString(make([]byte, 32))})
-	before.write()
-	next.read()
+	before.saveState()
+	next.loadState()
 	if next.relay == nil {
 		t.Error("no state")
 	}
 	last := newForwarder(t, dir)
-	last.read()
+	last.loadState()
 	if last.relay != nil {
 		t.Error("the state was handed over twice")
 	}
 	if err := os.WriteFile(last.file, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	last.read()
+	last.loadState()
 	last.serve(t.Context(), 0, nil)
 	if _, err := os.Stat(last.file); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the corrupt state is still there: %v", err)

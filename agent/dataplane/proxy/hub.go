@@ -11,8 +11,8 @@ import (
 	"orch/internal/wake"
 )
 
-// mostRecords is how many log records are kept until an agent reads them; the oldest are dropped.
-const mostRecords = 200
+// maxRecords is how many log records are kept until an agent reads them; the oldest are dropped.
+const maxRecords = 200
 
 // hub sends events to the agents that watch the process, including its log, of which it is the
 // handler. The zero value is ready; it is safe for concurrent use.
@@ -28,7 +28,12 @@ type hub struct {
 
 type watcher struct {
 	news    wake.Signal
-	isEnded bool
+	pending // guarded by hub.mu
+}
+
+// pending is what a watcher hasn't been sent yet.
+type pending struct {
+	isEnded bool // a connection to a task out of rotation may have ended
 	closed  bool // the closed ports may have changed
 	awaited bool // likewise, the services that have to wake
 	records []*api.LogRecord
@@ -37,7 +42,7 @@ type watcher struct {
 
 // watch sends events until ctx ends or send fails.
 func (h *hub) watch(ctx context.Context, send func(*api.CarrierEvent) error) error {
-	w := &watcher{}
+	w := &watcher{pending: pending{closed: true, awaited: true}} // the first event has the current state
 	h.mu.Lock()
 	if h.watchers == nil {
 		h.watchers = map[*watcher]bool{}
@@ -50,19 +55,8 @@ func (h *hub) watch(ctx context.Context, send func(*api.CarrierEvent) error) err
 		defer h.mu.Unlock()
 		delete(h.watchers, w)
 	}()
-	for first := true; ; first = false {
-		h.mu.Lock()
-		e := &api.CarrierEvent{Ended: w.isEnded, Records: w.records, Moved: w.moved}
-		ports, awaited := w.closed || first, w.awaited || first
-		w.isEnded, w.closed, w.awaited, w.records, w.moved = false, false, false, nil, nil
-		h.mu.Unlock()
-		if ports {
-			e.Closed = &api.ClosedPorts{Ports: h.closed()}
-		}
-		if awaited {
-			e.Wake = &api.Wake{Services: h.awaited()}
-		}
-		if ports || awaited || e.Ended || len(e.Records) > 0 || len(e.Moved) > 0 {
+	for {
+		if e := h.takeEvent(w); e != nil {
 			if err := send(e); err != nil {
 				return err
 			}
@@ -75,7 +69,27 @@ func (h *hub) watch(ctx context.Context, send func(*api.CarrierEvent) error) err
 	}
 }
 
-// closes notifies watchers that the closed ports may have changed.
+// takeEvent returns what a watcher has to be sent, or nil if there is nothing.
+func (h *hub) takeEvent(w *watcher) *api.CarrierEvent {
+	h.mu.Lock()
+	p := w.pending
+	w.pending = pending{}
+	h.mu.Unlock() // before the ingress is called, which notifies the hub while it holds its own locks
+	hasChanges := p.isEnded || p.closed || p.awaited
+	if !hasChanges && len(p.records) == 0 && len(p.moved) == 0 {
+		return nil
+	}
+	e := &api.CarrierEvent{Ended: p.isEnded, Records: p.records, Moved: p.moved}
+	if p.closed {
+		e.Closed = &api.ClosedPorts{Ports: h.closed()}
+	}
+	if p.awaited {
+		e.Wake = &api.Wake{Services: h.awaited()}
+	}
+	return e
+}
+
+// portsChanged notifies watchers that the closed ports may have changed.
 func (h *hub) portsChanged() { h.notify(func(w *watcher) { w.closed = true }) }
 
 // awaitedChanged notifies watchers that the services which have to wake may have changed.
@@ -116,7 +130,7 @@ func (h *hub) handle(r slog.Record, before []string) error {
 		return true
 	})
 	keep := func(all []*api.LogRecord) []*api.LogRecord {
-		if len(all) >= mostRecords {
+		if len(all) >= maxRecords {
 			all = all[1:]
 		}
 		return append(all, record)
@@ -132,7 +146,7 @@ func (h *hub) handle(r slog.Record, before []string) error {
 
 // WithAttrs implements slog.Handler.
 func (h *hub) WithAttrs(all []slog.Attr) slog.Handler {
-	with := &described{hub: h}
+	with := &hubWithAttrs{hub: h}
 	for _, a := range all {
 		with.attributes = append(with.attributes, a.Key, fmt.Sprint(a.Value))
 	}
@@ -142,13 +156,13 @@ func (h *hub) WithAttrs(all []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler; groups are ignored.
 func (h *hub) WithGroup(string) slog.Handler { return h }
 
-// described is a hub whose log records have attributes.
-type described struct {
+// hubWithAttrs is a hub whose log records have attributes.
+type hubWithAttrs struct {
 	*hub
 	attributes []string
 }
 
 // Handle implements slog.Handler.
-func (d *described) Handle(_ context.Context, r slog.Record) error {
+func (d *hubWithAttrs) Handle(_ context.Context, r slog.Record) error {
 	return d.handle(r, d.attributes)
 }

@@ -35,8 +35,8 @@ func withoutOptions(all *api.Published) *api.Published {
 			continue
 		}
 		rule.Redirect = strings.NewReplacer("[", "", "]", "").Replace(rule.Redirect) // see rules.InnerPort
-		if rule.ForwardAuth != nil || rule.RateLimit != nil || rule.Maintenance != nil || rule.TaskTls != nil ||
-			hasPrefix[rule.Host] {
+		hasUnknownGuard := rule.ForwardAuth != nil || rule.RateLimit != nil || rule.Maintenance != nil
+		if hasUnknownGuard || rule.TaskTls != nil || hasPrefix[rule.Host] {
 			rule.Closed, r.Targets = true, nil
 		}
 	}

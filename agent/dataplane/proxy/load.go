@@ -29,8 +29,10 @@ func (c *Proxy) Load(ctx context.Context, q *api.LoadQuery) (all []*api.ServiceL
 		switch {
 		case err == nil:
 			all = append(all, r.Msg.Services...)
-		case p.retired.Load() && connect.CodeOf(err) == connect.CodeUnimplemented: // it only finishes its connections
-		case p.retired.Load() && ctx.Err() == nil && p.owner(ctx) == 0: // it has ended with its last connection
+		case p.retired.Load() && connect.CodeOf(err) == connect.CodeUnimplemented:
+			continue // it is of an earlier version, and only finishes its connections
+		case p.retired.Load() && ctx.Err() == nil && p.owner(ctx) == 0:
+			continue // it has ended with its last connection
 		default:
 			return nil, fmt.Errorf("the proxy process (orch-proxy) doesn't report its load: %w", err)
 		}

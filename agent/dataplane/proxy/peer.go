@@ -51,14 +51,14 @@ func dial(dir string, number int) *peer {
 
 func (p *peer) close() { p.http.CloseIdleConnections() }
 
-// helloWithin is how long a process may take to answer before it counts as one that hangs.
-const helloWithin = 5 * time.Second
+// helloTimeout is how long a process may take to answer before it counts as one that hangs.
+const helloTimeout = 5 * time.Second
 
-// silent reports whether err means that a process exists but didn't answer in time.
-func silent(err error) bool { return connect.CodeOf(err) == connect.CodeDeadlineExceeded }
+// isTimeout reports whether err means that a process exists but didn't answer in time.
+func isTimeout(err error) bool { return connect.CodeOf(err) == connect.CodeDeadlineExceeded }
 
 func (p *peer) hello(ctx context.Context) (*api.HelloResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, helloWithin)
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	r, err := p.client.Hello(ctx, connect.NewRequest(&api.HelloRequest{}))
 	if err != nil {
@@ -79,9 +79,9 @@ func (p *peer) owner(ctx context.Context) int {
 	return pid
 }
 
-// same reports whether the process runs the same program file as this one. An upgrade replaces
+// runsSameProgram reports whether the process runs the same program file as this one. An upgrade replaces
 // the file.
-func (p *peer) same() bool {
+func (p *peer) runsSameProgram() bool {
 	own, err := os.Stat("/proc/self/exe")
 	if err != nil {
 		return true
@@ -91,7 +91,7 @@ func (p *peer) same() bool {
 }
 
 func (p *peer) admit(ctx context.Context, a *api.Admission) (port uint32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := p.client.Admit(ctx, connect.NewRequest(a))
 	if err != nil {
@@ -105,11 +105,12 @@ func (p *peer) publish(ctx context.Context, all *api.Published) error {
 	if all == nil || p.published == all {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	before, after := p.published, all
 	if p.isOld.Load() {
-		before, after = withoutOptions(before), withoutOptions(after)
+		before = withoutOptions(before)
+		after = withoutOptions(after)
 	}
 	_, err := p.client.Publish(ctx, connect.NewRequest(changes(before, after)))
 	p.published = all
@@ -124,7 +125,7 @@ func (p *peer) resolve(ctx context.Context, n *api.Names) error {
 	if n == nil || p.names == n {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := p.client.Resolve(ctx, connect.NewRequest(n))
 	if err == nil {
@@ -133,13 +134,13 @@ func (p *peer) resolve(ctx context.Context, n *api.Names) error {
 	return err
 }
 
-// countWithin is how long counting may take: the session with the engine waits for it.
-const countWithin = 300 * time.Millisecond
+// countTimeout is how long counting may take: the session with the engine waits for it.
+const countTimeout = 300 * time.Millisecond
 
 // inFlight returns the number of connections by task. sure is false if the process doesn't answer
 // in time and so may have some; a process that has ended has none.
 func (p *peer) inFlight(ctx context.Context, tasks []string) (counts map[string]uint32, sure bool) {
-	ctx, cancel := context.WithTimeout(ctx, countWithin)
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	r, err := p.client.InFlight(ctx, connect.NewRequest(&api.InFlightRequest{Tasks: tasks}))
 	if err != nil {
@@ -163,36 +164,36 @@ func (p *peer) watch(ctx context.Context, take func(*api.CarrierEvent)) error {
 // retire makes the process stop listening.
 func (p *peer) retire(ctx context.Context) {
 	p.retired.Store(true)
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, _ = p.client.Retire(ctx, connect.NewRequest(&api.RetireRequest{})) // it may have ended already
 }
 
-// endLook is the interval between checks whether a process has ended.
-const endLook = 10 * time.Millisecond
+// exitPollInterval is the interval between checks whether a process has ended.
+const exitPollInterval = 10 * time.Millisecond
 
 // end ends the process, and returns once it has ended.
 func (p *peer) end(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, _ = p.client.End(ctx, connect.NewRequest(&api.EndRequest{})) // it may end before it responds
-	return p.ended(ctx)
+	return p.waitForExit(ctx)
 }
 
 // kill kills the process, and returns once it has ended.
 func (p *peer) kill(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if pid := p.owner(ctx); pid > 0 {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("cannot kill the proxy's process %d, which hangs: %w", pid, err)
 		}
 	}
-	return p.ended(ctx)
+	return p.waitForExit(ctx)
 }
 
-// ended returns once the process has ended.
-func (p *peer) ended(ctx context.Context) error {
+// waitForExit returns once the process has ended.
+func (p *peer) waitForExit(ctx context.Context) error {
 	for {
 		c, err := unixsocket.Dial(ctx, "unix", p.dir, requestSocket(p.number))
 		if err != nil && ctx.Err() == nil {
@@ -201,7 +202,7 @@ func (p *peer) ended(ctx context.Context) error {
 		if err == nil {
 			c.Close()
 		}
-		if !wake.Sleep(ctx, endLook) {
+		if !wake.Sleep(ctx, exitPollInterval) {
 			return fmt.Errorf("proxy process %d doesn't end: %w", p.number, ctx.Err())
 		}
 	}

@@ -2,13 +2,11 @@ package proxy
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -33,9 +31,9 @@ import (
 	"orch/internal/wake"
 )
 
-// lookEvery is how often a process checks whether its folder still exists: without it, no agent
+// maintainInterval is how often a process checks whether its folder still exists: without it, no agent
 // could ever reach the process.
-const lookEvery = 2 * time.Second
+const maintainInterval = 2 * time.Second
 
 // Main runs child.Proxy. Its arguments are its folder, its number and the number of its predecessor.
 func Main(wallet Wallet, args []string) error {
@@ -51,7 +49,7 @@ func Main(wallet Wallet, args []string) error {
 		if err != nil {
 			return err
 		}
-		debug.SetGCPercent(50)
+		debug.SetGCPercent(50) // trades some CPU time for a smaller heap
 		signals := make(chan os.Signal, 1)
 		signal.Notify(signals, unix.SIGTERM)
 		ctx, cancel := context.WithCancel(context.Background())
@@ -83,7 +81,7 @@ type process struct {
 	tasks     map[taskPort]*api.RelayTask
 	port      uint32 // of the relay; 0: it doesn't listen yet
 	retired   bool
-	settled   bool
+	settled   bool // the inherited sockets that aren't used have been closed
 }
 
 type taskPort struct {
@@ -109,13 +107,13 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 		if err := p.takeOver(ctx, dir, before); err != nil {
 			return fmt.Errorf("cannot take over from the previous proxy process: %w", err)
 		}
-		p.meshRelay.read()
+		p.meshRelay.loadState()
 	}
-	asks, err := unixsocket.Listen("unix", dir, requestSocket(number))
+	requests, err := unixsocket.Listen("unix", dir, requestSocket(number))
 	if err != nil {
 		return err
 	}
-	defer asks.Close()
+	defer requests.Close()
 	giving, err := unixsocket.Listen("unixpacket", dir, handoffSocket(number))
 	if err != nil {
 		return err
@@ -132,34 +130,45 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 	p.ctx = ctx
 	access := accesslog.New(&accesslog.File{Path: filepath.Join(dir, accessFile)})
 	traces := &tracing.Exporter{Logger: p.log}
-	p.ports = &ingress.Publisher{
-		Logger: p.log, Sockets: p.sockets, Dial: p.dial, Ended: p.hub.ended, Closed: p.hub.portsChanged,
-		LogAccess: access.Add, Trace: traces.Add, AwaitedChanged: p.hub.awaitedChanged,
-	}
-	p.hub.closed, p.hub.awaited = p.ports.ClosedPorts, p.ports.Awaited
-	p.names = &dns.Server{Logger: p.log, Sockets: p.sockets}
-	p.ports.IsGateway = p.names.IsGateway
-	p.remote = &relay.Client{TLS: wallet.Client, Address: p.relayOf}
+	p.assemble(dir, access, traces)
 	defer p.remote.Close()
-	p.relay = &relay.Server{
-		TLS: wallet.Server(), Peer: p.peer, Lookup: p.lookup, Moved: p.hub.moved, Logger: p.log,
-		Transparent: p.lookupTransparent,
-		Agent:       func(ctx context.Context, node string) (net.Conn, error) { return dialAgent(ctx, dir, node) },
-	}
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	p.ports.Start(ctx) // before the goroutine of Run, as requests may arrive first
 	p.names.Start(ctx)
-	logging, logged := context.WithCancel(context.WithoutCancel(ctx))
+	// The access log and the traces outlast the ports, so that they get the last requests.
+	logging, stopLogging := context.WithCancel(context.WithoutCancel(ctx))
 	parts.Go(func() {
-		defer logged() // with the last request
+		defer stopLogging()
 		p.ports.Run(ctx)
 	})
 	parts.Go(func() { access.Run(logging) })
 	parts.Go(func() { traces.Run(logging) })
 	parts.Go(func() { p.names.Run(ctx) })
-	parts.Go(func() { p.give(ctx, giving) })
-	parts.Go(func() { p.look(ctx, files[0]) })
+	parts.Go(func() { p.serveHandoffs(ctx, giving) })
+	parts.Go(func() { p.maintain(ctx, files[0]) })
+	return p.serveAgent(ctx, requests, up)
+}
+
+// assemble creates the ingress, the DNS server and both sides of the relay. It starts none of them.
+func (p *process) assemble(dir string, access *accesslog.Log, traces *tracing.Exporter) {
+	p.names = &dns.Server{Logger: p.log, Sockets: p.sockets}
+	p.ports = &ingress.Publisher{
+		Logger: p.log, Sockets: p.sockets, Dial: p.dial, Ended: p.hub.ended, Closed: p.hub.portsChanged,
+		LogAccess: access.Add, Trace: traces.Add, AwaitedChanged: p.hub.awaitedChanged, IsGateway: p.names.IsGateway,
+	}
+	p.hub.closed, p.hub.awaited = p.ports.ClosedPorts, p.ports.Awaited
+	p.remote = &relay.Client{TLS: p.wallet.Client, Address: p.relayOf}
+	p.relay = &relay.Server{
+		TLS: p.wallet.Server(), Peer: p.peer, Lookup: p.lookup, Moved: p.hub.moved, Logger: p.log,
+		Transparent: p.lookupTransparent,
+		Agent:       func(ctx context.Context, node string) (net.Conn, error) { return dialAgent(ctx, dir, node) },
+	}
+}
+
+// serveAgent serves the agent's requests. up tells the agent that the process has started, and reports whether it still
+// waits for that. When serveAgent returns, ctx has ended, so the caller can wait for the other parts.
+func (p *process) serveAgent(ctx context.Context, requests net.Listener, up func() bool) error {
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewCarrierServiceHandler(service{p}, apiconnect.Uncompressed()))
 	server := &http.Server{
@@ -171,152 +180,22 @@ func serve(ctx context.Context, wallet Wallet, dir string, number, before int, u
 		p.end()
 		return errAbandoned
 	}
-	if err := server.Serve(asks); ctx.Err() == nil {
+	err := server.Serve(requests)
+	if ctx.Err() == nil {
 		p.end()
 		return err
 	}
 	return nil
 }
 
-// handoffWithin is how long the previous process has to send its listening sockets.
-const handoffWithin = 3 * time.Second
-
-// takeOver receives the listening sockets of the previous process. If that hangs, they are copied
-// from it: it keeps its open connections, and may go on with them later.
-func (p *process) takeOver(ctx context.Context, dir string, before int) error {
-	handoff, cancel := context.WithTimeout(ctx, handoffWithin)
-	defer cancel()
-	c, err := unixsocket.Dial(handoff, "unixpacket", dir, handoffSocket(before))
-	if err != nil {
-		return err
-	}
-	from := c.(*net.UnixConn)
-	defer from.Close()
-	pid, err := sockets.Owner(from)
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(handoff, func() { _ = from.SetDeadline(time.Unix(1, 0)) })()
-	err = p.sockets.Take(from)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if handoff.Err() == nil {
-		return err
-	}
-	if err := p.sockets.Copy(pid); err != nil {
-		return fmt.Errorf("process %d hangs, and its sockets can't be copied: %w; "+
-			"`kill -9 %[1]d` frees its ports and closes its connections", pid, err)
-	}
-	return nil
-}
-
-// give sends the listening sockets to every successor that connects.
-func (p *process) give(ctx context.Context, l net.Listener) {
-	defer context.AfterFunc(ctx, func() { l.Close() })()
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		p.meshRelay.write()
-		_ = c.SetDeadline(time.Now().Add(within)) // a successor that hangs doesn't block others
-		if err := p.sockets.Give(c.(*net.UnixConn)); err != nil {
-			p.log.Warn("cannot send the listening sockets to a successor", "error", err)
-		}
-		c.Close()
-	}
-}
-
-// look ends the process when the file of its socket is gone, and retries what has failed.
-func (p *process) look(ctx context.Context, file string) {
-	for wake.Sleep(ctx, lookEvery) {
+// maintain ends the process when the file of its socket is gone, and retries what has failed.
+func (p *process) maintain(ctx context.Context, file string) {
+	for wake.Sleep(ctx, maintainInterval) {
 		if _, err := os.Lstat(file); errors.Is(err, os.ErrNotExist) {
 			p.end()
 			return
 		}
-		p.meshRelay.again(ctx)
-	}
-}
-
-// retire stops listening, and ends the process once no connection is left.
-func (p *process) retire() {
-	p.mu.Lock()
-	was := p.retired
-	p.retired = true
-	ctx := p.ctx
-	p.mu.Unlock()
-	if was {
-		return
-	}
-	go func() { // ends at the latest with the process
-		var all sync.WaitGroup
-		all.Go(p.ports.Retire)
-		all.Go(p.names.Retire)
-		all.Go(func() { p.relay.Retire(ctx) })
-		p.meshRelay.end()
-		all.Wait()
-		p.end()
-	}()
-}
-
-// admit takes new credentials. The first time, it opens the relay.
-func (p *process) admit(a *api.Admission) (port uint32, err error) {
-	if err := p.wallet.Admit(a); err != nil {
-		return 0, err
-	}
-	p.ports.Identify(a.Roots)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.port > 0 || p.retired {
-		return p.port, nil
-	}
-	var l net.Listener
-	for _, port := range []uint32{a.Port, 0} {
-		if l, err = p.sockets.Listen(p.ctx, "tcp", ":"+strconv.FormatUint(uint64(port), 10), false); err == nil {
-			break
-		}
-		p.log.Warn("the relay's port is taken; using another one, which firewalls may block",
-			"port", port, "error", err)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("cannot listen for connections of other nodes: %w", err)
-	}
-	p.port = uint32(l.Addr().(*net.TCPAddr).Port)
-	go p.serveRelay(l)
-	return p.port, nil
-}
-
-// serveRelay serves the relay until the process ends or retires. After a failure it listens again on the same
-// port, which other nodes know.
-func (p *process) serveRelay(l net.Listener) {
-	address := ":" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	logged := ""
-	for {
-		var err error
-		if l == nil {
-			l, err = p.sockets.Listen(p.ctx, "tcp", address, false)
-		}
-		if err == nil {
-			err = p.relay.Serve(p.ctx, l)
-			l = nil
-		}
-		if p.ctx.Err() != nil || errors.Is(err, http.ErrServerClosed) {
-			return
-		}
-		if text := err.Error(); text != logged {
-			logged = text
-			p.log.Error("the relay failed; retrying (other nodes can't reach the tasks here)", "error", err)
-		}
-		if !wake.Sleep(p.ctx, lookEvery) {
-			return
-		}
-		p.mu.Lock()
-		retired := p.retired
-		p.mu.Unlock()
-		if retired {
-			return
-		}
+		p.meshRelay.retry(ctx)
 	}
 }
 
@@ -329,7 +208,7 @@ func (p *process) publish(ctx context.Context, q *api.PublishRequest) {
 		return
 	}
 	p.mu.Lock()
-	all := follow(p.published, q)
+	all := applyChanges(p.published, q)
 	p.published = all
 	p.nodes, p.tasks = map[string]string{}, map[taskPort]*api.RelayTask{}
 	for _, n := range all.Nodes {
@@ -360,48 +239,4 @@ func (p *process) resolve(n *api.Names) {
 		p.settled = true
 		p.sockets.Settle()
 	}
-}
-
-func (p *process) dial(ctx context.Context, t *api.Target) (net.Conn, error) {
-	network := "tcp"
-	if t.Udp {
-		network = "udp"
-	}
-	return p.remote.Connect(ctx, network, t.Node, t.TaskId, t.Port)
-}
-
-func (p *process) relayOf(node string) (address string, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	address = p.nodes[node]
-	return address, address != ""
-}
-
-// peer returns the node at the other end, or "" if it isn't in the cluster: a certificate is
-// valid for longer than its node's membership.
-func (p *process) peer(s *tls.ConnectionState) string {
-	node := p.wallet.Node(s)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, known := p.nodes[node]; known {
-		return node
-	}
-	return ""
-}
-
-func (p *process) lookup(task string, port uint32) (address string, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t, ok := p.tasks[taskPort{task, port}]
-	return t.GetAddress(), ok
-}
-
-func (p *process) lookupTransparent(task string, port uint32, client netip.Addr) (string, netip.Addr, bool) {
-	p.mu.Lock()
-	t := p.tasks[taskPort{task, port}].GetTransparent()
-	p.mu.Unlock()
-	if t == nil {
-		return "", netip.Addr{}, false
-	}
-	return t.Address, p.sources.Relayed(client, t), true
 }

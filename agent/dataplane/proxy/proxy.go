@@ -12,20 +12,18 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"orch/engine/api"
 	"orch/internal/child"
 	"orch/internal/wake"
 )
 
 const (
-	// within is how long a proxy process may take for a request.
-	within = 10 * time.Second
+	// requestTimeout is how long a proxy process may take for a request.
+	requestTimeout = 10 * time.Second
 	// startTimeout is how long it may take to start, which is long on a host that starts all of its tasks, too.
 	startTimeout = time.Minute
-	// again is the pause before a request, or the start of a process, is retried.
-	again = time.Second
+	// retryPause is the pause before a request, or the start of a process, is retried.
+	retryPause = time.Second
 	// checkEvery is how often the process that listens is checked.
 	checkEvery = 5 * time.Second
 )
@@ -67,7 +65,7 @@ func (c *Proxy) Run(ctx context.Context, up chan<- struct{}) error {
 	c.ctx = ctx
 	c.mu.Unlock()
 	defer c.work.Wait()
-	c.keep()
+	c.keepRunning()
 	close(up)
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
@@ -89,8 +87,8 @@ func (c *Proxy) Run(ctx context.Context, up chan<- struct{}) error {
 	return ctx.Err()
 }
 
-// keep starts a proxy process if one is needed and none runs, and retries until that works.
-func (c *Proxy) keep() {
+// keepRunning starts a proxy process if one is needed and none runs, and retries until that works.
+func (c *Proxy) keepRunning() {
 	c.change.Lock()
 	defer c.change.Unlock()
 	ctx := c.running()
@@ -106,7 +104,7 @@ func (c *Proxy) keep() {
 		c.logged = text
 		c.Logger.Error("proxy process unavailable; retrying (published ports, DNS and relay are down)", "error", err)
 	}
-	c.later(c.keep)
+	c.later(c.keepRunning)
 }
 
 // later calls do after a pause, unless Run ends before.
@@ -115,7 +113,7 @@ func (c *Proxy) later(do func()) {
 	defer c.mu.Unlock()
 	if ctx := c.ctx; ctx != nil {
 		c.work.Go(func() {
-			if wake.Sleep(ctx, again) {
+			if wake.Sleep(ctx, retryPause) {
 				do()
 			}
 		})
@@ -129,8 +127,8 @@ func (c *Proxy) running() context.Context {
 	return c.ctx
 }
 
-// needed reports whether there is anything for a process to serve; c.mu is held.
-func (c *Proxy) needed() bool {
+// isNeeded reports whether there is anything for a process to serve; c.mu is held.
+func (c *Proxy) isNeeded() bool {
 	return c.Admission != nil || len(c.published.GetRoutes()) > 0 || len(c.names.GetZones()) > 0
 }
 
@@ -139,11 +137,11 @@ func (c *Proxy) ensure(ctx context.Context) error {
 	if c.active() != nil {
 		return nil
 	}
-	if err := c.find(ctx); err != nil {
+	if err := c.adoptRunning(ctx); err != nil {
 		return err
 	}
 	c.mu.Lock()
-	needed := c.needed()
+	needed := c.isNeeded()
 	c.mu.Unlock()
 	if c.active() != nil || !needed {
 		return nil
@@ -171,8 +169,8 @@ func (c *Proxy) active() *peer {
 	return c.all[len(c.all)-1]
 }
 
-// find connects to the processes that a previous agent process has started.
-func (c *Proxy) find(ctx context.Context) error {
+// adoptRunning connects to the processes that a previous agent process has started.
+func (c *Proxy) adoptRunning(ctx context.Context) error {
 	for _, number := range c.numbers() {
 		c.mu.Lock()
 		known := slices.ContainsFunc(c.all, func(p *peer) bool { return p.number == number })
@@ -186,7 +184,7 @@ func (c *Proxy) find(ctx context.Context) error {
 			p.close()
 			return ctx.Err()
 		}
-		if silent(err) {
+		if isTimeout(err) {
 			p.pid = p.owner(ctx)
 			c.add(p)
 			c.replace(p)
@@ -276,128 +274,6 @@ func (c *Proxy) add(p *peer) {
 	ctx := c.ctx
 	c.all = append(c.all, p)
 	c.work.Go(func() { c.watch(ctx, p) })
-}
-
-// watch handles the events of a process until it has ended.
-func (c *Proxy) watch(ctx context.Context, p *peer) {
-	for ctx.Err() == nil {
-		_ = p.watch(ctx, func(e *api.CarrierEvent) {
-			for _, r := range e.Records {
-				c.log(ctx, r)
-			}
-			if e.Ended {
-				c.Ended()
-			}
-			for node, address := range e.Moved {
-				if c.Moved != nil {
-					c.Moved(node, address)
-				}
-			}
-			if e.Closed != nil && !p.retired.Load() {
-				c.setClosed(e.Closed.Ports)
-			}
-			if e.Wake != nil {
-				c.setAwaited(p, e.Wake.Services)
-			}
-		})
-		if ctx.Err() != nil {
-			return
-		}
-		if _, err := p.hello(ctx); err != nil && !silent(err) {
-			break
-		}
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	c.mu.Lock()
-	listened := !p.retired.Load()
-	c.all = slices.DeleteFunc(c.all, func(o *peer) bool { return o == p })
-	c.mu.Unlock()
-	p.close()
-	c.Ended() // its connections are no longer in flight
-	if listened {
-		c.Logger.Warn("the proxy process died; starting another", "pid", p.pid)
-		if time.Since(p.since) < again { // don't restart in a tight loop
-			c.later(c.keep)
-			return
-		}
-		c.keep()
-	}
-}
-
-// check replaces the process that listens if it hangs.
-func (c *Proxy) check(ctx context.Context) {
-	p := c.active()
-	if p == nil {
-		return
-	}
-	if _, err := p.hello(ctx); silent(err) {
-		c.replace(p)
-		c.keep()
-	}
-}
-
-// replace makes ensure start a successor of a process that hangs. The process keeps its
-// connections, and is retired once it answers again.
-func (c *Proxy) replace(p *peer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	ctx := c.ctx
-	if ctx == nil || p.hangs.Swap(true) {
-		return
-	}
-	p.retired.Store(true)
-	c.Logger.Warn("a proxy process hangs; another one serves new connections, and it keeps its own", "pid", p.pid)
-	c.work.Go(func() { c.revive(ctx, p) })
-}
-
-// revive waits until a process that hung answers, and brings it up to date. It listens again if
-// it has no successor, and retires otherwise.
-func (c *Proxy) revive(ctx context.Context, p *peer) {
-	hello, err := p.hello(ctx)
-	for silent(err) && ctx.Err() == nil {
-		hello, err = p.hello(ctx)
-	}
-	if err != nil {
-		return // it has ended, which watch notices
-	}
-	c.change.Lock()
-	defer c.change.Unlock()
-	if c.hanging() == p && !hello.Retired {
-		p.retired.Store(false)
-		c.mu.Lock()
-		c.relay = hello.RelayPort
-		c.mu.Unlock()
-	} else {
-		p.retire(ctx)
-	}
-	p.hangs.Store(false)
-	c.mu.Lock()
-	published, names := c.published, c.names
-	c.mu.Unlock()
-	p.published, p.names = nil, nil // it may have missed changes
-	if err := errors.Join(c.admit(ctx, p), p.publish(ctx, published), p.resolve(ctx, names)); err != nil {
-		c.Logger.Warn("cannot configure a proxy process that hung", "pid", p.pid, "error", err)
-	}
-}
-
-func (c *Proxy) setClosed(ports []*api.ClosedPort) {
-	c.mu.Lock()
-	changed := !slices.EqualFunc(c.closed, ports, func(a, b *api.ClosedPort) bool { return proto.Equal(a, b) })
-	c.closed = ports
-	c.mu.Unlock()
-	if changed {
-		c.Changed()
-	}
-}
-
-func (c *Proxy) log(ctx context.Context, r *api.LogRecord) {
-	all := make([]any, len(r.Attributes))
-	for i, a := range r.Attributes {
-		all[i] = a
-	}
-	c.Logger.Log(ctx, slog.Level(r.Level), r.Message, all...)
 }
 
 func (c *Proxy) admit(ctx context.Context, p *peer) error {

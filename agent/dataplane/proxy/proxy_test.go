@@ -553,12 +553,12 @@ func TestNothingIsRetriedAfterRun(t *testing.T) {
 		calls := 0
 		call := func() { calls++ }
 		c.later(call)
-		time.Sleep(2 * again)
+		time.Sleep(2 * retryPause)
 		c.later(call)
 		cancel()
 		<-ended
 		c.later(call)
-		if time.Sleep(2 * again); calls != 1 {
+		if time.Sleep(2 * retryPause); calls != 1 {
 			t.Errorf("%d calls, want only the one before Run returned", calls)
 		}
 	})

@@ -90,7 +90,8 @@ func (s service) Inspect(
 	var work sync.WaitGroup
 	work.Go(func() {
 		n, err := s.p.names.Check(ctx)
-		if seen.Networks = uint32(n); err != nil {
+		seen.Networks = uint32(n)
+		if err != nil {
 			seen.NamesError = err.Error()
 		}
 	})

@@ -78,7 +78,7 @@ func (c *Proxy) Resolve(n *api.Names) error {
 	if err != nil {
 		return err
 	}
-	return c.renew()
+	return c.replaceOutdated()
 }
 
 // update changes the configuration by note, with c.mu held, and sends the changes to all processes.
@@ -87,7 +87,9 @@ func (c *Proxy) update(note func()) error {
 	defer c.change.Unlock()
 	c.mu.Lock()
 	note()
-	ctx, published, names := c.ctx, c.published, c.names
+	ctx := c.ctx
+	published := c.published
+	names := c.names
 	c.mu.Unlock()
 	if ctx == nil {
 		return errors.New("the agent isn't running")
@@ -110,12 +112,18 @@ func (c *Proxy) update(note func()) error {
 	return nil
 }
 
-// renew replaces a process that doesn't run this program's file.
-func (c *Proxy) renew() error {
+// replaceOutdated replaces a process that doesn't run this program's file.
+func (c *Proxy) replaceOutdated() error {
 	c.change.Lock()
 	defer c.change.Unlock()
 	ctx, p := c.running(), c.active()
-	if ctx == nil || p == nil || p.published == nil || p.same() {
+	if ctx == nil || p == nil {
+		return nil
+	}
+	if p.published == nil {
+		return nil // the routes may not be known yet, and a successor without them would close the published ports
+	}
+	if p.runsSameProgram() {
 		return nil
 	}
 	c.Logger.Info("replacing the proxy process by one of this version", "pid", p.pid)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// acceptAgain is the pause after the host had no resources for a connection.
-	acceptAgain = 50 * time.Millisecond
+	// acceptPause is the pause after the host had no resources for a connection.
+	acceptPause = 50 * time.Millisecond
 	// acceptAtOnce is how many connections of one listener are accepted in one round.
 	acceptAtOnce = 32
 )
@@ -64,6 +64,7 @@ func (p *Pump) Serve(ctx context.Context, socket syscall.Conn, route func(Client
 	l := p.reserve(nil)
 	defer l.pairs.Add(-1)
 	a := &acceptor{pump: p, loop: l, route: route, result: make(chan error, 1)}
+	// Control keeps the descriptor valid, so the function waits for as long as the loop uses it.
 	closed := raw.Control(func(fd uintptr) {
 		a.watch = watch{fd: int(fd), handler: a}
 		if !l.do(a.listen) {
@@ -82,15 +83,15 @@ func (p *Pump) Serve(ctx context.Context, socket syscall.Conn, route func(Client
 // acceptor is a listening socket. One loop accepts its connections, and spreads them over all loops.
 type acceptor struct {
 	watch
-	pump   *Pump
-	loop   *loop
-	route  func(Client) Route
-	over   bool
-	result chan error
+	pump     *Pump
+	loop     *loop
+	route    func(Client) Route
+	hasEnded bool
+	result   chan error
 }
 
 func (a *acceptor) listen() {
-	if a.over {
+	if a.hasEnded {
 		return
 	}
 	if err := a.loop.want(&a.watch, unix.EPOLLIN); err != nil {
@@ -99,10 +100,10 @@ func (a *acceptor) listen() {
 }
 
 func (a *acceptor) end(err error) {
-	if a.over {
+	if a.hasEnded {
 		return
 	}
-	a.over = true
+	a.hasEnded = true
 	_ = a.loop.want(&a.watch, 0) // closing wouldn't do that while another process has the socket
 	a.loop.forget(&a.watch)
 	a.result <- err
@@ -117,11 +118,13 @@ func (a *acceptor) ready(uint32) {
 		case nil:
 			a.accepted(Client{from, fd})
 		case unix.EINTR, unix.ECONNABORTED:
+			continue // the listener is fine, and more clients may be waiting
 		case unix.EAGAIN:
 			return
 		case unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM:
+			// The connection stays in the queue, so the loop would spin unless it ignores the listener for a while.
 			_ = a.loop.want(&a.watch, 0)
-			time.AfterFunc(acceptAgain, func() { a.loop.do(a.listen) })
+			time.AfterFunc(acceptPause, func() { a.loop.do(a.listen) })
 			return
 		default:
 			a.end(os.NewSyscallError("accept4", err))
@@ -147,6 +150,6 @@ func (a *acceptor) accepted(c Client) {
 	if l == a.loop {
 		p.connect()
 	} else if !l.do(p.connect) {
-		p.discard()
+		p.discard() // the pump is closing
 	}
 }

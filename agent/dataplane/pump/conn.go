@@ -86,7 +86,8 @@ func (c *Conn) SetDeadline(t time.Time) error {
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.readBy = t; c.fd >= 0 {
+	c.readBy = t
+	if c.fd >= 0 {
 		return nil
 	}
 	return c.file.SetReadDeadline(t)
@@ -96,7 +97,8 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writeBy = t; c.fd >= 0 {
+	c.writeBy = t
+	if c.fd >= 0 {
 		return nil
 	}
 	return c.file.SetWriteDeadline(t)
@@ -156,14 +158,15 @@ func (r *rawConn) try(deadline *time.Time, do func(fd uintptr) bool) (polled sys
 	defer r.mu.Unlock()
 	switch {
 	case r.file != nil:
+		return r.raw, nil
 	case r.fd < 0:
 		return nil, net.ErrClosed
 	case !deadline.IsZero() && time.Until(*deadline) <= 0:
 		return nil, os.ErrDeadlineExceeded
-	case do(uintptr(r.fd)):
-		return nil, nil
-	default:
-		(*Conn)(r).poll()
 	}
+	if do(uintptr(r.fd)) {
+		return nil, nil
+	}
+	(*Conn)(r).poll() // do has to wait for the socket
 	return r.raw, nil
 }

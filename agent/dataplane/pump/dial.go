@@ -24,6 +24,7 @@ type dial struct {
 // connect starts to connect to the server.
 func (p *pair) connect() {
 	d := p.dial
+	// What the client has already sent can travel with the last packet of the handshake, see open.
 	n, err := receive(p.client.fd, p.loop.buffer)
 	if unlessBusy(err) != nil {
 		p.close()
@@ -36,7 +37,7 @@ func (p *pair) connect() {
 		p.divert(err)
 		return
 	}
-	p.greet() // within a host, the handshake is usually complete by now
+	p.finishConnect() // within a host, the handshake is usually complete by now
 }
 
 // open returns a socket that is connecting, or -1. eager says that something is sent as soon as it is connected. That
@@ -66,8 +67,9 @@ func open(from netip.Addr, to netip.AddrPort, eager bool) (fd int, err error) {
 	return -1, os.NewSyscallError("connect", err)
 }
 
-// greet sends the first bytes if the server is connected. Even without any, send(2) reports how connecting has ended.
-func (p *pair) greet() {
+// finishConnect sends the first bytes if the server is connected. Even without any, send(2) reports how connecting has
+// ended.
+func (p *pair) finishConnect() {
 	d := p.dial
 	n, err := send(p.server.fd, d.first, 0)
 	if err == unix.EAGAIN {
@@ -82,7 +84,8 @@ func (p *pair) greet() {
 	if len(d.first) > 0 { // a server with Nagle's algorithm would wait for delayed acknowledgments
 		setOption(p.server.fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1)
 	}
-	if p.dial = nil; n < len(d.first) {
+	p.dial = nil
+	if n < len(d.first) {
 		p.server.rest = d.first[n:]
 	}
 	d.Call.Connected()
@@ -100,9 +103,15 @@ func (p *pair) divert(why error) {
 
 // ageIn makes the loop run age after a time, unless it is already going to.
 func (l *loop) ageIn(d time.Duration) {
-	if l.aging == nil {
-		l.aging = time.AfterFunc(d, func() { l.do(func() { l.aging = nil; l.age() }) })
+	if l.aging != nil {
+		return
 	}
+	l.aging = time.AfterFunc(d, func() {
+		l.do(func() {
+			l.aging = nil
+			l.age()
+		})
+	})
 }
 
 // age handles the pairs that have become older than ConnectTimeout. Only then do they get keep-alives, which saves
@@ -115,7 +124,8 @@ func (l *loop) age() {
 			return
 		}
 		l.young.Remove(p.young)
-		if p.young = nil; p.dial != nil {
+		p.young = nil
+		if p.dial != nil {
 			p.divert(os.ErrDeadlineExceeded)
 			continue
 		}

@@ -18,7 +18,8 @@ type Listener struct {
 	raw     syscall.RawConn
 	options []option
 	// Connections inherit the options from a TCP listener, except those that were in its queue before it got them.
-	passesOn, drained bool
+	passesOn bool // the listener has all options
+	drained  bool // its queue has been empty since then
 }
 
 type option struct{ level, name, value int }

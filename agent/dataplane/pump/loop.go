@@ -20,13 +20,13 @@ type loop struct {
 	pairs       atomic.Int64 // including those on their way to the loop
 
 	// Only the loop's goroutine uses these.
-	watched map[int32]*watch // by descriptor
-	serial  int32            // of the last watch
-	young   list.List        // of *pair, the oldest first: those that it has accepted within ConnectTimeout
-	aging   *time.Timer      // runs age; nil: it isn't set
-	spare   *pipe
-	buffer  []byte
-	over    bool
+	watched  map[int32]*watch // by descriptor
+	serial   int32            // of the last watch
+	young    list.List        // of *pair, the oldest first: those that it has accepted within ConnectTimeout
+	aging    *time.Timer      // runs age; nil: it isn't set
+	spare    *pipe
+	buffer   []byte
+	hasEnded bool
 
 	mu      sync.Mutex
 	jobs    []func()
@@ -86,7 +86,7 @@ func (l *loop) do(job func()) bool {
 func (l *loop) stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.add(func() { l.over = true })
+	l.add(func() { l.hasEnded = true })
 	l.stopped = true
 }
 
@@ -95,7 +95,8 @@ func (l *loop) add(job func()) bool {
 	if l.stopped {
 		return false
 	}
-	if l.jobs = append(l.jobs, job); len(l.jobs) == 1 {
+	l.jobs = append(l.jobs, job)
+	if len(l.jobs) == 1 { // otherwise the bell has already rung
 		_, _ = unix.Write(l.bell, binary.NativeEndian.AppendUint64(nil, 1)) // only fails if the counter overflows
 	}
 	return true
@@ -120,7 +121,7 @@ func (l *loop) run() {
 	events := make([]unix.EpollEvent, 256)
 	raw, _ := l.file.SyscallConn() // only fails for a nil file
 	err := raw.Read(func(uintptr) bool {
-		for !l.over {
+		for !l.hasEnded {
 			n, err := unix.EpollWait(l.epoll, events, 0)
 			if err != nil && err != unix.EINTR {
 				panic(os.NewSyscallError("epoll_wait", err)) // only for invalid arguments
@@ -128,7 +129,7 @@ func (l *loop) run() {
 			if n == 0 {
 				return false // wait in Go's poller
 			}
-			for _, e := range events[:max(n, 0)] {
+			for _, e := range events[:max(n, 0)] { // n is -1 after EINTR
 				if w := l.watched[e.Fd]; w != nil && w.serial == e.Pad {
 					w.handler.ready(e.Events)
 				}
@@ -148,7 +149,7 @@ func (l *loop) run() {
 // in every round.
 func (l *loop) want(w *watch, events uint32) error {
 	if w.serial == 0 {
-		l.serial = max(l.serial+1, 1)
+		l.serial = max(l.serial+1, 1) // starts again at 1 after an overflow
 		w.serial, l.watched[int32(w.fd)] = l.serial, w
 	}
 	op := unix.EPOLL_CTL_MOD

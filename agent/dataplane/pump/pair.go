@@ -29,10 +29,10 @@ type pair struct {
 // side is one socket of a pair.
 type side struct {
 	watch
-	pair *pair
-	peer *side
-	eof  bool  // everything has been read from it
-	full uint8 // how many reads in a row have filled a chunk, up to bulkAfter
+	pair      *pair
+	peer      *side
+	eof       bool  // everything has been read from it
+	fullReads uint8 // how many reads in a row have filled a chunk, up to bulkAfter
 
 	// What it hasn't taken yet is in rest or in pipe. Meanwhile, nothing is read from its peer.
 	rest  []byte
@@ -50,15 +50,16 @@ func newPair(l *loop, client, server int, ended func()) *pair {
 
 // watch asks for the events that the pair can handle now, or closes it if both directions have ended.
 func (p *pair) watch() {
-	if p.done() || p.loop.want(&p.client.watch, p.client.wanted()) != nil ||
+	if p.isDone() || p.loop.want(&p.client.watch, p.client.wanted()) != nil ||
 		p.loop.want(&p.server.watch, p.server.wanted()) != nil {
 		p.close()
 	}
 }
 
-func (p *pair) done() bool {
-	return p.client.eof && p.server.eof && !p.client.behind() && !p.server.behind()
-}
+func (p *pair) isDone() bool { return p.client.isDone() && p.server.isDone() }
+
+// isDone reports whether nothing is left to read from the socket, and nothing waits to be written to it.
+func (s *side) isDone() bool { return s.eof && !s.hasUnsent() }
 
 func (p *pair) close() {
 	p.leave()
@@ -84,15 +85,15 @@ func (p *pair) discard() {
 	p.ended()
 }
 
-func (s *side) behind() bool { return len(s.rest) > 0 || s.pipe != nil }
+func (s *side) hasUnsent() bool { return len(s.rest) > 0 || s.pipe != nil }
 
-func (s *side) reads() bool { return !s.eof && !s.peer.behind() }
+func (s *side) canRead() bool { return !s.eof && !s.peer.hasUnsent() }
 
 func (s *side) wanted() (events uint32) {
-	if s.reads() {
+	if s.canRead() {
 		events |= unix.EPOLLIN | unix.EPOLLRDHUP
 	}
-	if s.behind() {
+	if s.hasUnsent() {
 		events |= unix.EPOLLOUT
 	}
 	return events
@@ -102,19 +103,20 @@ func (s *side) abort() { s.pair.close() }
 
 func (s *side) ready(events uint32) {
 	if s.pair.dial != nil {
-		s.pair.greet()
+		s.pair.finishConnect()
 		return
 	}
-	const broken = unix.EPOLLERR | unix.EPOLLHUP
+	const broken = unix.EPOLLERR | unix.EPOLLHUP // a read or a write then returns the reason
 	var err error
-	if events&(unix.EPOLLIN|broken) != 0 && s.reads() {
-		err = s.forward(events&(unix.EPOLLRDHUP|unix.EPOLLERR) == unix.EPOLLRDHUP)
+	if events&(unix.EPOLLIN|broken) != 0 && s.canRead() {
+		hasEndedCleanly := events&unix.EPOLLRDHUP != 0 && events&unix.EPOLLERR == 0
+		err = s.forward(hasEndedCleanly)
 	}
-	if err == nil && events&(unix.EPOLLOUT|broken) != 0 && s.behind() {
+	if err == nil && events&(unix.EPOLLOUT|broken) != 0 && s.hasUnsent() {
 		err = s.catchUp()
 	}
 	if err != nil {
-		if s.peer.reads() { // a peer that has reset its connection may have said why
+		if s.peer.canRead() { // a peer that has reset its connection may have said why
 			_ = s.peer.forward(false)
 		}
 		s.pair.close()
@@ -125,10 +127,12 @@ func (s *side) ready(events uint32) {
 
 // forward reads once, and writes that to the peer. ending says that the end of the stream has arrived.
 func (s *side) forward(ending bool) error {
-	if s.full == bulkAfter {
-		if moved, err := s.splice(); err != nil {
+	if s.fullReads == bulkAfter {
+		moved, err := s.splice()
+		if err != nil {
 			return err
-		} else if moved {
+		}
+		if moved {
 			return s.peer.drain()
 		}
 	}
@@ -137,19 +141,22 @@ func (s *side) forward(ending bool) error {
 	if err != nil {
 		return unlessBusy(err)
 	}
-	if s.full = min(s.full+1, bulkAfter); n < chunk {
-		s.full = 0
+	if n < chunk {
+		s.fullReads = 0
+	} else {
+		s.fullReads = min(s.fullReads+1, bulkAfter)
 	}
 	s.eof = n == 0
 	if ending && 0 < n && n < chunk { // if the end follows, it travels in one packet with the last bytes
 		more, err := receive(s.fd, buffer[n:])
-		n, s.eof = n+more, more == 0 && err == nil
+		n += more
+		s.eof = more == 0 && err == nil
 	}
 	rest, err := s.peer.write(buffer[:n])
 	if err != nil {
 		return err
 	}
-	s.peer.rest = bytes.Clone(rest)
+	s.peer.rest = bytes.Clone(rest) // all pairs of the loop share the buffer
 	s.peer.passEnd()
 	return nil
 }
@@ -164,13 +171,14 @@ func (s *side) write(data []byte) (rest []byte, err error) {
 		flags = unix.MSG_MORE // passEnd follows
 	}
 	n, err := send(s.fd, data, flags)
-	if s.counts(n); n < len(data) {
+	s.addCount(n)
+	if n < len(data) {
 		rest = data[n:]
 	}
 	return rest, unlessBusy(err)
 }
 
-func (s *side) counts(n int) {
+func (s *side) addCount(n int) {
 	if s.count != nil {
 		s.count.Add(int64(n))
 	}
@@ -189,7 +197,7 @@ func (s *side) catchUp() (err error) {
 
 // passEnd ends the stream to the socket if the one from its peer has ended, and nothing is left to write.
 func (s *side) passEnd() {
-	if s.peer.eof && !s.behind() && !s.pair.done() { // closing does the same
+	if s.peer.eof && !s.hasUnsent() && !s.pair.isDone() { // closing does the same
 		shutDown(s.fd)
 	}
 }

@@ -34,14 +34,15 @@ func (p *pipe) close() {
 func (s *side) splice() (moved bool, err error) {
 	l := s.pair.loop
 	if l.spare == nil {
-		if l.spare = newPipe(); l.spare == nil {
-			s.full = 0
+		l.spare = newPipe()
+		if l.spare == nil {
+			s.fullReads = 0
 			return false, nil
 		}
 	}
 	n, err := unix.Splice(s.fd, nil, l.spare.in, nil, bulk, unix.SPLICE_F_NONBLOCK)
 	if n < chunk/4 {
-		s.full = 0
+		s.fullReads = 0 // the stream has slowed down, so it goes back to plain reads
 	}
 	if err != nil || n == 0 {
 		return false, unlessBusy(err)
@@ -57,8 +58,9 @@ func (s *side) drain() error {
 	if err != nil {
 		return unlessBusy(err)
 	}
-	s.counts(int(n))
-	if s.pipe.holds -= int(n); s.pipe.holds == 0 {
+	s.addCount(int(n))
+	s.pipe.holds -= int(n)
+	if s.pipe.holds == 0 {
 		l := s.pair.loop
 		l.spare.close()
 		l.spare, s.pipe = s.pipe, nil

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"time"
 )
 
@@ -24,7 +23,7 @@ const (
 
 // DialBulk opens a bulk connection to the agent behind the relay at address. ctx only bounds the opening.
 func DialBulk(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialFor)
+	ctx, cancel := context.WithTimeout(ctx, nodeDialTimeout)
 	defer cancel()
 	config = config.Clone()
 	config.NextProtos = nil // not HTTP/2
@@ -61,8 +60,7 @@ func upgrade(w io.Writer, in *bufio.Reader) error {
 	if response.StatusCode == http.StatusNotFound {
 		return errors.New("its proxy process is too old for this")
 	}
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 1000))
-	return errors.New(strings.TrimSpace(string(text)))
+	return errors.New(errorText(response))
 }
 
 // buffered is a connection of which a reader may have data already.
@@ -75,7 +73,7 @@ func (b buffered) Read(p []byte) (int, error) { return b.in.Read(p) }
 
 // serveBulk connects a node with the agent of this one, until either of them closes its end.
 func (s *Server) serveBulk(w http.ResponseWriter, r *http.Request, node string) {
-	ctx, cancel := context.WithTimeout(r.Context(), dialWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), taskDialTimeout)
 	agent, err := s.Agent(ctx, node)
 	cancel()
 	if err != nil {

@@ -48,14 +48,14 @@ func (c *Client) init() {
 func (c *Client) link(node string) (*link, error) {
 	c.init()
 	if _, ok := c.Address(node); !ok {
-		return nil, unknown(node)
+		return nil, unknownNodeError(node)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := c.links[node]
 	if l == nil {
 		l = &link{dial: func() (*http.ClientConn, error) {
-			ctx, cancel := context.WithTimeout(c.ctx, dialFor)
+			ctx, cancel := context.WithTimeout(c.ctx, nodeDialTimeout)
 			defer cancel()
 			return c.transport.NewClientConn(ctx, "https", net.JoinHostPort(node, "443"))
 		}}
@@ -64,7 +64,9 @@ func (c *Client) link(node string) (*link, error) {
 	return l, nil
 }
 
-func unknown(node string) error { return fmt.Errorf("the address of node %q is unknown", node) }
+func unknownNodeError(node string) error {
+	return fmt.Errorf("the address of node %q is unknown", node)
+}
 
 // dial connects to a node, whose id is the host in hostport.
 func (c *Client) dial(ctx context.Context, network, hostport string) (net.Conn, error) {
@@ -74,10 +76,10 @@ func (c *Client) dial(ctx context.Context, network, hostport string) (net.Conn, 
 	}
 	address, ok := c.Address(node)
 	if !ok {
-		return nil, unknown(node)
+		return nil, unknownNodeError(node)
 	}
 	// The kernel's keepalives detect a host that dies during the handshake; a slow process gets more time.
-	d := net.Dialer{Timeout: connectWithin, KeepAliveConfig: net.KeepAliveConfig{
+	d := net.Dialer{Timeout: connectTimeout, KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: silentAfter, Interval: silentAfter / 2, Count: 2,
 	}}
 	config := c.TLS(node).Clone()
@@ -100,8 +102,14 @@ func refusal(response *http.Response) error {
 	if response.StatusCode != http.StatusForbidden {
 		return nil
 	}
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 1000))
-	return fmt.Errorf("%w: %s", ErrRefused, strings.TrimSpace(string(text)))
+	return fmt.Errorf("%w: %s", ErrRefused, errorText(response))
+}
+
+// errorText reads the message in the body of a relay's error response.
+func errorText(response *http.Response) string {
+	const maxBytes = 1000
+	text, _ := io.ReadAll(io.LimitReader(response.Body, maxBytes))
+	return strings.TrimSpace(string(text))
 }
 
 // Close closes all connections. The client can't be used afterwards.
@@ -117,14 +125,14 @@ func (c *Client) Close() {
 
 // Try returns an error if a node's relay can't be reached, or refuses this node.
 func (c *Client) Try(ctx context.Context, node string) error {
-	answer, stale, err := c.ask(ctx, ctx, node, path("tcp", "", 0), nil)
+	response, stale, err := c.openStream(ctx, ctx, node, path("tcp", "", 0), nil)
 	if err != nil && stale && ctx.Err() == nil { // as in Connect
-		answer, _, err = c.ask(ctx, ctx, node, path("tcp", "", 0), nil)
+		response, _, err = c.openStream(ctx, ctx, node, path("tcp", "", 0), nil)
 	}
 	if err != nil {
 		return err
 	}
-	answer.Body.Close()
+	response.Body.Close()
 	return nil // the expected answer is that there is no such task
 }
 
@@ -150,34 +158,35 @@ func (c *Client) Connect(ctx context.Context, network, node, task string, port u
 func (c *Client) connect(
 	ctx context.Context, network, node, task string, port uint32,
 ) (stream *conn, stale bool, err error) {
+	// The stream outlives ctx, which can only cancel it while it is being opened.
 	during, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	opened := context.AfterFunc(ctx, cancel)
+	detach := context.AfterFunc(ctx, cancel)
 	r, w := io.Pipe()
-	answer, stale, err := c.ask(ctx, during, node, path(network, task, port), r)
-	if !opened() && !errors.Is(err, ctx.Err()) {
+	response, stale, err := c.openStream(ctx, during, node, path(network, task, port), r)
+	wasCanceled := !detach() // then the stream is unusable, even if the response has just arrived
+	if wasCanceled && !errors.Is(err, ctx.Err()) {
 		if err == nil {
-			answer.Body.Close()
+			response.Body.Close()
 		}
 		err = ctx.Err()
 	}
-	if err == nil && answer.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(answer.Body, 1000))
-		answer.Body.Close()
-		stale = false
-		err = fmt.Errorf("node %q: %s", node, strings.TrimSpace(string(text)))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("node %q: %s", node, errorText(response))
+		response.Body.Close()
+		stale = false // the node has responded, so a new connection wouldn't help
 	}
 	if err != nil {
 		cancel()
 		w.CloseWithError(err)
 		return nil, stale, err
 	}
-	return &conn{from: answer.Body, to: w, cancel: cancel, node: node}, false, nil
+	return &conn{from: response.Body, to: w, cancel: cancel, node: node}, false, nil
 }
 
-// ask opens a stream that lasts at most as long as during. ctx bounds the wait for the node's answer.
-func (c *Client) ask(
+// openStream opens a stream that lasts at most as long as during. ctx bounds the wait for the node's answer.
+func (c *Client) openStream(
 	ctx, during context.Context, node, path string, body io.ReadCloser,
-) (answer *http.Response, stale bool, err error) {
+) (response *http.Response, stale bool, err error) {
 	l, err := c.link(node)
 	if err != nil {
 		return nil, false, err
@@ -198,20 +207,20 @@ func (c *Client) ask(
 	if body != nil {
 		request.Body, request.ContentLength = body, -1
 	}
-	answer, err = conn.RoundTrip(request.WithContext(during))
+	response, err = conn.RoundTrip(request.WithContext(during))
 	if err != nil {
 		if during.Err() == nil { // a cancelled request doesn't mean that the connection is bad
 			l.failed(conn, err)
 		}
 		return nil, stale, err
 	}
-	if err := refusal(answer); err != nil {
+	if err := refusal(response); err != nil {
 		// A connection presents the certificate that it was opened with, which may have been replaced since.
-		answer.Body.Close()
+		response.Body.Close()
 		l.drop(conn, err)
 		return nil, stale, err
 	}
 	l.answered()
-	answer.Body = linkBody{answer.Body, conn}
-	return answer, stale, nil
+	response.Body = linkBody{response.Body, conn}
+	return response, stale, nil
 }

@@ -10,14 +10,14 @@ import (
 // Datagrams are sent through a stream one after the other, each preceded by its length: two
 // bytes, big-endian.
 
-const mostDatagram = 65535
+const maxDatagram = 65535
 
 func writeDatagram(w io.Writer, b []byte) error {
 	_, err := w.Write(append(binary.BigEndian.AppendUint16(make([]byte, 0, 2+len(b)), uint16(len(b))), b...))
 	return err
 }
 
-// readDatagram reads a datagram into b, which must hold mostDatagram bytes.
+// readDatagram reads a datagram into b, which must hold maxDatagram bytes.
 func readDatagram(r io.Reader, b []byte) (int, error) {
 	var head [2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -27,12 +27,12 @@ func readDatagram(r io.Reader, b []byte) (int, error) {
 	return io.ReadFull(r, b[:n])
 }
 
-// datagrams forwards datagrams in both directions until the other end closes the stream.
-func datagrams(w http.ResponseWriter, r *http.Request, control *http.ResponseController, c net.Conn) {
+// forwardDatagrams forwards datagrams in both directions until the other end closes the stream.
+func forwardDatagrams(w http.ResponseWriter, r *http.Request, control *http.ResponseController, c net.Conn) {
 	back := make(chan struct{})
 	go func() { // ends with c
 		defer close(back)
-		b := make([]byte, mostDatagram)
+		b := make([]byte, maxDatagram)
 		for {
 			n, err := c.Read(b)
 			if err != nil && n == 0 {
@@ -43,7 +43,7 @@ func datagrams(w http.ResponseWriter, r *http.Request, control *http.ResponseCon
 			}
 		}
 	}()
-	b := make([]byte, mostDatagram)
+	b := make([]byte, maxDatagram)
 	for {
 		n, err := readDatagram(r.Body, b)
 		if err != nil {
@@ -60,8 +60,8 @@ type datagramConn struct{ *conn }
 
 func (d datagramConn) Read(b []byte) (int, error) {
 	whole := b
-	if len(whole) < mostDatagram {
-		whole = make([]byte, mostDatagram)
+	if len(whole) < maxDatagram {
+		whole = make([]byte, maxDatagram)
 	}
 	n, err := readDatagram(d.conn, whole)
 	if err != nil {

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// dialFor is how long a node may take to answer a dial. It is much longer than a request waits: a slow node
+	// nodeDialTimeout is how long a node may take to answer a dial. It is much longer than a request waits: a slow node
 	// answers eventually, and dialling it again and again would only make it slower.
-	dialFor = 10 * time.Second
-	// firstPause and mostPause bound the pause between dials after which no request was answered.
+	nodeDialTimeout = 10 * time.Second
+	// firstPause and maxPause bound the pause between dials after which no request was answered.
 	firstPause = 50 * time.Millisecond
-	mostPause  = time.Second
-	// mostOpening is how many streams to one node may wait to be opened; others fail at once.
-	mostOpening = 1024
+	maxPause   = time.Second
+	// maxOpening is how many streams to one node may wait to be opened; others fail at once.
+	maxOpening = 1024
 )
 
 // link is the connection to one node, shared by all its streams. Requests that wait for it share one dial, which
@@ -39,8 +39,8 @@ type link struct {
 func (l *link) enter() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.opening >= mostOpening {
-		return fmt.Errorf("%d connections are already waiting for its node", mostOpening)
+	if l.opening >= maxOpening {
+		return fmt.Errorf("%d connections are already waiting for its node", maxOpening)
 	}
 	l.opening++
 	return nil
@@ -102,7 +102,7 @@ func (l *link) connect() {
 // pause returns the pause after a number of dials. It grows exponentially and is randomized, since all nodes notice a
 // failed node at the same time.
 func pause(dials int) time.Duration {
-	longest := min(firstPause<<min(dials, 10), mostPause)
+	longest := min(firstPause<<min(dials, 10), maxPause)
 	return longest/2 + rand.N(longest/2)
 }
 

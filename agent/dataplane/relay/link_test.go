@@ -73,7 +73,7 @@ func TestDialIsShared(t *testing.T) {
 
 func TestStreamsThatWaitAreBounded(t *testing.T) {
 	l := &link{}
-	for range mostOpening {
+	for range maxOpening {
 		if err := l.enter(); err != nil {
 			t.Fatal(err)
 		}

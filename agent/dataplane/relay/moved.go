@@ -22,8 +22,8 @@ func TellAddress(ctx context.Context, relay string, config *tls.Config, engine s
 	}
 	request.Header.Set(addressHeader, engine)
 	transport := &http.Transport{
-		TLSClientConfig: config, ForceAttemptHTTP2: true, DisableKeepAlives: true, TLSHandshakeTimeout: dialFor,
-		DialContext: (&net.Dialer{Timeout: connectWithin}).DialContext,
+		TLSClientConfig: config, ForceAttemptHTTP2: true, DisableKeepAlives: true, TLSHandshakeTimeout: nodeDialTimeout,
+		DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext,
 	}
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)

@@ -24,18 +24,18 @@ import (
 )
 
 const (
-	// dialWithin is how long connecting to a local task may take.
-	dialWithin = 2 * time.Second
-	// connectWithin is how long the kernel of another host has to accept a connection.
-	connectWithin = 1500 * time.Millisecond
+	// taskDialTimeout is how long connecting to a local task may take.
+	taskDialTimeout = 2 * time.Second
+	// connectTimeout is how long the kernel of another host has to accept a connection.
+	connectTimeout = 1500 * time.Millisecond
 	// Sizes of frames and receive buffers in bytes: large responses need few round trips.
 	frame      = 256 << 10
 	perStream  = 2 << 20
 	perPeer    = 16 << 20
-	mostAtOnce = 1 << 20 // streams of a peer
-	// A peer that is silent for silentAfter is pinged, and disconnected after another answerIn.
+	maxStreams = 1 << 20 // streams of a peer
+	// A peer that is silent for silentAfter is pinged, and disconnected after another pingTimeout.
 	silentAfter = 2 * time.Second
-	answerIn    = 2 * time.Second
+	pingTimeout = 2 * time.Second
 )
 
 // clientHeader has the address of the client of a port that keeps it, and otherwise noClient. Nodes of 0.1.0 don't send
@@ -45,7 +45,7 @@ const clientHeader, noClient = "Orch-Client", "none"
 func http2() *http.HTTP2Config {
 	return &http.HTTP2Config{
 		MaxReadFrameSize: frame, MaxReceiveBufferPerStream: perStream, MaxReceiveBufferPerConnection: perPeer,
-		MaxConcurrentStreams: mostAtOnce, SendPingTimeout: silentAfter, PingTimeout: answerIn,
+		MaxConcurrentStreams: maxStreams, SendPingTimeout: silentAfter, PingTimeout: pingTimeout,
 	}
 }
 
@@ -72,7 +72,7 @@ type Server struct {
 // Serve serves connections from l until ctx ends, and then closes them.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{
-		Handler: http.HandlerFunc(s.serve), TLSConfig: s.TLS, HTTP2: http2(), ReadHeaderTimeout: dialFor,
+		Handler: http.HandlerFunc(s.serve), TLSConfig: s.TLS, HTTP2: http2(), ReadHeaderTimeout: nodeDialTimeout,
 		ErrorLog: slog.NewLogLogger(s.Logger.Handler(), slog.LevelDebug),
 	}
 	s.mu.Lock()
@@ -98,7 +98,6 @@ func (s *Server) Retire(ctx context.Context) {
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
-	network, task, port, ok := parse(r.URL.Path)
 	node := s.Peer(r.TLS)
 	if node == "" {
 		// The connection may be older than the peer's certificate. It ends once its open streams have.
@@ -106,14 +105,19 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only nodes of this cluster may connect", http.StatusForbidden)
 		return
 	}
-	if r.URL.Path == bulkPath {
+	switch r.URL.Path {
+	case bulkPath:
 		s.serveBulk(w, r, node)
-		return
-	}
-	if r.URL.Path == movedPath {
+	case movedPath:
 		s.serveMoved(w, r, node)
-		return
+	default:
+		s.serveTask(w, r)
 	}
+}
+
+// serveTask connects a stream to the task that its path names.
+func (s *Server) serveTask(w http.ResponseWriter, r *http.Request) {
+	network, task, port, ok := parse(r.URL.Path)
 	address, known := s.Lookup(task, port)
 	if !ok || !known {
 		http.Error(w, fmt.Sprintf("no task %q listens on %d here", task, port), http.StatusNotFound)
@@ -126,7 +130,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 			address, source = to, from
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), dialWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), taskDialTimeout)
 	c, err := transparent.Dial(ctx, network, address, source)
 	cancel()
 	if err != nil {
@@ -141,9 +145,14 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if network == "udp" {
-		datagrams(w, r, control, c)
+		forwardDatagrams(w, r, control, c)
 		return
 	}
+	forwardTCP(pieces{w, control}, r, c)
+}
+
+// forwardTCP copies between a stream and a task's connection until both directions have ended.
+func forwardTCP(out pieces, r *http.Request, c net.Conn) {
 	sent := make(chan error, 1)
 	go func() { // ends with the request's body, or with the task's connection
 		_, err := io.Copy(c, r.Body)
@@ -152,10 +161,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		sent <- err
 	}()
-	out := pieces{w, control}
-	_, err = io.Copy(out, c)
+	_, err := io.Copy(out, c)
 	if err == nil {
-		_, err = out.Write(nil)
+		_, err = out.Write(nil) // the empty piece
 	}
 	if err != nil {
 		r.Body.Close()
@@ -196,7 +204,10 @@ func path(network, task string, port uint32) string {
 
 func parse(path string) (network, task string, port uint32, ok bool) {
 	parts := strings.SplitN(path, "/", 4)
-	if len(parts) != 4 || parts[1] != "tcp" && parts[1] != "udp" {
+	if len(parts) != 4 {
+		return "", "", 0, false
+	}
+	if parts[1] != "tcp" && parts[1] != "udp" {
 		return "", "", 0, false
 	}
 	n, err := strconv.ParseUint(parts[2], 10, 16)

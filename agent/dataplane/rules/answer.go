@@ -45,13 +45,15 @@ func (r *Rule) AnswerAllowed(q *Request) *Answer {
 			return answer
 		}
 	}
+	skipsRedirect := r.PlainOnly && q.Secure // the redirect to HTTPS doesn't apply to a client that uses it
 	switch {
-	case r.Redirect != "" && !(r.PlainOnly && q.Secure):
+	case r.Redirect != "" && !skipsRedirect:
 		// 308 keeps the method, so that a POST stays one.
 		return &Answer{
 			Status: http.StatusPermanentRedirect, Fields: []string{"Location: " + r.location(q)}, Text: "moved",
 		}
 	case r.Passthrough:
+		// Tasks terminate TLS for this host name, so a request that the node can read came over the wrong connection.
 		return &Answer{Status: http.StatusMisdirectedRequest, Text: "this connection was made for another host name: " +
 			"connect again, by TLS with this one (SNI)"}
 	case r.maintenance.stops(q.Client):

@@ -21,7 +21,8 @@ type authorities struct {
 
 // newAuthorities leaves out what is no certificate, so that it admits nobody.
 func newAuthorities(ders [][]byte) *authorities {
-	a, digest := &authorities{pool: x509.NewCertPool()}, sha256.New()
+	a := &authorities{pool: x509.NewCertPool()}
+	digest := sha256.New()
 	for _, der := range ders {
 		if c, err := x509.ParseCertificate(der); err == nil {
 			a.all = append(a.all, c)
@@ -35,15 +36,15 @@ func newAuthorities(ders [][]byte) *authorities {
 
 // Question is what the TLS handshake for a host name asks clients for: a certificate of one of these CAs.
 type Question struct {
-	CAs  *x509.CertPool
-	asks [][sha256.Size]byte // digests of authorities
+	CAs     *x509.CertPool
+	digests [][sha256.Size]byte // digests of authorities
 }
 
 // Question returns what to ask clients for that connect to a host name, or nil if none of its rules needs a
 // certificate. A request may turn out to be for one that doesn't.
 func (t *Table) Question(host string) *Question {
 	var q *Question
-	exact, wildcard := t.of(host)
+	exact, wildcard := t.rulesFor(host)
 	for _, r := range slices.Concat(exact, wildcard) {
 		if r.clients == nil {
 			continue
@@ -54,7 +55,7 @@ func (t *Table) Question(host string) *Question {
 		for _, c := range r.clients.all {
 			q.CAs.AddCert(c)
 		}
-		q.asks = append(q.asks, r.clients.digest)
+		q.digests = append(q.digests, r.clients.digest)
 	}
 	return q
 }
@@ -72,8 +73,8 @@ type Peer struct {
 
 // verdict is whether CAs have issued a certificate.
 type verdict struct {
-	why   string // they haven't; "": they have
-	until time.Time
+	why   string    // the reason for refusing the certificate; empty if it is valid
+	until time.Time // when a valid certificate's chain expires
 }
 
 // Answered returns the client that has answered the question with these certificates, of which it has proved to have
@@ -91,11 +92,12 @@ func (q *Question) Answered(chain []*x509.Certificate) *Peer {
 func (a *authorities) refusal(p *Peer, now time.Time) *Answer {
 	why := ""
 	if p != nil {
-		if why = p.lacks(a, now); why == "" {
+		why = p.whyInvalid(a, now)
+		if why == "" {
 			return nil
 		}
 	}
-	if p == nil || !slices.Contains(p.question.asks, a.digest) {
+	if p == nil || !slices.Contains(p.question.digests, a.digest) {
 		// Clients use one connection for several host names (RFC 9113, section 9.1.1), or name another one in the
 		// handshake.
 		return &Answer{Status: http.StatusMisdirectedRequest, Text: "this needs a client certificate, for which this " +
@@ -104,9 +106,9 @@ func (a *authorities) refusal(p *Peer, now time.Time) *Answer {
 	return &Answer{Status: http.StatusForbidden, Text: why}
 }
 
-// lacks returns why the client has no valid certificate of these CAs, or "" if it has one. It verifies the certificate
-// once, and again when part of its chain has expired.
-func (p *Peer) lacks(a *authorities, now time.Time) string {
+// whyInvalid returns why the client has no valid certificate of these CAs, or "" if it has one. It verifies the
+// certificate once, and again when part of its chain has expired.
+func (p *Peer) whyInvalid(a *authorities, now time.Time) string {
 	switch {
 	case len(a.all) == 0:
 		return "nobody is admitted here: the secret in client_ca has no certificate of a CA"
@@ -116,7 +118,8 @@ func (p *Peer) lacks(a *authorities, now time.Time) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v, known := p.known[a.digest]
-	if !known || v.why == "" && now.After(v.until) {
+	hasExpired := v.why == "" && now.After(v.until)
+	if !known || hasExpired {
 		v = verify(p.chain, a.pool, now)
 		p.known[a.digest] = v
 	}
@@ -124,42 +127,49 @@ func (p *Peer) lacks(a *authorities, now time.Time) string {
 }
 
 // verify finds out whether a certificate is for clients and of one of these CAs.
-func verify(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) (v verdict) {
-	between := x509.NewCertPool()
+func verify(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) verdict {
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	paths, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, CurrentTime: now,
+		Roots: roots, Intermediates: intermediates, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
+	if err != nil {
+		return verdict{why: explainInvalid(chain[0], err, now)}
+	}
+	return verdict{until: latestExpiry(paths)}
+}
+
+// latestExpiry returns when the last of the paths to a CA expires. A path expires as soon as any certificate in it
+// does.
+func latestExpiry(paths [][]*x509.Certificate) time.Time {
+	var latest time.Time
 	for _, path := range paths {
-		until := path[0].NotAfter
-		for _, c := range path {
-			if c.NotAfter.Before(until) {
-				until = c.NotAfter
-			}
-		}
-		if until.After(v.until) {
-			v.until = until
+		first := slices.MinFunc(path, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(latest) {
+			latest = first.NotAfter
 		}
 	}
+	return latest
+}
+
+// explainInvalid returns the message for a client whose certificate has failed verification.
+func explainInvalid(leaf *x509.Certificate, err error, now time.Time) string {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError
-	switch leaf := chain[0]; {
-	case err == nil:
+	switch {
 	case now.After(leaf.NotAfter):
-		v.why = "the client certificate has expired on " + leaf.NotAfter.UTC().Format(time.DateOnly)
+		return "the client certificate has expired on " + leaf.NotAfter.UTC().Format(time.DateOnly)
 	case now.Before(leaf.NotBefore):
-		v.why = "the client certificate is not valid before " + leaf.NotBefore.UTC().Format(time.DateTime) + " UTC"
+		return "the client certificate is not valid before " + leaf.NotBefore.UTC().Format(time.DateTime) + " UTC"
 	case errors.As(err, &unknown):
-		v.why = fmt.Sprintf("the client certificate is of another CA, %q", leaf.Issuer)
+		return fmt.Sprintf("the client certificate is of another CA, %q", leaf.Issuer)
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		v.why = "the certificate is not for clients: its extended key usage lacks clientAuth"
-	default:
-		v.why = "the client certificate is not valid: " + err.Error()
+		return "the certificate is not for clients: its extended key usage lacks clientAuth"
 	}
-	return v
+	return "the client certificate is not valid: " + err.Error()
 }
 
 // Certificate returns the header field by which tasks get the certificate of a client that the rule has admitted, or

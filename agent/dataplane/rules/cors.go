@@ -100,5 +100,10 @@ func matchesOrigin(pattern, origin string) bool {
 	}
 	rest, starts := strings.CutPrefix(origin, before)
 	label, ends := strings.CutSuffix(rest, after)
-	return starts && ends && label != "" && strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
+	return starts && ends && isLabel(label)
+}
+
+// isLabel reports whether a text is a single label of a host name, in lower case.
+func isLabel(text string) bool {
+	return text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
 }

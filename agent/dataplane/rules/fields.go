@@ -18,8 +18,9 @@ type Fields struct {
 	ofRequest bool // other spellings of names are removed, too
 }
 
-func fields(set map[string]string, ofRequest bool) Fields {
-	f := Fields{ofRequest: ofRequest}
+// fields returns the changes that set these fields. An empty value only removes its field.
+func fields(set map[string]string) Fields {
+	var f Fields
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		f.names = append(f.names, name)
 		if value := set[name]; value != "" {
@@ -38,7 +39,7 @@ func requestHeaders(r *api.Rule) map[string]string {
 	set := map[string]string{prefix: (&url.URL{Path: r.Path}).EscapedPath()}
 	for name := range r.RequestHeaders {
 		if strings.EqualFold(name, prefix) {
-			delete(set, prefix)
+			delete(set, prefix) // the rule's own value wins, in whatever case it writes the name
 		}
 	}
 	maps.Copy(set, r.RequestHeaders)

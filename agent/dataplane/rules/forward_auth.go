@@ -17,25 +17,24 @@ var hopFields = []string{
 	"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade",
 }
 
-// unaskedFields of a request would change how the authentication service responds, or who it takes the client for.
-var unaskedFields = []string{
+// withheldFields of a request would change how the authentication service responds, or who it takes the client for.
+var withheldFields = []string{
 	"accept-encoding", "expect", "if-match", "if-modified-since", "if-none-match", "if-range", "if-unmodified-since",
 	"range", "client-cert", "client-cert-chain", "forwarded", "x-real-ip", "x-orch-cluster", "x-orch-portal",
 }
 
 // AuthHeader returns the header of the request that asks the authentication service about a client's request.
 func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Header {
-	const own = 8 // the most calls of set, whose values share one allocation
-	h, all := make(http.Header, len(sent)+own), make([]string, 0, own)
+	const maxOwnFields = 8 // the calls of set below, whose values share one allocation
+	h := make(http.Header, len(sent)+maxOwnFields)
+	all := make([]string, 0, maxOwnFields)
 	set := func(name, value string) {
 		all = append(all, value)
 		h[name] = slices.Clip(all[len(all)-1:])
 	}
 	set("User-Agent", "") // or net/http would add its own
 	for name, values := range sent {
-		isCredential := name == "Authorization" || name == "Proxy-Authorization" || name == "Cookie"
-		if !isAmong(name, hopFields) && !isAmong(name, unaskedFields) && !startsLike(name, "x-forwarded-") &&
-			!startsLike(name, "x-original-") && (isCredential || !r.Copies(name)) {
+		if r.isSentToAuthService(name) {
 			h[name] = values
 		}
 	}
@@ -43,8 +42,9 @@ func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Head
 	if q.Secure {
 		set("X-Forwarded-Proto", "https")
 	}
-	var lower [255]byte // the service's rules must see the name by which this rule was found
-	set("X-Forwarded-Host", string(hostname(lower[:0], q.Host))+string(q.Host[len(withoutPort(q.Host)):]))
+	var lower [maxHostname]byte // the service's rules must see the name by which this rule was found
+	port := q.Host[len(withoutPort(q.Host)):]
+	set("X-Forwarded-Host", string(hostname(lower[:0], q.Host))+string(port))
 	set("X-Forwarded-Method", method)
 	set("X-Forwarded-Uri", string(q.Target))
 	set("X-Forwarded-For", q.Client)
@@ -56,6 +56,19 @@ func (r *Rule) AuthHeader(q *Request, method string, sent http.Header) http.Head
 		h[checkField] = append(slices.Clip(sent[checkField]), r.Name) // even if copy_headers names it
 	}
 	return h
+}
+
+// isSentToAuthService reports whether the authentication service gets a field of the client's request.
+func (r *Rule) isSentToAuthService(name string) bool {
+	if isAmong(name, hopFields) || isAmong(name, withheldFields) {
+		return false
+	}
+	if startsLike(name, "x-forwarded-") || startsLike(name, "x-original-") {
+		return false // with these, a client could have another request checked than the one that it sends
+	}
+	// The fields of copy_headers come from the service, not from clients. It needs their credentials in any case.
+	isCredential := name == "Authorization" || name == "Proxy-Authorization" || name == "Cookie"
+	return isCredential || !r.Copies(name)
 }
 
 // checkField names the rules for which a request to the URL of a forward_auth is the check.
@@ -80,7 +93,8 @@ func (r *Rule) Admission(h http.Header) (request, response []string) {
 	request = linesOf(h, func(name string) bool {
 		return slices.ContainsFunc(r.ForwardAuth.CopyHeaders, func(n string) bool { return strings.EqualFold(n, name) })
 	})
-	if response = linesOf(h, func(name string) bool { return name == "Set-Cookie" }); response != nil {
+	response = linesOf(h, func(name string) bool { return name == "Set-Cookie" })
+	if response != nil {
 		// The task doesn't know that its response carries a session, and may let shared caches store it.
 		response = append(response, "Cache-Control: private")
 	}
@@ -91,12 +105,17 @@ func (r *Rule) Admission(h http.Header) (request, response []string) {
 func (r *Rule) Denial(status int, h http.Header, body []byte) *Answer {
 	return &Answer{
 		Status: status, Text: fmt.Sprintf("the authentication service responded with status %d", status),
-		Body: append([]byte{}, body...), ContentType: h.Get("Content-Type"),
-		Fields: linesOf(h, func(name string) bool {
-			return !isAmong(name, hopFields) && name != "Content-Type" && name != "X-Content-Type-Options" &&
-				!r.ReplacesCors(name) && !strings.Contains(name, " ") // net/http accepts such names
-		}),
+		Body:        append([]byte{}, body...), // never nil, or the node would send a text of its own
+		ContentType: h.Get("Content-Type"),
+		Fields:      linesOf(h, r.isSentWithDenial),
 	}
+}
+
+// isSentWithDenial reports whether the client gets a field of the authentication service's response.
+func (r *Rule) isSentWithDenial(name string) bool {
+	isSetByNode := name == "Content-Type" || name == "X-Content-Type-Options" || r.ReplacesCors(name)
+	isInvalid := strings.Contains(name, " ") // net/http accepts such names
+	return !isAmong(name, hopFields) && !isSetByNode && !isInvalid
 }
 
 func linesOf(h http.Header, wanted func(name string) bool) (lines []string) {
@@ -127,7 +146,7 @@ func startsLike(name, prefix string) bool {
 		switch {
 		case '0' <= c && c <= '9':
 			return c
-		case 'a' <= c|0x20 && c|0x20 <= 'z':
+		case 'a' <= c|0x20 && c|0x20 <= 'z': // this bit turns an ASCII letter into lower case
 			return c | 0x20
 		}
 		return '_'

@@ -11,8 +11,8 @@ import (
 	"orch/internal/htpasswd"
 )
 
-// mostLogins is how many correct passwords are remembered.
-const mostLogins = 1024
+// maxLogins is how many correct passwords are remembered.
+const maxLogins = 1024
 
 // login checks names and passwords (RFC 7617). It is safe for concurrent use.
 type login struct {
@@ -84,7 +84,7 @@ func (l *login) admits(authorization []byte) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.known) >= mostLogins {
+	if len(l.known) >= maxLogins {
 		clear(l.known)
 	}
 	l.known[digest] = true

@@ -30,16 +30,18 @@ func newMaintenance(r *api.Rule) *maintenance {
 		Fields: []string{"Retry-After: 60", "Cache-Control: no-store"},
 	}
 	if p := r.ErrorPages["maintenance"]; p != nil {
-		message := inPage(cmp.Or(m.Message, a.Text), p.ContentType)
-		a.Body, a.ContentType = []byte(strings.ReplaceAll(string(p.Content), messagePlace, message)), p.ContentType
+		message := escapeForPage(cmp.Or(m.Message, a.Text), p.ContentType)
+		a.Body = []byte(strings.ReplaceAll(string(p.Content), messagePlace, message))
+		a.ContentType = p.ContentType
 	} else if m.Message != "" {
-		a.Body, a.ContentType = []byte(m.Message+"\n"), PlainText
+		a.Body = []byte(m.Message + "\n")
+		a.ContentType = PlainText
 	}
 	return &maintenance{allow: ParseNetworks(m.Allow), answer: a}
 }
 
-// inPage returns a text as it is written in a page of a content type.
-func inPage(text, contentType string) string {
+// escapeForPage returns a text as it is written in a page of a content type.
+func escapeForPage(text, contentType string) string {
 	switch {
 	case strings.HasPrefix(contentType, "text/html"):
 		return html.EscapeString(text)

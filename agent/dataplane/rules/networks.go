@@ -13,8 +13,9 @@ type Networks []netip.Prefix
 func ParseNetworks(all []string) (networks Networks) {
 	for _, text := range all {
 		if p, err := netip.ParsePrefix(text); err == nil {
-			if p.Addr().Is4In6() && p.Bits() >= 96 {
-				p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
+			const mappedBits = 96 // of "::ffff:", which Contain removes from addresses, too
+			if p.Addr().Is4In6() && p.Bits() >= mappedBits {
+				p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedBits)
 			}
 			networks = append(networks, p)
 		} else if a, err := netip.ParseAddr(text); err == nil {

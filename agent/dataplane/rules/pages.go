@@ -11,8 +11,9 @@ const PlainText = "text/plain; charset=utf-8"
 
 // Page returns the error page for a response that the node makes itself, or nil.
 func (r *Rule) Page(status int) *api.ErrorPage {
-	if p := r.ErrorPages[strconv.Itoa(status)]; p != nil || status/100 != 5 {
-		return p
+	page := r.ErrorPages[strconv.Itoa(status)]
+	if page == nil && status/100 == 5 {
+		return r.ErrorPages["5xx"]
 	}
-	return r.ErrorPages["5xx"]
+	return page
 }

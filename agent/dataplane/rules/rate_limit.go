@@ -18,7 +18,8 @@ type limiter struct {
 }
 
 func newLimiter(l *api.RateLimit, now time.Time) *limiter {
-	interval, burst := l.Per.AsDuration()/time.Duration(max(1, l.Requests)), int(l.Burst)
+	interval := l.Per.AsDuration() / time.Duration(max(1, l.Requests))
+	burst := int(l.Burst)
 	return &limiter{interval, burst, ratelimit.New(interval, burst, now)}
 }
 

@@ -2,54 +2,66 @@ package rules
 
 import (
 	"bytes"
-	"encoding/hex"
 	"slices"
-	"strings"
-	"unicode"
 	"unicode/utf8"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // Tasks get a path as it was sent, and servers read it in many ways: as it is, decoded once or twice, with dot segments
 // resolved before or after that, without ";" parameters, with backslashes as slashes, in any case. This file doesn't
 // try each combination. It cuts a path wherever some server might, and asks whether the pieces that remain, if some
 // server might drop the others, spell a rule's path.
+//
+// A reading is one way in which a server may understand a path. A path is loose if a reading may drop any of its
+// pieces, because it has ".." or may start with a host name: "/x/../admin" and "//x/admin" may both mean "/admin".
+// TestNoReadingGetsPastAGuard has the models of servers, and TestAmbiguousPaths has examples.
+//
+// This code runs for every request. It uses callbacks and a bit set so that ordinary paths cost no allocation.
 
 // isAmbiguous reports whether a task may read a path as one that r has no say over: one outside of r's path, or one of
 // a stricter rule that isn't applied as well. It calls apply for the stricter rules whose path is only spelled in
 // another way. The rules belong to the request's hostname; r is nil if none of them takes the path.
 func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte, apply func(*Rule) bool) bool {
 	// The service of a forward_auth may decide by the path, too.
-	needsPath := r != nil && (r.path != "" || r.ForwardAuth != nil)
-	if r != nil && !needsPath && len(exact)+len(wildcard) == 1 || string(target) == "*" {
-		return false
+	dependsOnPath := r != nil && (r.path != "" || r.ForwardAuth != nil)
+	isOnlyRule := r != nil && len(exact)+len(wildcard) == 1
+	if isOnlyRule && !dependsOnPath {
+		return false // every reading leads to the same rule
+	}
+	if string(target) == "*" {
+		return false // "OPTIONS *" has no path
 	}
 	path, _, _ := bytes.Cut(target, []byte("?"))
 	climbs := mayClimb(path)
-	if needsPath && climbs {
+	if dependsOnPath && climbs {
+		return true // "/private/..%2fpublic" matches "/public", but a task may serve it from "/private"
+	}
+	if r != nil && r.stripsPath() && isStrippedAmbiguous(r, exact, wildcard, path, apply) {
 		return true
 	}
-	if r != nil && r.StripPath && r.path != "" && isStrippedAmbiguous(r, exact, wildcard, path, apply) {
-		return true
-	}
-	isLoose := climbs || mayHaveHost(path)
-	for _, of := range [...][]*Rule{exact, wildcard} {
-		shortest := -1 // no reading gets past a rule of this length
-		for _, o := range of {
-			if len(o.path) < shortest {
+	return mayBypassRule(r, exact, wildcard, path, climbs || mayHaveHost(path), apply)
+}
+
+// mayBypassRule reports whether some reading of a path belongs to a rule that is stricter than r, and that can't be
+// applied as well. It visits the rules in their order of precedence, up to one that matches every reading.
+func mayBypassRule(r *Rule, exact, wildcard []*Rule, path []byte, isLoose bool, apply func(*Rule) bool) bool {
+	for _, rules := range [...][]*Rule{exact, wildcard} {
+		var certain *Rule // matches every reading, so rules with shorter paths never get the request
+		for _, other := range rules {
+			if certain != nil && len(other.path) < len(certain.path) {
 				break
 			}
-			if o != r && o.hasGuards() && mayStartWith(path, o.segments, o.Prefix, isLoose) && o.isStricterThan(r) &&
-				(isLoose || !apply(o)) {
-				return true
+			mayGuard := other != r && other.hasGuards() && mayStartWith(path, other.segments, other.Prefix, isLoose)
+			if mayGuard && other.isStricterThan(r) {
+				if isLoose || !apply(other) {
+					return true
+				}
 			}
-			if o.path == "" || !isLoose && o.isSpelledBy(path) {
-				shortest = len(o.path)
+			if other.path == "" || (!isLoose && other.isSpelledBy(path)) {
+				certain = other
 			}
 		}
-		if shortest >= 0 {
-			break
+		if certain != nil {
+			return false // a rule for the exact host name hides the wildcard's rules
 		}
 	}
 	return false
@@ -62,44 +74,35 @@ func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte, apply fu
 		return false // Strip refuses it
 	}
 	if r.Prefix && mayClimb(rest) {
-		return true
+		return true // without "/app", the harmless "/app.." becomes "/.."
 	}
 	addsSlash := r.Prefix && len(rest) > 0 && rest[0] != '/' // so tasks can't tell "/appx" from "/app/x"
 	isLoose := bytes.HasPrefix(rest, []byte("%")) || mayStartWithSlash(bytes.TrimPrefix(rest, []byte("/")))
-	for _, of := range [...][]*Rule{exact, wildcard} {
-		for _, o := range of {
-			n, below := len(r.path), o.segments[min(len(r.segments), len(o.segments)):]
-			isBelow := len(o.path) > n && o.path[n] == '/' && o.path[:n] == r.path
-			if (isBelow || addsSlash && o != r && o.path == r.path) && o.hasGuards() &&
-				mayStartWith(rest, below, o.Prefix, isLoose) && o.isStricterThan(r) && (isLoose || !apply(o)) {
-				return true
+	for _, rules := range [...][]*Rule{exact, wildcard} {
+		for _, other := range rules {
+			isSibling := other != r && other.path == r.path
+			isReachable := other.isBelow(r) || (addsSlash && isSibling)
+			if !isReachable || !other.hasGuards() {
+				continue
+			}
+			segmentsBelow := other.segments[min(len(r.segments), len(other.segments)):]
+			if mayStartWith(rest, segmentsBelow, other.Prefix, isLoose) && other.isStricterThan(r) {
+				if isLoose || !apply(other) {
+					return true
+				}
 			}
 		}
-		if slices.Contains(of, r) {
-			break
+		if slices.Contains(rules, r) {
+			break // a rule for the exact host name hides the wildcard's rules
 		}
 	}
 	return false
 }
 
-// hasGuards reports whether the rule keeps some requests from its tasks.
-func (r *Rule) hasGuards() bool { return !r.Passthrough && r.isStricterThan(nil) }
-
-// isStricterThan reports whether r may refuse a request that o accepts. If o is nil, it accepts all.
-func (r *Rule) isStricterThan(o *Rule) bool {
-	if o == nil {
-		return len(r.Allow) > 0 || len(r.Users) > 0 || r.Certified || r.ForwardAuth != nil || r.RateLimit != nil ||
-			r.Maintenance != nil || r.MaxBody > 0
-	}
-	return len(r.Allow) > 0 && !slices.Equal(r.Allow, o.Allow) ||
-		len(r.Users) > 0 && !slices.Equal(r.Users, o.Users) ||
-		r.Certified && (!o.Certified || r.clients.digest != o.clients.digest) ||
-		r.ForwardAuth != nil && !proto.Equal(r.ForwardAuth, o.ForwardAuth) ||
-		r.RateLimit != nil || // each rule counts for itself
-		r.Maintenance != nil && !proto.Equal(r.Maintenance, o.Maintenance) ||
-		r.MaxBody > 0 && (o.MaxBody == 0 || o.MaxBody > r.MaxBody) ||
-		// Preflight requests need no credentials.
-		(len(r.Users) > 0 || r.ForwardAuth != nil) && r.Cors == nil && o.Cors != nil
+// isBelow reports whether the rule's path continues the parent's with further segments.
+func (r *Rule) isBelow(parent *Rule) bool {
+	n := len(parent.path)
+	return len(r.path) > n && r.path[n] == '/' && r.path[:n] == parent.path
 }
 
 // isSpelledBy reports whether a path starts with the rule's own in the one way that clients write it: with escapes only
@@ -121,26 +124,32 @@ func (r *Rule) isSpelledBy(path []byte) bool {
 // mayStartWith reports whether some reading of a path starts with these segments. If isPrefix, the last one may go on.
 // If isLoose, any piece of the path may be dropped.
 func mayStartWith(path []byte, segments [][]byte, isPrefix, isLoose bool) bool {
-	n := min(len(segments), 63)
-	matched := uint64(1) // bit i: some reading of the pieces so far consists of the first i segments
+	// The bit set has no room for more. Ignoring further segments errs on the safe side, as more paths match.
+	const maxSegments = 63
+	n := min(len(segments), maxSegments)
+	// Bit i is set if some reading of the pieces so far consists of the first i segments.
+	matched := uint64(1)
+	complete := uint64(1) << n
 	eachPiece(path, func(name []byte, inParameter bool) bool {
 		name = trimmed(name)
 		var next uint64
 		if isLoose || inParameter || len(name) == 0 {
-			next = matched
+			next = matched // the readings that drop this piece
 		}
 		for i := range n {
 			if matched&(1<<i) == 0 {
 				continue
 			}
-			if rest, ok := cutFolded(name, segments[i]); ok && (len(rest) == 0 || isPrefix && i == n-1) {
-				next |= 2 << i
+			rest, ok := cutFolded(name, segments[i])
+			mayGoOn := isPrefix && i == n-1
+			if ok && (len(rest) == 0 || mayGoOn) {
+				next |= 1 << (i + 1) // the reading that takes this piece for segment i
 			}
 		}
 		matched = next
-		return matched != 0 && matched>>n == 0
+		return matched != 0 && matched&complete == 0
 	})
-	return n == 0 || matched>>n != 0
+	return n == 0 || matched&complete != 0
 }
 
 // mayClimb reports whether some reading of a path has the segment "..".
@@ -151,8 +160,11 @@ func mayClimb(path []byte) (climbs bool) {
 	}
 	eachPiece(path, func(name []byte, _ bool) bool {
 		rest, hasDots := bytes.CutPrefix(bytes.TrimRight(name, " "), []byte(".."))
+		if !hasDots {
+			return true
+		}
 		// "%2e%2e." may lose its last dot before it is decoded.
-		climbs = hasDots && (len(rest) == 0 || hidesDots && len(trimmed(rest)) == 0)
+		climbs = len(rest) == 0 || (hidesDots && len(trimmed(rest)) == 0)
 		return !climbs
 	})
 	return climbs
@@ -175,94 +187,17 @@ func mayHaveHost(path []byte) bool {
 }
 
 // mayStartWithSlash reports whether some reading of a text starts with a slash, also once "." segments are removed.
-func mayStartWithSlash(text []byte) (may bool) {
-	isEmpty := false
+func mayStartWithSlash(text []byte) bool {
+	found := false
+	followsEmptyPiece := false
 	eachPiece(text, func(name []byte, inParameter bool) bool {
-		may, isEmpty = isEmpty, len(name) == 0
-		return !may && (inParameter || len(trimmed(name)) == 0)
+		if followsEmptyPiece { // nothing remains in front of the slash that precedes this piece
+			found = true
+			return false
+		}
+		followsEmptyPiece = len(name) == 0
+		mayBeDropped := inParameter || len(trimmed(name)) == 0
+		return mayBeDropped
 	})
-	return may
-}
-
-// eachPiece decodes a path as often as that changes it, cuts it at slashes and backslashes, and calls yield with each
-// piece until that returns false. A piece ends where some server ends a name. inParameter means that a server that
-// removes ";" parameters before it decodes may not see the piece.
-func eachPiece(path []byte, yield func(name []byte, inParameter bool) bool) {
-	var decoded []byte
-	for more := true; more; {
-		var segment []byte
-		segment, path, more = bytes.Cut(path, []byte("/"))
-		if bytes.IndexByte(segment, '%') >= 0 {
-			decoded = decode(slices.Grow(decoded[:0], len(segment)), segment)
-			segment = decoded
-		}
-		start, end, inParameter, hasParameter := 0, -1, false, false
-		for i := 0; i <= len(segment); i++ {
-			c := byte('/')
-			if i < len(segment) {
-				c = segment[i]
-			}
-			isSlash := c == '/' || c == '\\'
-			if end < 0 && (isSlash || c == ';' || c == '?' || c == '#' || c == 0) {
-				end = i
-			}
-			if hasParameter = hasParameter || c == ';'; isSlash {
-				if !yield(segment[start:end], inParameter) {
-					return
-				}
-				start, end, inParameter = i+1, -1, hasParameter
-			}
-		}
-	}
-}
-
-// decode appends text with its escapes decoded, including those that decoding brings about.
-func decode(to, text []byte) []byte {
-	for _, c := range text {
-		for to = append(to, c); len(to) >= 3; {
-			c, ok := escaped(to[len(to)-3:])
-			if !ok {
-				break
-			}
-			to = append(to[:len(to)-3], c)
-		}
-	}
-	return to
-}
-
-// escaped returns the byte that an escape at the start of text stands for.
-func escaped(text []byte) (_ byte, ok bool) {
-	if len(text) < 3 || text[0] != '%' {
-		return 0, false
-	}
-	var c [1]byte
-	_, err := hex.Decode(c[:], text[1:3])
-	return c[0], err == nil
-}
-
-// trimmed returns a name without the dots and spaces at its end, which Windows ignores.
-func trimmed(name []byte) []byte { return bytes.TrimRight(name, ". ") }
-
-// cutFolded is bytes.CutPrefix that ignores case.
-func cutFolded(text, prefix []byte) (rest []byte, ok bool) {
-	for len(prefix) > 0 {
-		a, n := utf8.DecodeRune(text)
-		b, m := utf8.DecodeRune(prefix)
-		if n == 0 || a != b && unicode.ToLower(unicode.ToUpper(a)) != unicode.ToLower(unicode.ToUpper(b)) {
-			return nil, false
-		}
-		text, prefix = text[n:], prefix[m:]
-	}
-	return text, true
-}
-
-// segmentsOf returns the path of a rule as mayStartWith compares it.
-func segmentsOf(path string) (all [][]byte) {
-	eachPiece([]byte(strings.TrimPrefix(path, "/")), func(name []byte, _ bool) bool {
-		if name = trimmed(name); len(name) > 0 {
-			all = append(all, bytes.Clone(name))
-		}
-		return true
-	})
-	return all
+	return found
 }

@@ -10,7 +10,7 @@ func InnerPort(port string) string { return "[:" + port + "]" }
 
 // location returns the URL to which a request is redirected.
 func (r *Rule) location(q *Request) string {
-	var lower [255]byte
+	var lower [maxHostname]byte
 	base, inner, hidden := strings.Cut(r.Redirect, "[")
 	base = strings.Replace(base, "*", string(hostname(lower[:0], q.Host)), 1)
 	if hidden {
@@ -21,15 +21,16 @@ func (r *Rule) location(q *Request) string {
 
 // portFor returns ":port" or "" for a redirect to HTTPS or HTTP. The Host field tells which port the client came to.
 func portFor(q *Request, secure bool, inner string) string {
-	used, usual := string(q.Host[len(withoutPort(q.Host)):]), ":80"
+	used := string(q.Host[len(withoutPort(q.Host)):])
+	usual := ":80"
 	if q.Secure {
 		usual = ":443"
 	}
 	switch {
 	case len(used) <= 1 || used == usual:
-		return ""
+		return "" // the client came to a standard port, perhaps through a load balancer that hides the node's
 	case secure == q.Secure && strings.Trim(used[1:], "0123456789") == "":
-		return used
+		return used // the scheme stays the same, and so does the port
 	}
 	return inner
 }

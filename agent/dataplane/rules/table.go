@@ -1,5 +1,9 @@
 // Package rules finds the rule for a request to a port that several services share, and decides
 // whether tasks get the request. It knows neither connections nor tasks.
+//
+// A rule is a route's host name and path with its options. A guard is an option that keeps some requests from the
+// tasks, such as a password or a rate limit. An Answer is a response that the node sends in place of a task. The target
+// of a request is its path with the query.
 package rules
 
 import (
@@ -12,6 +16,10 @@ import (
 
 	"orch/engine/api"
 )
+
+// maxHostname is the longest name that DNS allows (RFC 1035, section 2.3.4). Names are converted to lower case in an
+// array of this size, which stays on the stack.
+const maxHostname = 255
 
 // Table holds the rules of a port. It is immutable.
 type Table struct {
@@ -47,22 +55,7 @@ func New(all []*api.Route) *Table {
 	t := &Table{hosts: map[string][]*Rule{}}
 	for i, route := range all {
 		spec := route.Rule
-		r := &Rule{
-			Rule: spec, Index: i, Name: spec.Host + spec.Path, Service: route.Service,
-			path: strings.TrimSuffix(spec.Path, "/"), allow: ParseNetworks(spec.Allow), MaxBody: spec.MaxBody,
-			requests: fields(requestHeaders(spec), true), responses: fields(spec.Headers, false),
-		}
-		r.segments = segmentsOf(r.path)
-		if len(spec.Users) > 0 {
-			r.login = newLogin(spec.Users)
-		}
-		if spec.RateLimit != nil {
-			r.limiter = newLimiter(spec.RateLimit, time.Now())
-		}
-		r.maintenance = newMaintenance(spec)
-		if spec.Certified {
-			r.clients = newAuthorities(spec.ClientCas)
-		}
+		r := newRule(i, route)
 		t.ByName = t.ByName || spec.Passthrough || spec.Certified
 		host := strings.TrimPrefix(spec.Host, "*")
 		t.hosts[host] = append(t.hosts[host], r)
@@ -71,6 +64,34 @@ func New(all []*api.Route) *Table {
 		slices.SortStableFunc(of, func(a, b *Rule) int { return len(b.path) - len(a.path) })
 	}
 	return t
+}
+
+func newRule(index int, route *api.Route) *Rule {
+	spec := route.Rule
+	r := &Rule{
+		Rule:        spec,
+		Index:       index,
+		Name:        spec.Host + spec.Path,
+		Service:     route.Service,
+		MaxBody:     spec.MaxBody,
+		path:        strings.TrimSuffix(spec.Path, "/"),
+		allow:       ParseNetworks(spec.Allow),
+		requests:    fields(requestHeaders(spec)),
+		responses:   fields(spec.Headers),
+		maintenance: newMaintenance(spec),
+	}
+	r.requests.ofRequest = true
+	r.segments = segmentsOf(r.path)
+	if len(spec.Users) > 0 {
+		r.login = newLogin(spec.Users)
+	}
+	if spec.RateLimit != nil {
+		r.limiter = newLimiter(spec.RateLimit, time.Now())
+	}
+	if spec.Certified {
+		r.clients = newAuthorities(spec.ClientCas)
+	}
+	return r
 }
 
 // Find returns the rule for a request: the one with the longest path of those for exactly its host
@@ -84,27 +105,29 @@ func (t *Table) Find(host, target []byte) *Rule {
 // Choose is Find that also reports whether a task may read the path as one that the rule has no say over. No task may
 // get such a request.
 func (t *Table) Choose(host, target []byte) (r *Rule, ambiguous bool) {
-	var lower [255]byte
-	exact, wildcard := t.named(hostname(lower[:0], host))
+	var lower [maxHostname]byte
+	exact, wildcard := t.rulesForName(hostname(lower[:0], host))
 	where := clean(target)
-	if r = longest(exact, where); r == nil {
-		if r = longest(wildcard, where); r != nil && r.Passthrough && len(exact) > 0 {
-			r = nil
+	r = longestMatch(exact, where)
+	if r == nil {
+		r = longestMatch(wildcard, where)
+		if r != nil && r.Passthrough && len(exact) > 0 {
+			r = nil // as in Passthrough, a host name with rules of its own is never passed through by a wildcard
 		}
 	}
 	ambiguous = isAmbiguous(r, exact, wildcard, target, func(stricter *Rule) bool {
-		can := r.canApply(stricter)
-		if can {
-			r = r.with(stricter)
+		if !r.canApply(stricter) {
+			return false
 		}
-		return can
+		r = r.with(stricter)
+		return true
 	})
 	return r, ambiguous
 }
 
 // Passthrough returns the rule by which tasks terminate the TLS connections for a host name, or nil.
 func (t *Table) Passthrough(host string) *Rule {
-	exact, wildcard := t.of(host)
+	exact, wildcard := t.rulesFor(host)
 	if len(exact) == 0 {
 		exact = wildcard
 	}
@@ -114,24 +137,29 @@ func (t *Table) Passthrough(host string) *Rule {
 	return nil
 }
 
-// of returns the rules for exactly a host name, and those for its wildcard.
-func (t *Table) of(host string) (exact, wildcard []*Rule) {
-	var lower [255]byte
-	return t.named(hostname(lower[:0], []byte(host)))
+// rulesFor returns the rules for exactly a host name, and those for its wildcard.
+func (t *Table) rulesFor(host string) (exact, wildcard []*Rule) {
+	var lower [maxHostname]byte
+	return t.rulesForName(hostname(lower[:0], []byte(host)))
 }
 
-// named is of for what hostname returns.
-func (t *Table) named(name []byte) (exact, wildcard []*Rule) {
+// rulesForName is rulesFor for a name that hostname has normalized.
+func (t *Table) rulesForName(name []byte) (exact, wildcard []*Rule) {
 	if i := bytes.IndexByte(name, '.'); i >= 0 {
 		wildcard = t.hosts[string(name[i:])]
 	}
 	return t.hosts[string(name)], wildcard
 }
 
-func longest(of []*Rule, target []byte) *Rule {
-	for _, r := range of {
+// longestMatch returns the first rule that matches a path, or nil. The rules are sorted with the longest path first.
+func longestMatch(rules []*Rule, path []byte) *Rule {
+	for _, r := range rules {
 		n := len(r.path)
-		if len(target) >= n && string(target[:n]) == r.path && (len(target) == n || target[n] == '/' || r.Prefix) {
+		if len(path) < n || string(path[:n]) != r.path {
+			continue
+		}
+		endsSegment := len(path) == n || path[n] == '/'
+		if endsSegment || r.Prefix {
 			return r
 		}
 	}
@@ -168,9 +196,9 @@ func clean(target []byte) []byte {
 	if i := bytes.IndexAny(target, "?#"); i >= 0 {
 		target = target[:i]
 	}
-	if bytes.IndexByte(target, '%') < 0 && !bytes.Contains(target, []byte("//")) &&
-		!bytes.Contains(target, []byte("/.")) && bytes.IndexByte(target, '\\') < 0 {
-		return target
+	isLiteral := bytes.IndexByte(target, '%') < 0 && bytes.IndexByte(target, '\\') < 0
+	if isLiteral && !bytes.Contains(target, []byte("//")) && !bytes.Contains(target, []byte("/.")) {
+		return target // most paths are clean, and need no copy
 	}
 	text := string(target)
 	if decoded, err := url.PathUnescape(text); err == nil {
@@ -187,7 +215,7 @@ func clean(target []byte) []byte {
 // Strip returns the target that tasks get: without the rule's path, if the rule removes that. ok is
 // false if the target spells the path in another way.
 func (r *Rule) Strip(target []byte) (stripped []byte, ok bool) {
-	if !r.StripPath || r.path == "" {
+	if !r.stripsPath() {
 		return target, true
 	}
 	rest, ok := bytes.CutPrefix(target, []byte(r.path))
@@ -199,3 +227,6 @@ func (r *Rule) Strip(target []byte) (stripped []byte, ok bool) {
 	}
 	return rest, true
 }
+
+// stripsPath reports whether the rule removes anything from the paths that tasks get.
+func (r *Rule) stripsPath() bool { return r.StripPath && r.path != "" }

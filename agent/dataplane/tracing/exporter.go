@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	mostWaiting = 4096 // spans; further ones are dropped
+	maxWaiting  = 4096 // spans; further ones are dropped
 	flushEvery  = time.Second
-	sendWithin  = 5 * time.Second
+	sendTimeout = 5 * time.Second
 	warnEvery   = time.Minute
 )
 
@@ -42,7 +42,8 @@ type Exporter struct {
 func (x *Exporter) Add(s *Span, e *accesslog.Entry) {
 	ended := s.end(e)
 	x.mu.Lock()
-	if x.collector = s.collector; len(x.waiting) < mostWaiting {
+	x.collector = s.collector
+	if len(x.waiting) < maxWaiting {
 		x.waiting = append(x.waiting, ended)
 	}
 	x.mu.Unlock()
@@ -67,7 +68,7 @@ func (x *Exporter) flush() {
 		return
 	}
 	err := send(collector, batch)
-	if err == nil && len(batch) == mostWaiting {
+	if err == nil && len(batch) == maxWaiting {
 		err = errors.New("there are too many: lower --traces-percent of `orch route settings`")
 	}
 	if err != nil && time.Since(x.warned) > warnEvery {
@@ -82,5 +83,5 @@ func send(collector string, batch []*trace.Span) error {
 	data := &trace.TracesData{ResourceSpans: []*trace.ResourceSpans{{
 		Resource: &resource.Resource{Attributes: from}, ScopeSpans: []*trace.ScopeSpans{{Spans: batch}},
 	}}}
-	return post.Traces(context.Background(), &http.Client{Timeout: sendWithin}, collector, data)
+	return post.Traces(context.Background(), &http.Client{Timeout: sendTimeout}, collector, data)
 }

@@ -28,20 +28,47 @@ type Span struct {
 
 var traceparentForm = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]([0-9a-f])(-|$)`)
 
+// The sizes of ids in bytes.
+const (
+	traceIDSize = 16
+	spanIDSize  = 8
+)
+
+// parentSpan is what a traceparent field says. The ids are hexadecimal.
+type parentSpan struct {
+	traceID, spanID string
+	isSampled       bool
+}
+
+// parseTraceparent parses "VERSION-TRACE-SPAN-FLAGS", and reports whether it is valid.
+func parseTraceparent(value string) (parentSpan, bool) {
+	m := traceparentForm.FindStringSubmatch(value)
+	if m == nil {
+		return parentSpan{}, false
+	}
+	const oddDigits = "13579bdf" // the lowest bit of the flags means "sampled"
+	p := parentSpan{traceID: m[1], spanID: m[2], isSampled: strings.Contains(oddDigits, m[3])}
+	hasZeroID := strings.Trim(p.traceID, "0") == "" || strings.Trim(p.spanID, "0") == ""
+	return p, !hasZeroID
+}
+
 // Start returns the span of a request to a route's path, or nil if it isn't sampled. A request with a valid
 // traceparent is sampled if its parent is.
 func Start(t *api.Tracing, route, traceparent string) *Span {
-	m := traceparentForm.FindStringSubmatch(traceparent)
-	continues := m != nil && strings.Trim(m[1], "0") != "" && strings.Trim(m[2], "0") != ""
-	if continues && !strings.Contains("13579bdf", m[3]) || !continues && chance.Uint32N(100) >= t.Percent {
+	parent, hasParent := parseTraceparent(traceparent)
+	isSampled := parent.isSampled
+	if !hasParent {
+		isSampled = chance.Uint32N(100) < t.Percent
+	}
+	if !isSampled {
 		return nil
 	}
-	ids := make([]byte, 16+8)
+	ids := make([]byte, traceIDSize+spanIDSize)
 	rand.Read(ids)
-	s := &Span{collector: t.Url, route: route, trace: ids[:16], id: ids[16:], start: time.Now()}
-	if continues {
-		s.trace, _ = hex.DecodeString(m[1])
-		s.parent, _ = hex.DecodeString(m[2])
+	s := &Span{collector: t.Url, route: route, trace: ids[:traceIDSize], id: ids[traceIDSize:], start: time.Now()}
+	if hasParent {
+		s.trace, _ = hex.DecodeString(parent.traceID)
+		s.parent, _ = hex.DecodeString(parent.spanID)
 	}
 	return s
 }
@@ -66,7 +93,9 @@ func (s *Span) end(e *accesslog.Entry) *trace.Span {
 			}},
 		},
 	}
-	if e.Status >= http.StatusInternalServerError || e.Error != "" && e.Status < http.StatusBadRequest {
+	// By those conventions, a 4xx status is the client's error and not the server's.
+	isIncomplete := e.Error != "" && e.Status < http.StatusBadRequest
+	if e.Status >= http.StatusInternalServerError || isIncomplete {
 		out.Status = &trace.Status{Code: trace.Status_STATUS_CODE_ERROR, Message: clean(e.Error)}
 	}
 	return out
@@ -78,4 +107,8 @@ func text(key, value string) *common.KeyValue {
 }
 
 // clean bounds a client's text. One that isn't UTF-8 would keep the whole batch from being encoded.
-func clean(s string) string { return strings.Clone(strings.ToValidUTF8(s[:min(len(s), 512)], "?")) }
+func clean(s string) string {
+	const maxBytes = 512
+	s = strings.ToValidUTF8(s[:min(len(s), maxBytes)], "?")
+	return strings.Clone(s) // or a waiting span would keep the whole text in memory
+}

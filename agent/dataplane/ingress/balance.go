@@ -1,0 +1,156 @@
+package ingress
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+)
+
+// This file chooses among a backend's targets, and waits for one while there is none.
+
+// tries holds the targets that a connection, or request, was sent to. The value is true if the
+// target may have seen it, and false if it couldn't be reached.
+type tries map[string]bool
+
+func (t tries) has(target *api.Target) bool {
+	_, ok := t[target.TaskId]
+	return ok
+}
+
+// hasUnreached reports whether some target couldn't be reached.
+func (t tries) hasUnreached() bool {
+	for _, wasReached := range t {
+		if !wasReached {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetUnreached lets the targets that couldn't be reached be picked again.
+func (t tries) forgetUnreached() {
+	for task, wasReached := range t {
+		if !wasReached {
+			delete(t, task)
+		}
+	}
+}
+
+// pick reserves a target that wasn't tried, or returns nil if none is left. With steered
+// traffic it prefers the version whose turn it is; then targets that aren't suspect; then the
+// one with the fewest connections.
+func (b *backend) pick(tried tries) (best *api.Target) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(tried) == 0 {
+		b.turn++ // a retry takes no turn, which would distort the shares of the versions
+	}
+	// Of 100 consecutive turns, newPercent go to the new version, evenly spread.
+	fresh := b.turn*b.newPercent%100 < b.newPercent
+	for i := range b.targets {
+		t := b.targets[(b.turn+i)%len(b.targets)]
+		if !tried.has(t) && (best == nil || b.isBetter(t, best, fresh)) {
+			best = t
+		}
+	}
+	if best != nil {
+		b.counts[best.TaskId]++
+	}
+	return best
+}
+
+// isBetter reports whether to prefer t to another target.
+func (b *backend) isBetter(t, than *api.Target, fresh bool) bool {
+	switch {
+	case b.steered && t.Fresh != than.Fresh:
+		return t.Fresh == fresh
+	case t.Suspect != than.Suspect:
+		return than.Suspect
+	}
+	return b.counts[t.TaskId] < b.counts[than.TaskId]
+}
+
+// returnTurn returns a turn, as the same request will be picked for again.
+func (b *backend) returnTurn() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.turn--
+}
+
+// pickOrWait is pick, but waits while no target is left. It returns nil once ctx has ended, if too
+// many connections wait, or if the port is no longer published. Targets that couldn't be
+// reached are retried after retryPause.
+func (b *backend) pickOrWait(ctx context.Context, tried tries) *api.Target {
+	for {
+		// The channel is taken before pick, so that a change between pick and wait isn't missed.
+		b.mu.Lock()
+		news, pause := b.targetsChanged, b.retryPause(time.Now())
+		b.mu.Unlock()
+		if target := b.pick(tried); target != nil {
+			return target
+		}
+		waitCtx, cancel := ctx, func() {}
+		if tried.hasUnreached() {
+			waitCtx, cancel = context.WithTimeout(ctx, pause)
+		}
+		haveTargetsChanged := b.wait(waitCtx, news)
+		isPauseOver := waitCtx.Err() != nil && ctx.Err() == nil
+		cancel()
+		switch {
+		case haveTargetsChanged:
+			clear(tried)
+		case isPauseOver:
+			tried.forgetUnreached()
+		default:
+			return nil
+		}
+	}
+}
+
+// retryPause returns the pause before a target that couldn't be reached is retried; b.mu is held.
+func (b *backend) retryPause(now time.Time) time.Duration {
+	return min(max(now.Sub(b.wokeAt), minRetryPause), maxRetryPause)
+}
+
+// wait waits until the targets change, and reports whether they did.
+func (b *backend) wait(ctx context.Context, news <-chan struct{}) bool {
+	b.mu.Lock()
+	if b.waiting >= maxHeld || b.isUnpublished {
+		b.mu.Unlock()
+		return false
+	}
+	b.waiting++
+	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		b.waiting--
+		b.mu.Unlock()
+	}()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-news:
+		return true
+	}
+}
+
+// hasTarget reports whether a target's task is in rotation; b.mu is held.
+func (b *backend) hasTarget(t *api.Target) bool {
+	return slices.ContainsFunc(b.targets, func(o *api.Target) bool { return o.TaskId == t.TaskId })
+}
+
+// release ends the reservation of a target. It reports that for a task out of rotation, which may be waiting to stop.
+func (b *backend) release(t *api.Target) {
+	b.mu.Lock()
+	b.counts[t.TaskId]--
+	if b.counts[t.TaskId] == 0 {
+		delete(b.counts, t.TaskId)
+	}
+	isDraining := b.isUnpublished || !b.hasTarget(t)
+	b.mu.Unlock()
+	if isDraining && b.ended != nil {
+		b.ended()
+	}
+}
