@@ -20,7 +20,7 @@ var backupKeys = []string{
 // checkBackupKey reports a backupKey in the mapping at path that would have no effect. It keeps the functions that the
 // key needs from being hidden by a service of the same name.
 func (im *importer) checkBackupKey(path []string, m map[string]any) {
-	isVolume := len(path) == 2 && path[0] == "volumes"
+	isVolume := isDefinitionIn("volumes", path)
 	if _, has := m[backupKey]; !has {
 		if isVolume {
 			im.checkBackupTypos(path, m)
@@ -31,13 +31,13 @@ func (im *importer) checkBackupKey(path []string, m map[string]any) {
 		im.problem(below(path, backupKey), "%s belongs in a volume's definition, under volumes at the top of the file",
 			backupKey)
 	}
-	im.names["backup"], im.names["dump"] = 1, 1
+	im.names.reserve("backup", "dump")
 }
 
 // checkBackupTypos reports the keys of a volume that were meant to be backupKey. Like any unknown extension, they would
 // be ignored, and the volume would have no backups.
 func (im *importer) checkBackupTypos(path []string, m map[string]any) {
-	for _, key := range im.sorted(path, m) {
+	for _, key := range im.keysInOrder(path, m) {
 		lower := strings.ToLower(key)
 		known := []string{pinKey, copiesKey, backupKey}
 		if strings.HasPrefix(lower, "x-orch") && spelling.Nearest(lower, known) == backupKey {
@@ -50,34 +50,39 @@ func (im *importer) checkBackupTypos(path []string, m map[string]any) {
 func (im *importer) backup(root []string, definition any) node {
 	v, has := mapOf(definition)[backupKey]
 	at := below(root, backupKey)
-	given, _ := v.(map[string]any)
+	given := mapOf(v)
 	if target, isName := v.(text); isName {
 		given = map[string]any{"target": target}
 	}
+	hasDump := given["dump"] != nil
+	hasRestore := given["restore"] != nil
 	switch {
 	case !has:
 		return nil
 	case given["target"] == nil:
 		im.problem(at, "%s must be the name of a backup target, or a mapping with the key target", shown(at))
 		return nil
-	case (given["dump"] == nil) != (given["restore"] == nil), given["dump"] != nil && given["consistency"] != nil:
+	case hasDump != hasRestore, hasDump && given["consistency"] != nil:
 		im.problem(at, "%s: dump and restore belong together, and take the place of consistency", shown(at))
 		return nil
 	}
 	c := fn("backup", scalar(given["target"]))
-	for _, key := range im.sorted(at, given) {
-		switch here, v := below(at, key), given[key]; key {
+	for _, key := range im.keysInOrder(at, given) {
+		here := below(at, key)
+		v := given[key]
+		switch key {
 		case "target", "restore":
+			continue // target is the first argument, and restore is read with dump
 		case "keep":
-			c.with(key, im.kept(here, v))
+			c.with(key, im.backupRetention(here, v))
 		case "dump":
 			restore := im.backupCommand(below(at, "restore"), given["restore"])
 			c.with("consistency", fn("dump", im.backupCommand(here, v)).with("restore", restore))
 		case "before", "after":
 			c.with(key, im.backupCommand(here, v))
 		case "service":
-			if s := im.byName[im.fixed(here, v)]; s != nil {
-				v = text(s.as)
+			if s := im.byName[im.substitute(here, v)]; s != nil {
+				v = text(s.nameInStack)
 			}
 			c.with(key, scalar(v))
 		default:
@@ -92,16 +97,16 @@ func (im *importer) backup(root []string, definition any) node {
 	return c
 }
 
-// kept returns the argument `keep`.
-func (im *importer) kept(at []string, v any) node {
+// backupRetention returns the argument `keep`.
+func (im *importer) backupRetention(at []string, v any) node {
 	periods, isMapping := v.(map[string]any)
 	if !isMapping {
 		im.problem(at, "%s must be a mapping, such as {daily: 14}", shown(at))
 	}
 	var d dict
-	for _, period := range im.sorted(at, periods) {
+	for _, period := range im.keysInOrder(at, periods) {
 		here := below(at, period)
-		n, err := strconv.Atoi(im.fixed(here, periods[period]))
+		n, err := strconv.Atoi(im.substitute(here, periods[period]))
 		if err != nil {
 			im.problem(here, "%s must be a number", shown(here))
 		}

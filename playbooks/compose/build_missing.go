@@ -14,7 +14,7 @@ import (
 // Compose builds a service with both build and image if the host lacks the image and the pull fails, for whatever
 // reason (pullRequiredImages in github.com/docker/compose, pkg/compose/pull.go). From then on, the host has it.
 
-// builtLabel and the name of a service or sidecar is the label of a service that says which missing image is built.
+// builtLabel, followed by the name of a service or sidecar, is a label that names the missing image that is built.
 // It has no dot, so a team needs no grant for it.
 const builtLabel = "orch-built-"
 
@@ -29,62 +29,79 @@ type BuildChoice struct {
 func (t *Target) ChooseBuilds(
 	next *api.StackSpec, buildable []string, lookUp func(*api.StackSpec) ([]*api.ImageLookup, error),
 ) error {
-	programs, open := spec.Programs(next).Services, &api.StackSpec{Name: next.Name}
-	choices := map[string]BuildChoice{} // by image, because services that share one have to agree
-	var chosen []*api.ServiceSpec
+	programs := spec.Programs(next).Services
+	var candidates []*api.ServiceSpec
 	for _, s := range programs {
-		if s.Task.Build != nil || !slices.Contains(buildable, path.Base(s.Name)) {
-			continue
+		if s.Task.Build == nil && slices.Contains(buildable, path.Base(s.Name)) {
+			candidates = append(candidates, s)
 		}
+	}
+
+	choices := map[string]BuildChoice{} // by image, because services that share one have to agree
+	undecided := &api.StackSpec{Name: next.Name}
+	for _, s := range candidates {
 		image := s.Task.Image
-		switch chosen = append(chosen, s); {
+		switch {
 		case t.isBuilt(image) && s.Task.Pull != api.PullAlways:
-			choices[image] = builds(image, "it wasn't found when it was first deployed")
+			choices[image] = chooseBuild(image, "it wasn't found when it was first deployed")
 		case slices.Contains(t.pulledFor(programs, image), image):
-			choices[image] = pulls(image)
+			choices[image] = choosePull(image)
 		default:
-			open.Services = append(open.Services, &api.ServiceSpec{
+			undecided.Services = append(undecided.Services, &api.ServiceSpec{
 				Name: path.Base(s.Name), Origin: s.Origin, Placement: s.Placement,
 				Task: &api.TaskSpec{Runtime: s.Task.Runtime, Image: image, Pull: s.Task.Pull},
 			})
 		}
 	}
-	if len(open.Services) > 0 {
-		lookups, err := lookUp(open)
+	if len(undecided.Services) > 0 {
+		lookups, err := lookUp(undecided)
 		if err != nil {
 			return err
 		}
 		for _, l := range lookups {
-			switch why := cmp.Or(l.Problem, l.Unknown); {
-			case why == "":
-				choices[l.Image] = pulls(l.Image)
-			case !l.Absent && len(t.pulledFor(programs, l.Image)) > 0, l.Unknown != "" && t.names(l.Image):
-				choices[l.Image] = BuildChoice{Note: fmt.Sprintf("the image %s can't be looked up (%s), but a build "+
-					"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, why)}
-			case l.Unknown != "":
-				return fmt.Errorf("cannot find out whether the image %s exists (%s): try again once a node with "+
-					"Docker responds, or set `pull_policy: build` to build it without looking", l.Image, why)
-			case !l.Absent:
-				choices[l.Image] = builds(l.Image, fmt.Sprintf("it can't be looked up (%s)", why))
-			default:
-				choices[l.Image] = builds(l.Image, fmt.Sprintf("it wasn't found (%s)", why))
+			choices[l.Image], err = t.choiceAfterLookup(programs, l)
+			if err != nil {
+				return err
 			}
 		}
 	}
+
 	t.Builds = map[string]BuildChoice{}
-	for _, s := range chosen {
+	for _, s := range candidates {
 		t.Builds[path.Base(s.Name)] = choices[s.Task.Image]
 	}
 	return nil
 }
 
-func builds(image, why string) BuildChoice {
+// choiceAfterLookup decides by what the cluster has found out about an image.
+func (t *Target) choiceAfterLookup(programs []*api.ServiceSpec, l *api.ImageLookup) (BuildChoice, error) {
+	why := cmp.Or(l.Problem, l.Unknown)
+	if why == "" {
+		return choosePull(l.Image), nil
+	}
+	// Replacing a deployed image takes a definite answer, or an outage would deploy somebody's working tree.
+	noNodeResponded := l.Unknown != ""
+	mayReplacePulled := !l.Absent && len(t.pulledFor(programs, l.Image)) > 0
+	switch {
+	case mayReplacePulled, noNodeResponded && t.names(l.Image):
+		return BuildChoice{Note: fmt.Sprintf("the image %s can't be looked up (%s), but a build "+
+			"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, why)}, nil
+	case noNodeResponded:
+		return BuildChoice{}, fmt.Errorf("cannot find out whether the image %s exists (%s): try again once a node "+
+			"with Docker responds, or set `pull_policy: build` to build it without looking", l.Image, why)
+	case !l.Absent: // Docker Hub, for one, denies access to what doesn't exist
+		return chooseBuild(l.Image, fmt.Sprintf("it can't be looked up (%s)", why)), nil
+	}
+	return chooseBuild(l.Image, fmt.Sprintf("it wasn't found (%s)", why)), nil
+}
+
+func chooseBuild(image, why string) BuildChoice {
 	return BuildChoice{Instead: image, Note: fmt.Sprintf("the image %s is built from your source, because %s: to use "+
 		"a published one whenever there is one, set `pull_policy: always`, or to always build it, `pull_policy: build`",
 		image, why)}
 }
 
-func pulls(image string) BuildChoice {
+func choosePull(image string) BuildChoice {
 	return BuildChoice{Note: "the existing image " + image + " is used: to build it instead, set `pull_policy: build`"}
 }
 
@@ -104,15 +121,15 @@ func (t *Target) names(image string) bool {
 	})
 }
 
-// pulledFor returns the deployed images of those programs that now name an image, unless they are built, or have never
-// been known to exist.
+// pulledFor returns the images that are deployed for those programs that are to get image, with and without their
+// digests. It leaves out builds, and images that may never have existed.
 func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []string) {
-	for _, was := range spec.Programs(t.Stack).Services {
-		namesIt := func(s *api.ServiceSpec) bool { return s.Name == was.Name && s.Task.Image == image }
-		deployed := was.Task.GetImage()
-		if was.Task.GetBuild() == nil && (t.hasSucceeded || deployed != spec.WithoutDigest(deployed)) &&
-			slices.ContainsFunc(programs, namesIt) {
-			all = append(all, deployed, spec.WithoutDigest(deployed))
+	for _, deployed := range spec.Programs(t.Stack).Services {
+		getsImage := func(s *api.ServiceSpec) bool { return s.Name == deployed.Name && s.Task.Image == image }
+		current := deployed.Task.GetImage()
+		hasExisted := t.hasSucceeded || current != spec.WithoutDigest(current)
+		if deployed.Task.GetBuild() == nil && hasExisted && slices.ContainsFunc(programs, getsImage) {
+			all = append(all, current, spec.WithoutDigest(current))
 		}
 	}
 	return all
@@ -120,20 +137,26 @@ func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []str
 
 // choiceOf returns what a service with both build and image runs.
 func (im *importer) choiceOf(s *service) BuildChoice {
-	im.buildable = append(im.buildable, s.as)
-	choice := im.options.Target.Builds[s.as]
-	switch {
-	case choice.Note != "":
-	case im.options.Deploy && !im.options.Target.OldEngines:
-		choice.Note = "`orch deploy` only builds the image if neither the nodes nor its registry have it: to always " +
-			"build it, add `pull_policy: build`"
-	default:
-		choice.Note = "build is left out, as image names what to run: to build it, add `pull_policy: build`"
+	im.buildable = append(im.buildable, s.nameInStack)
+	choice := im.options.Target.Builds[s.nameInStack]
+	if choice.Note == "" {
+		choice.Note = im.steps.undecidedBuildNote()
 	}
 	return choice
 }
 
+const buildLeftOutNote = "build is left out, as image names what to run: to build it, add `pull_policy: build`"
+
+// undecidedBuildNote returns the note for a service whose image nobody has looked up.
+func (im *importer) undecidedBuildNote() string {
+	if !im.options.Deploy {
+		return buildLeftOutNote
+	}
+	return "`orch deploy` only builds the image if neither the nodes nor its registry have it: to always " +
+		"build it, add `pull_policy: build`"
+}
+
 // markBuilt records that a service is built in place of an image.
 func (im *importer) markBuilt(s *service, image string) {
-	cmp.Or(im.byName[s.host], s).setLabel(builtLabel+s.as, image)
+	im.mainService(s).setLabel(builtLabel+s.nameInStack, image)
 }

@@ -1,11 +1,9 @@
 package compose
 
-import "slices"
-
-// keepsClientAddress reports whether a published port gets keep_client_address, as Docker keeps the addresses of
+// canKeepClientAddress reports whether a published port can have keep_client_address, as Docker keeps the addresses of
 // clients. protocol is nil for TCP. It makes a note where the service sees another address.
-func (im *importer) keepsClientAddress(s *service, at []string, protocol node) bool {
-	if network := im.valueOf(s.node["network_mode"]); network == "host" || network == "none" {
+func (im *importer) canKeepClientAddress(s *service, at []string, protocol node) bool {
+	if network := im.valueOf(s.keys["network_mode"]); network == "host" || network == "none" {
 		return false
 	}
 	if protocol == text("http") {
@@ -13,20 +11,25 @@ func (im *importer) keepsClientAddress(s *service, at []string, protocol node) b
 			"client's address: remove app_protocol to keep the address of the connection")
 		return false
 	}
-	if im.defersStack(at, "all clients of a published port appear to come from the gateway of the service's subnet") {
-		return false
-	}
+	return true
+}
+
+// keepClientAddress lets the service see the addresses of the clients of a published port.
+func (im *importer) keepClientAddress(s *service, at []string, port *call) {
 	if im.isOnlyOnInternalNetworks(s) {
 		im.note(at, "the port is published although all networks of the service are internal, and with a current "+
 			"Docker its clients appear as 192.0.0.8: to keep their addresses, add a network that isn't internal")
 	}
-	return true
+	port.with("keep_client_address", word("True"))
 }
 
 func (im *importer) isOnlyOnInternalNetworks(s *service) bool {
 	names := im.networksOf(s)
-	return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+	for _, name := range names {
 		at := []string{"networks", name, "internal"}
-		return im.defined(at) == nil || im.bool(at, im.defined(at)) == nil
-	})
+		if im.defined(at) == nil || im.bool(at, im.defined(at)) == nil {
+			return false
+		}
+	}
+	return len(names) > 0
 }

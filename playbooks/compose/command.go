@@ -12,7 +12,7 @@ import (
 func (im *importer) command(s *service, at []string, v any) node {
 	words, isList := v.([]any)
 	if !isList {
-		split, err := im.split(s, at, scalar(v))
+		split, err := im.splitCommand(s, at, scalar(v))
 		if err != nil {
 			im.problem(at, "%s can't be split into words: check its quotes, parentheses and backslashes, also in the "+
 				"values of its variables, or write it as a list", shown(at))
@@ -24,72 +24,95 @@ func (im *importer) command(s *service, at []string, v any) node {
 	if len(words) == 0 {
 		return nil
 	}
-	return im.words(s, words)
+	return im.commandList(s, words)
 }
 
-// words returns a command in which passwords are secrets.
-func (im *importer) words(s *service, words []any) list {
+// commandList returns the list for a command.
+func (im *importer) commandList(s *service, words []any) list {
+	return texts(im.steps.commandWords(s, words))
+}
+
+// commandWords returns the words of a command with secrets instead of passwords.
+func (im *importer) commandWords(_ *service, words []any) []text {
 	all := make([]text, len(words))
 	for i, w := range words {
-		all[i] = im.concealed(scalar(w))
+		all[i] = im.hideKnownPasswords(scalar(w))
 	}
-	if im.earlier(s.as) != nil {
-		all = im.earlierWords(s, all)
-	}
-	return texts(all)
+	return all
 }
 
-// split returns the words that Compose makes of a line. It splits after substitution, so spaces, quotes and backslashes
-// in values count. A variable stays where that makes no difference. Otherwise it is substituted, and each word that
-// takes something from a secret becomes a secret of its own.
+// splitCommand returns the words that Compose makes of a line. It splits after substitution, so spaces, quotes and
+// backslashes in values count. A variable stays where that makes no difference. Otherwise it is substituted, and each
+// word that takes something from a secret becomes a secret of its own.
 //
 // The parser is compose-go's (ShellCommand in types/command.go), and go.mod has the version that Compose is built with:
 // later ones read \n and \t differently.
-func (im *importer) split(s *service, at []string, line text) ([]text, error) {
-	line = im.concealed(line)
+func (im *importer) splitCommand(s *service, at []string, line text) ([]text, error) {
+	line = im.hideKnownPasswords(line)
 	for _, r := range string(line) {
 		if IsUse(r) {
 			im.vars.uses[UseIndex(r)].isSplit = true
 		}
 	}
-	want, err := shellwords.Parse(im.filled(line, false))
+	composeWords, err := shellwords.Parse(im.filledByCompose(line))
 	if err != nil {
 		return nil, err
 	}
-	isSame := func(kept, want string) bool { return im.filled(text(kept), true) == want }
-	kept, _ := shellwords.Parse(string(line)) // without the values, a quote may stay open
-	if !slices.EqualFunc(kept, want, isSame) {
-		if len(kept) > 0 && im.holdsBack(s, at, "the values of variables aren't split into words") {
-			var words []text
-			for _, w := range kept {
-				words = append(words, text(w))
-			}
-			return words, nil
-		}
-		kept, _ = shellwords.Parse(string(im.withoutParams(at, line)))
+	if words := wordsWithUses(line); slices.EqualFunc(words, composeWords, im.yields) {
+		return words, nil
 	}
-	words := make([]text, len(want))
-	for i, w := range want {
-		if len(kept) == len(want) && isSame(kept[i], w) {
-			words[i] = text(kept[i])
-		} else if k := slices.IndexFunc(kept, func(k string) bool { return isSame(k, w) }); k >= 0 {
-			words[i] = text(kept[k])
-		} else {
-			words[i] = im.secretWord(at, i, w)
-		}
-	}
-	return words, nil
+	return im.steps.splitValues(s, at, line, composeWords), nil
 }
 
-// filled returns t with the values of the variables that have one. byOrch drops the newlines at the end of a secret.
-func (im *importer) filled(t text, byOrch bool) string {
+// wordsWithUses splits a line without filling in its variables. It returns nil if that fails, as when only a value
+// closes a quote.
+func wordsWithUses(line text) (words []text) {
+	parsed, _ := shellwords.Parse(string(line))
+	for _, w := range parsed {
+		words = append(words, text(w))
+	}
+	return words
+}
+
+// splitValues returns the words of a line whose values affect how it is split, as with FLAGS="-a -b". It can't simply
+// return composeWords, because those show the values of secrets.
+func (im *importer) splitValues(_ *service, at []string, line text, composeWords []string) []text {
+	candidates := wordsWithUses(im.withoutParams(at, line))
+	words := make([]text, len(composeWords))
+	for i, wanted := range composeWords {
+		fits := func(candidate text) bool { return im.yields(candidate, wanted) }
+		if len(candidates) == len(composeWords) && fits(candidates[i]) {
+			words[i] = candidates[i]
+		} else if shifted := slices.IndexFunc(candidates, fits); shifted >= 0 {
+			words[i] = candidates[shifted] // a secret has become several words, or none
+		} else {
+			words[i] = im.secretWord(at, i, wanted)
+		}
+	}
+	return words
+}
+
+// yields reports whether a task gets wanted for a word of the playbook. Unlike Compose, orch drops the newlines at the
+// end of a secret.
+func (im *importer) yields(word text, wanted string) bool {
+	var b strings.Builder
+	for _, r := range string(word) {
+		value := im.filledByCompose(text(r))
+		if u := im.vars.only(text(r)); u != nil && u.v.secret != nil {
+			value = strings.TrimRight(value, "\r\n")
+		}
+		b.WriteString(value)
+	}
+	return b.String() == wanted
+}
+
+// filledByCompose returns t with the values of the variables that have one. The other uses stay.
+func (im *importer) filledByCompose(t text) string {
 	var b strings.Builder
 	for _, r := range string(t) {
 		value, known := im.vars.resolve(text(r))
-		if u := im.vars.only(text(r)); u == nil || u.v.task || !known {
+		if !known || im.vars.hasTaskAttribute(text(r)) {
 			value = string(r)
-		} else if byOrch && u.v.secret != nil {
-			value = strings.TrimRight(value, "\r\n")
 		}
 		b.WriteString(value)
 	}
@@ -100,8 +123,8 @@ func (im *importer) filled(t text, byOrch bool) string {
 func (im *importer) withoutParams(at []string, t text) text {
 	var b strings.Builder
 	for _, r := range string(t) {
-		if u := im.vars.only(text(r)); u != nil && u.v.secret == nil && im.filled(text(r), false) != string(r) {
-			b.WriteString(im.fixed(at, text(r)))
+		if u := im.vars.only(text(r)); u != nil && u.v.secret == nil && im.filledByCompose(text(r)) != string(r) {
+			b.WriteString(im.substitute(at, text(r)))
 		} else {
 			b.WriteRune(r)
 		}
@@ -114,18 +137,18 @@ func (im *importer) secretWord(at []string, i int, word string) (t text) {
 	im.note(at, "Compose splits a command after it fills in secrets, and the value of one has spaces, quotes or "+
 		"backslashes, so the words that come from it are secrets of their own; write the command as a list to avoid "+
 		"that")
-	name := fmt.Sprintf("%s_%s_%d", at[1], at[len(at)-1], i+1)
+	name := fmt.Sprintf("%s_%s_%d", at[1], lastKey(at), i+1)
 	for word != "" {
-		end := strings.IndexFunc(word, func(r rune) bool { return r >= firstUse })
+		end := strings.IndexFunc(word, IsUse)
 		if end < 0 {
 			end = len(word)
 		}
 		value := strings.TrimRight(word[:end], "\r\n") // a secret would lose them
 		if value != "" {
-			t += im.secretText(im.literal(name, value, im.place(at)))
+			t += im.secretText(im.literalSecret(name, value, im.place(at)))
 			name += "_more"
 		} else {
-			value = string([]rune(word)[0])
+			value = string([]rune(word)[0]) // a use or a newline, which stays as it is
 			t += text(value)
 		}
 		word = word[len(value):]
@@ -133,15 +156,17 @@ func (im *importer) secretWord(at []string, i int, word string) (t text) {
 	return t
 }
 
-// cleared reads an empty entrypoint, which removes that of the image. An empty command needs nothing: Docker runs the
-// image's command then, as if there were none (merge in moby's daemon/commit.go).
-func (im *importer) cleared(s *service) {
-	switch {
-	case s.node["entrypoint"] == nil || s.args["entrypoint"] != nil:
-	case s.args["command"] != nil:
+// readEmptyEntrypoint reads an empty entrypoint, which removes that of the image. An empty command needs nothing:
+// Docker runs the image's command then, as if there were none (merge in moby's daemon/commit.go).
+func (im *importer) readEmptyEntrypoint(s *service) {
+	isEmpty := s.keys["entrypoint"] != nil && s.args["entrypoint"] == nil
+	if !isEmpty {
+		return
+	}
+	if s.args["command"] != nil { // as the entrypoint, it replaces the image's
 		s.args["entrypoint"] = s.args["command"]
 		delete(s.args, "command")
-	default:
+	} else {
 		im.todo(below(s.path, "entrypoint"), "an empty entrypoint makes Docker run the image's command without the "+
 			"image's entrypoint, but orch runs both: write the program as entrypoint")
 	}

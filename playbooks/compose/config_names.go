@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"path"
@@ -25,44 +24,68 @@ type configUse struct {
 // newConfig returns a config() that gets its name from nameConfigs.
 func (im *importer) newConfig(s *service, source string, target text) *call {
 	c := fn("config", text(source))
-	im.configs = append(im.configs, configUse{c, source, target, cmp.Or(im.byName[s.host], s)})
+	im.configs = append(im.configs, configUse{c, source, target, im.mainService(s)})
 	return c
 }
 
 // nameConfigs names all configs. A new one gets the last part of its path, and as many of those before it as no other
 // path has.
 func (im *importer) nameConfigs() {
-	sources, names := map[string]string{}, map[*call]string{} // by name, and by config
-	claim := func(u configUse, name string) {
-		if names[u.call] == "" && name != "" && cmp.Or(sources[name], u.source) == u.source {
-			sources[name], names[u.call] = u.source, name
+	sourceOf := map[string]string{} // by name
+	names := map[*call]string{}
+	// offer gives a config a name, unless it has one already or the name is another source's.
+	offer := func(u configUse, name string) {
+		isFree := sourceOf[name] == "" || sourceOf[name] == u.source
+		if names[u.call] == "" && name != "" && isFree {
+			sourceOf[name] = u.source
+			names[u.call] = name
 		}
 	}
-	for _, mayDiffer := range []bool{false, true} { // another file in the place of a deployed one comes second
-		for _, u := range im.configs {
-			claim(u, im.deployedName(u, mayDiffer))
+	// Unchanged files come first. If one service changes from a/app.yml to b/app.yml, the new file must not take the
+	// name from a service that still has the old one.
+	for _, u := range im.configs {
+		offer(u, im.unchangedName(u))
+	}
+	for _, u := range im.configs {
+		if refs := im.deployedRefs(u); len(refs) > 0 {
+			name, _, _ := strings.Cut(refs[0].Name, "/")
+			offer(u, name)
 		}
 	}
 	for _, u := range im.configs {
 		for n := 1; names[u.call] == ""; n++ {
-			claim(u, nameByParts(u.source, n))
+			offer(u, nameByParts(u.source, n))
 		}
 		u.call.parts[0].value = text(names[u.call])
 	}
 }
 
-// deployedName returns the name that a config has in its place in the deployed stack, or "". mayDiffer also accepts one
-// with other content.
-func (im *importer) deployedName(u configUse, mayDiffer bool) string {
-	for _, ref := range im.storage().deployed[u.service.as].GetTask().GetConfigs() {
+// unchangedName returns the name under which a file of a config is deployed with the same content, or "".
+func (im *importer) unchangedName(u configUse) string {
+	for _, ref := range im.deployedRefs(u) {
 		name, file, _ := strings.Cut(ref.Name, "/")
-		if u.target != "" && path.Clean(ref.Path) == path.Join(im.valueOf(u.target), file) &&
-			(ref.Folder != "") == strings.HasSuffix(u.source, "/") && isNameOf(name, u.source) &&
-			(mayDiffer || hasContent(ref, im.files[path.Join(u.source, file)])) {
+		if hasContent(ref, im.files[path.Join(u.source, file)]) {
 			return name
 		}
 	}
 	return ""
+}
+
+// deployedRefs returns the deployed files that are in the place of a config, and whose names fit its source.
+func (im *importer) deployedRefs(u configUse) (refs []*api.FileRef) {
+	if u.target == "" {
+		return nil
+	}
+	isWholeFolder := strings.HasSuffix(u.source, "/")
+	for _, ref := range im.storage().deployed[u.service.nameInStack].GetTask().GetConfigs() {
+		name, file, _ := strings.Cut(ref.Name, "/") // a file of a folder is named CONFIG/FILE
+		isInPlace := path.Clean(ref.Path) == path.Join(im.valueOf(u.target), file)
+		isSameKind := isWholeFolder == (ref.Folder != "")
+		if isInPlace && isSameKind && isNameOf(name, u.source) {
+			refs = append(refs, ref)
+		}
+	}
+	return refs
 }
 
 func hasContent(ref *api.FileRef, content []byte) bool {
@@ -71,7 +94,8 @@ func hasContent(ref *api.FileRef, content []byte) bool {
 
 // isNameOf reports whether nameByParts may have given a name to a path.
 func isNameOf(name, full string) bool {
-	if n, err := strconv.Atoi(name[strings.LastIndex(name, "-")+1:]); err == nil && nameByParts(full, n) == name {
+	suffix := name[strings.LastIndex(name, "-")+1:]
+	if n, err := strconv.Atoi(suffix); err == nil && nameByParts(full, n) == name {
 		return true
 	}
 	for n := range strings.Count(full, "/") + 1 {
@@ -87,7 +111,7 @@ func nameByParts(full string, n int) string {
 	parts := strings.Split(strings.Trim(full, "/"), "/")
 	name := objectName(strings.Join(parts[max(0, len(parts)-n):], "-"))
 	if n > len(parts) {
-		return objectName(fmt.Sprintf("%s-%d", name[:min(len(name), 59)], n))
+		return objectName(fmt.Sprintf("%s-%d", truncated(name, maxNameLength-len("-999")), n))
 	}
 	return name
 }

@@ -14,29 +14,42 @@ func copiesOf(definition any) node {
 	return nil
 }
 
-// unnamedVolume returns the volume for an anonymous one or a path of the project. Any mount of that path may choose.
+// unnamedVolume returns the volume for an anonymous one or a path of the project. Any mount of that path may set its
+// copiesKey.
 func (im *importer) unnamedVolume(name string, m mounted) node {
+	copies := m.copies
+	if copies == nil && m.path != "" {
+		copies = im.copiesOfPath(m.path)
+	}
+	if copies == nil {
+		return text(name)
+	}
+	return fn("volume", text(name)).with("copies", copies)
+}
+
+// copiesOfPath returns the argument `copies` from the first mount of a project's path that has copiesKey, or nil.
+func (im *importer) copiesOfPath(projectPath string) node {
 	for _, s := range im.services {
-		for _, x := range listOf(s.node["volumes"]) {
-			if m.copies == nil && m.path != "" && copiesOf(x) != nil && im.mounted(s, x).path == m.path {
-				m.copies = copiesOf(x)
+		for _, x := range listOf(s.keys["volumes"]) {
+			if copies := copiesOf(x); copies != nil && im.parseMount(s, x).path == projectPath {
+				return copies
 			}
 		}
 	}
-	if m.copies == nil {
-		return text(name)
-	}
-	return fn("volume", text(name)).with("copies", m.copies)
+	return nil
 }
 
 // checkCopiesKey reports a copiesKey in the mapping at path that would have no effect.
 func (im *importer) checkCopiesKey(path []string, m map[string]any) {
 	v, has := m[copiesKey]
-	inMount := len(path) == 4 && path[0] == "services" && path[2] == "volumes" &&
-		(m["type"] == "bind" || m["type"] == "volume" && m["source"] == nil)
-	switch at := below(path, copiesKey); {
-	case !has:
-	case !inMount && (len(path) != 2 || path[0] != "volumes"):
+	if !has {
+		return
+	}
+	isAnonymous := m["type"] == "volume" && m["source"] == nil
+	inUnnamedMount := isMountPath(path) && (m["type"] == "bind" || isAnonymous)
+	at := below(path, copiesKey)
+	switch {
+	case !inUnnamedMount && !isDefinitionIn("volumes", path):
 		im.problem(at, "%s belongs in a volume's definition, or in the mount of a path or an anonymous volume",
 			copiesKey)
 	case v != api.CopiesOne && v != api.CopiesPerNode:

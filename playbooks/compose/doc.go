@@ -1,174 +1,27 @@
 // Package compose turns a Compose project into a playbook. It is pure: package project reads the project from disk.
 //
-// Three steps follow one another. The variables that the project has kept, each a single rune in its text, become
-// params, secrets or values (variables.go). Then each key of the project goes through the table of support.go, and
-// becomes a part of a small model of the playbook (model.go), or a Note. One printer writes the model (print.go).
+// Three phases follow one another (import.go). The variables of the project become params, secrets or values
+// (params.go). Then each key goes through the table of support.go, and becomes a part of a small model of the playbook
+// (model.go), or a Note. One printer writes the model (print.go).
+//
+// The legacy_*.go files keep what earlier releases have deployed. All other files are today's translation, and can be
+// read without them; steps.go is the only seam.
+//
+// # Terms
+//
+//   - A use is one occurrence of a variable, such as ${TAG:-1}. A text is a string in which each use is a single rune,
+//     so that the string can be split and joined without losing its variables.
+//   - To substitute a use is to write its current value into the playbook, where no param can change it.
+//   - A key path, usually called at or path, leads to a value of the project. A Place is its line in a file.
+//   - A note is a remark for the user, a todo is a note that needs their action, and a problem fails the import.
+//   - The Target is what is known about the cluster. With it, an edited project keeps the data that it has there.
+//   - A sidecar is a service with `network_mode: service:NAME`. It runs in the tasks of NAME, its main service.
+//   - A store is data that the project gives no name: a path such as ./data, or an anonymous volume.
+//   - The bundle is the playbook with the files that it reads.
+//
+// # Modes
+//
+// `orch import` writes a playbook that a person goes on to edit. Options.Deploy means that the playbook is evaluated as
+// it is, Options.Module that another playbook gets it from compose(), and Project.Run that the command was given the
+// Compose file itself, so that the variables of the shell are known.
 package compose
-
-import (
-	"fmt"
-	"io/fs"
-	"strings"
-)
-
-// Project is a Compose project, with its files merged and its variables substituted.
-type Project struct {
-	Name string
-	// FormerName is the name without the shell and without variables, after which earlier versions named the stack.
-	FormerName string
-	Dir        string   // absolute path of its folder
-	Files      []string // names of the Compose files, for texts
-	// Model has the rune of a use (UseRune) instead of its value wherever a param or a secret could stand.
-	Model       map[string]any
-	Uses        []Use
-	Substituted []Substituted
-	Places      map[string]Place  // by path, joined with Separator
-	Values      map[string]string // of variables
-	Run         bool              // all values are known: a variable that isn't set is empty
-	Swarm       bool              // it was made from Swarm's services or flags, not from a Compose file
-	// Unset has the variables that aren't set although the source of a mount needs them. For one that an env file
-	// uses, Place and Entry are in that file, and Name is the variable in the source. Without Run, it has only those.
-	Unset map[SourceKey]Substituted
-	// Profiles are those that .env turns on.
-	Profiles []string
-	Home     string // folder of the user, which ~ means
-	// Open returns a file or folder of the project, by its path from the project's folder, or nil.
-	Open func(path string) *Found
-	// ReadEnv adds the variables of an env_file to values. Those of lookup win where the file uses variables.
-	ReadEnv func(f File, format string, values map[string]string, lookup func(string) (string, bool)) (*Env, error)
-}
-
-// Found is a file or a folder of the project.
-type Found struct {
-	Dir   bool
-	Files []File // the file itself, or those of the folder
-	More  bool   // the folder has more than a playbook should have
-	// TooLarge is set for a file that was not read because of its size, and says so. It counts as a folder with More.
-	TooLarge error
-	// Limit is set for a folder that has no Tree although it has files, and says what it may have.
-	Limit string
-	// Tree is nil for a file, and for a folder that has too much or no file.
-	Tree *Tree
-}
-
-// Tree is all that a folder has. Found.Files only has its content: it follows links, and leaves out Git's placeholders.
-type Tree struct {
-	Files   []File
-	Links   map[string]string      // their targets, by path from the folder
-	Folders map[string]fs.FileMode // their permissions, likewise; the folder itself is "."
-}
-
-// File is a file of the project.
-type File struct {
-	Path    string // from the project's folder
-	Content []byte
-	Mode    fs.FileMode // its permissions
-}
-
-// Separator joins the keys of a path in Project.Places. Keys may contain dots.
-const Separator = "\x00"
-
-// Place is a place in a Compose file.
-type Place struct {
-	File      string
-	Line, Col int // from 1; 0: the file as a whole
-}
-
-// String returns file:line:col, as far as they are known.
-func (p Place) String() string {
-	switch {
-	case p.Line == 0:
-		return p.File
-	case p.Col == 0:
-		return fmt.Sprintf("%s:%d", p.File, p.Line)
-	}
-	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Col)
-}
-
-// Playbook is the result of an import.
-type Playbook struct {
-	Name   string // of the stack
-	Text   []byte
-	Lines  []Place           // of each line of Text, in the Compose files
-	Files  map[string][]byte // that the playbook reads, by path from its own folder
-	Params []Param
-	// Profiles has the profiles of the project's services. Each is also the name of a param.
-	Profiles []string
-	Secrets  []Secret // whose values it needs before it can be deployed
-	// Variables are those of the project that aren't among Params: their values are in Text or in Secrets.
-	Variables []string
-	Buildable []string // the services and sidecars that are built if their image is missing
-	Notes     []Note
-	Unset     []UnsetMount
-	Writable  []WritableFolder
-}
-
-// WritableFolder is a folder of the project whose files are sent to a volume.
-type WritableFolder struct {
-	Volume string
-	Dir    string // absolute
-}
-
-// Places returns the place of each line, as text.
-func (p *Playbook) Places() []string {
-	all := make([]string, len(p.Lines))
-	for i, place := range p.Lines {
-		all[i] = place.String()
-	}
-	return all
-}
-
-// Param is a parameter of the playbook, which has the name of a variable.
-type Param struct {
-	Name     string
-	Required bool
-	Kind     string // string | int | float
-	Variable bool   // the project uses it; else the importer has added it
-	Default  string // as --set would give it
-}
-
-// Secret is a secret of the playbook.
-type Secret struct {
-	Name  string
-	Own   bool   // it belongs to the stack, and the release brings its value; else it is external
-	Value string // as the Compose file or .env has it
-	File  string // path of the file that has the value
-	Known bool   // Value or File is set
-	// Variable is the one that holds the value, or "".
-	Variable string
-	Place    Place
-	Origin   SecretOrigin
-}
-
-// Note is a remark on what became of a part of the project.
-type Note struct {
-	Place Place
-	Text  string
-	Todo  bool // the playbook has a comment TODO(you) there
-
-	services []string // that it is about
-}
-
-// String returns the note with its place.
-func (n Note) String() string {
-	about := several(n.services, "others")
-	if about != "" {
-		about += ": "
-	}
-	return n.Place.String() + ": " + about + n.Text
-}
-
-// Error has all errors of a project.
-type Error struct{ Problems []Note }
-
-// Sort puts the errors in the order of the files, each once.
-func (e *Error) Sort() { e.Problems = sortedNotes(e.Problems) }
-
-// Error implements error.
-func (e *Error) Error() string {
-	lines := make([]string, len(e.Problems))
-	for i, p := range e.Problems {
-		lines[i] = p.String()
-	}
-	return strings.Join(lines, "\n")
-}

@@ -1,15 +1,12 @@
 package compose
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
-// environment fills in env: the variables of env_file, and then those of environment, which win.
-func (im *importer) environment(s *service) {
-	own := im.pairs(below(s.path, "environment"), s.node["environment"])
+// readEnvironment fills in env: the variables of env_file, and then those of environment, which win.
+func (im *importer) readEnvironment(s *service) {
+	own := im.environmentOf(s)
 	parts := im.readEnvFiles(s, own)
-	if d := im.entries(s, s.site(""), append(s.shellEnv, own...)); len(d) > 0 {
+	if d := im.steps.ownEnvironment(s, own); len(d) > 0 {
 		parts = append(parts, d)
 	}
 	if n := len(parts); n > 1 { // a file of this service alone needs no dict of its own
@@ -25,42 +22,61 @@ func (im *importer) environment(s *service) {
 	}
 }
 
-// entries returns variables of a service as a dict. at has all but the key.
-func (im *importer) entries(s *service, at envSite, all []pair) (d dict) {
+// envEntries returns variables of a service as a dict. site says where they are written; its key is ignored.
+func (im *importer) envEntries(s *service, site envSite, all []pair) (d dict) {
 	for _, p := range all {
 		if p.name == "" {
 			continue
 		}
-		entry := part{key: text(p.name), at: im.place(p.path)}
 		if p.value == nil {
-			entry.value = im.fromShell(s, p)
-			if value, isText := entry.value.(text); isText {
-				im.noteCredential(p, value)
+			value := im.fromShell(s, p)
+			if t, isText := value.(text); isText {
+				im.noteCredential(p, t)
 			}
-			d = append(d, entry)
+			d = append(d, part{key: text(p.name), value: value, at: im.place(p.path)})
 			continue
 		}
-		value := im.hosts(p.name, *p.value)
+		value := im.replaceAddresses(p.name, *p.value)
 		if value != *p.value {
 			im.note(p.path, "%s has a service's name instead of its fixed address, as orch chooses addresses", p.name)
 		}
-		at.key = p.name
-		if slices.ContainsFunc(at.services, func(name string) bool { return im.earlier(name) != nil }) {
-			value = im.earlierHosts(p.name, value)
-		}
-		value = im.hidden(at, value, entry.at)
+		site.key = p.name
+		value = im.steps.hidePasswords(site, value, im.place(p.path))
 		im.noteCredential(p, value)
-		t := im.revealed(s, value)
-		im.addresses(s, p.name, t, p.path)
-		if u := im.vars.only(t); u != nil && u.v.secret == nil && secretive(p.name) && u.v.has && u.value() == "" &&
-			!im.options.Deploy {
-			name := im.externalName("", p.name)
-			entry.comments = []string{fmt.Sprintf("Once you need it: secret(%q, external = True)", name)}
-		}
-		entry.value = t
-		d = append(d, entry)
+		d = append(d, im.steps.envEntry(s, p, value))
 	}
 	return lastOfEach(d)
+}
+
+// envEntry returns the entry for a variable, given its translated value.
+func (im *importer) envEntry(s *service, p pair, value text) part {
+	im.noteAddressesIn(s, p.name, value, p.path)
+	entry := part{key: text(p.name), value: value, at: im.place(p.path)}
+	// An optional password, such as ${SMTP_PASSWORD:-}, is a param, because a secret has to exist.
+	if im.isEmptyParam(value) && isSecretName(p.name) && !im.options.Deploy {
+		name := im.externalName("", p.name)
+		entry.comments = []string{fmt.Sprintf("Once you need it: secret(%q, external = True)", name)}
+	}
+	return entry
+}
+
+func (im *importer) isEmptyParam(t text) bool {
+	u := im.vars.only(t)
+	if u == nil || u.v.secret != nil {
+		return false
+	}
+	return u.v.hasDefault && u.value() == ""
+}
+
+// environmentOf returns what a service has under the key environment.
+func (im *importer) environmentOf(s *service) []pair {
+	at := below(s.path, "environment")
+	return im.pairs(at, s.keys["environment"])
+}
+
+// ownEnvironment returns the dict for the variables that a service sets itself, without env_file.
+func (im *importer) ownEnvironment(s *service, own []pair) dict {
+	return im.envEntries(s, s.site(""), own)
 }
 
 // lastOfEach returns a dict in which later entries have replaced earlier ones with the same key.
@@ -70,7 +86,8 @@ func lastOfEach(all dict) (unique dict) {
 		if i, seen := at[p.key]; seen {
 			unique[i] = p
 		} else {
-			at[p.key], unique = len(unique), append(unique, p)
+			at[p.key] = len(unique)
+			unique = append(unique, p)
 		}
 	}
 	return unique
@@ -78,27 +95,53 @@ func lastOfEach(all dict) (unique dict) {
 
 // fromShell returns what stands for a name without a value, for which Compose reads the project's variable.
 func (im *importer) fromShell(s *service, p pair) node {
-	value, set := im.vars.values[p.name]
-	v, at := im.vars.named(p.name, im.place(p.path)), im.place(p.path)
+	at := im.place(p.path)
+	v := im.vars.named(p.name, at)
 	v.usedBy(s.name)
-	if !isBuild(p.path) {
-		if t, ok := im.secretVariable(p.name, s.site(p.name).sites(), at); ok {
-			return im.revealed(s, t)
-		}
+	if t, isSecret := im.steps.secretFromShell(s, p); isSecret {
+		return t
 	}
-	isParam := !im.vars.pinned[p.name] && v.secret == nil && !swarmField.MatchString(value)
-	switch {
-	case isParam && !v.settled:
-		v.value, v.has, v.none, v.asText, v.settled = text(value), true, !set, true, true
-	case isParam && (v.none || set && v.has && fmt.Sprint(im.defaultOf(v)) == value):
-		v.asText = true
-	case isParam && !v.has: // it is required
-	case set:
-		im.substituted(Substituted{Use: Use{Name: p.name, Value: value}, Place: at})
+	if im.adoptParam(v) {
+		return im.use(use{v: v})
+	}
+	if value, isSet := im.vars.values[p.name]; isSet {
+		im.recordSubstitution(Substituted{Use: Use{Name: p.name, Value: value}, Place: at})
 		return im.fillTemplates(value, p.path)
-	default: // the default of another use is not for this one
-		im.vars.fixed[p.name] = true
-		return word("None")
 	}
-	return im.use(use{v: v})
+	// The default of another use, as in ${NAME:-1}, doesn't apply here, so the container doesn't get the variable.
+	im.vars.substituted[p.name] = true
+	return word("None")
+}
+
+// secretFromShell returns the secret for a name without a value, if the project's variable is one.
+func (im *importer) secretFromShell(s *service, p pair) (text, bool) {
+	if isBuild(p.path) {
+		return "", false // the arguments of a build can't have secrets
+	}
+	return im.secretVariable(p.name, s.site(p.name).sites(), im.place(p.path))
+}
+
+// adoptParam prepares a variable's param to stand for a name without a value, and reports whether it can.
+func (im *importer) adoptParam(v *variable) bool {
+	value, isSet := im.vars.values[v.name]
+	if im.vars.notParams[v.name] || v.secret != nil || swarmField.MatchString(value) {
+		return false
+	}
+	if !v.settled { // this is its first use, which chooses the default
+		v.value = text(value)
+		v.hasDefault = true
+		v.defaultsToNone = !isSet
+		v.asText = true
+		v.settled = true
+		return true
+	}
+	if !v.hasDefault {
+		return true // a required param has no default that could be wrong here
+	}
+	hasSameDefault := isSet && fmt.Sprint(im.defaultOf(v)) == value
+	if v.defaultsToNone || hasSameDefault {
+		v.asText = true
+		return true
+	}
+	return false
 }

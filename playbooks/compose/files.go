@@ -6,33 +6,34 @@ import (
 	"strings"
 )
 
-// reference reads an element of secrets or configs of a service.
-func (im *importer) reference(at []string, x any) (source string, target text, mode node) {
+// fileReference reads an element of secrets or configs of a service.
+func (im *importer) fileReference(at []string, x any) (source string, target text, mode node) {
 	if t, ok := x.(text); ok {
-		return im.fixed(at, t), "", nil
+		return im.substitute(at, t), "", nil
 	}
-	for key, v := range im.each(at, x) {
+	for key, v := range im.supportedKeys(at, x) {
 		switch key {
 		case "source":
-			source = im.fixed(at, v)
+			source = im.substitute(at, v)
 		case "target":
 			target = scalar(v)
 		case "mode":
 			mode = im.mode(at, v, 0o777)
 		default:
-			im.forgotten(below(at, key), v)
+			im.reportUnhandled(below(at, key))
 		}
 	}
 	return source, target, mode
 }
 
-// mode returns permissions, of which only some bits count. YAML's reader has made a number of 0440; a string has octal
-// digits.
+// mode returns permissions, masked with bits. A string has octal digits, whereas YAML has already turned an unquoted
+// 0440 into the number 288.
 func (im *importer) mode(at []string, v any, bits uint64) node {
-	s := im.fixed(at, v)
+	s := im.substitute(at, v)
 	base := 10
 	if _, ok := v.(text); ok {
-		s, base = strings.TrimPrefix(s, "0o"), 8
+		s = strings.TrimPrefix(s, "0o")
+		base = 8
 	}
 	n, err := strconv.ParseUint(s, base, 16)
 	if err != nil {
@@ -42,35 +43,31 @@ func (im *importer) mode(at []string, v any, bits uint64) node {
 	return word("0o" + strconv.FormatUint(n&bits, 8))
 }
 
-// secretFiles reads the secrets that a service gets as files.
-func (im *importer) secretFiles(s *service, at []string, v any) {
+// readSecrets reads the secrets that a service gets as files.
+func (im *importer) readSecrets(s *service, at []string, v any) {
 	for i, x := range listOf(v) {
-		at := below(at, string(number(i)))
-		name, target, mode := im.reference(at, x)
-		if target = cmp.Or(target, text(name)); !strings.HasPrefix(string(target), "/") {
+		at := below(at, strconv.Itoa(i))
+		name, target, mode := im.fileReference(at, x)
+		target = cmp.Or(target, text(name))
+		if !strings.HasPrefix(string(target), "/") {
 			target = "/run/secrets/" + target
 		}
-		of := im.declaredSecret(name, at, SecretSite{Service: s.as, Path: string(target)})
+		of := im.declaredSecret(name, at, SecretSite{Service: s.nameInStack, Path: string(target)})
 		if of == nil {
 			continue
 		}
 		of.printed = true
 		var value node = word(of.ident)
+		// The declaration has the path and mode of the first use. A use that differs needs a call of its own.
 		if of.used && (of.path != target || im.printed(of.mode) != im.printed(mode)) {
 			value = im.secretCall(of).with("path", target).with("mode", mode)
 		} else {
-			of.used, of.path, of.mode = true, target, mode
+			of.used = true
+			of.path = target
+			of.mode = mode
 		}
-		s.lists["secrets"] = append(s.lists["secrets"], part{value: value, at: im.place(at)})
+		s.add("secrets", value, im.place(at))
 	}
-}
-
-// printed returns a node for messages and comparisons.
-func (im *importer) printed(n node) string {
-	if n == nil {
-		return ""
-	}
-	return (&printer{vars: im.vars, aside: true}).flat(n)
 }
 
 // declaredSecret returns a secret of the project, by its name there.
@@ -85,24 +82,29 @@ func (im *importer) declaredSecret(name string, from []string, site SecretSite) 
 		return nil
 	}
 	s := &secret{at: im.place(root), origin: SecretOrigin{Sites: []SecretSite{site}}}
-	for key, v := range im.each(root, definition) {
+	for key, v := range im.supportedKeys(root, definition) {
 		switch key {
 		case "file":
-			s.file, s.known = im.fixed(below(root, key), v), true
+			s.file = im.substitute(below(root, key), v)
+			s.known = true
 		case "environment":
-			variable := im.fixed(below(root, key), v)
-			s.value, s.known, s.variable = im.project.Values[variable], im.project.Values[variable] != "", variable
+			variable := im.substitute(below(root, key), v)
+			s.value = im.project.Values[variable]
+			s.known = im.project.Values[variable] != ""
+			s.variable = variable
 		case "external", "name":
+			continue // read below
 		default:
-			im.forgotten(below(root, key), v)
+			im.reportUnhandled(below(root, key))
 		}
 	}
-	if s.variable != "" {
-		im.vars.fixed[s.variable] = im.vars.fixed[s.variable] || im.vars.byName[s.variable] == nil
+	if s.variable != "" && im.vars.byName[s.variable] == nil {
+		im.vars.substituted[s.variable] = true // so that Playbook.Variables lists it
 	}
 	external, as := im.external(definition, name)
-	if s.external = external; external {
-		s.name = im.fixed(root, as)
+	if external {
+		s.external = true
+		s.name = im.substitute(root, as)
 	}
 	im.addSecret(s, "", name)
 	im.objects["secret "+name] = &object{}
@@ -110,11 +112,11 @@ func (im *importer) declaredSecret(name string, from []string, site SecretSite) 
 	return s
 }
 
-// configFiles reads the configs that a service gets.
-func (im *importer) configFiles(s *service, at []string, v any) {
+// readConfigs reads the configs that a service gets.
+func (im *importer) readConfigs(s *service, at []string, v any) {
 	for i, x := range listOf(v) {
-		at := below(at, string(number(i)))
-		name, target, mode := im.reference(at, x)
+		at := below(at, strconv.Itoa(i))
+		name, target, mode := im.fileReference(at, x)
 		root := []string{"configs", name}
 		definition, ok := im.defined(root).(map[string]any)
 		if !ok {
@@ -124,39 +126,43 @@ func (im *importer) configFiles(s *service, at []string, v any) {
 		target = cmp.Or(target, text("/"+name))
 		im.objects["used config "+name] = &object{}
 		c := im.newConfig(s, "/configs/"+name, target)
-		for key, v := range im.each(root, definition) {
+		for key, v := range im.supportedKeys(root, definition) {
 			here := below(root, key)
 			switch key {
 			case "file":
-				file := im.fixed(here, v)
-				found := im.open(file)
-				if found != nil && found.TooLarge != nil {
-					im.problem(here, "%v", found.TooLarge)
-					continue
-				}
-				if found == nil || found.Dir {
-					im.problem(here, "%s is missing", file)
-					continue
-				}
-				clean := inBundle(found.Files[0].Path)
-				im.files[clean] = found.Files[0].Content
-				c.with("file", text(clean))
+				c.with("file", im.bundleConfigFile(here, im.substitute(here, v)))
 			case "content":
 				if definition["environment"] != nil {
 					continue // compose-go has filled it in
 				}
-				c.with("content", im.hidden(envSite{scope: "configs", key: name}, scalar(v), im.place(here)))
+				site := envSite{scope: "configs", key: name}
+				c.with("content", im.steps.hidePasswords(site, scalar(v), im.place(here)))
 			case "environment":
-				variable := im.fixed(here, v)
+				variable := im.substitute(here, v)
 				if _, set := im.project.Values[variable]; !set {
 					im.problem(here, "the config %s needs the variable %s: set it in .env", name, variable)
 				}
 				c.with("content", im.fromShell(s, pair{name: variable, path: here}))
 			default:
-				im.forgotten(here, v)
+				im.reportUnhandled(here)
 			}
 		}
-		s.lists["configs"] = append(s.lists["configs"],
-			part{value: c.with("path", target).with("mode", mode), at: im.place(at)})
+		s.add("configs", c.with("path", target).with("mode", mode), im.place(at))
 	}
+}
+
+// bundleConfigFile adds the file of a config to the playbook. It returns its path there, or nil after a problem.
+func (im *importer) bundleConfigFile(at []string, file string) node {
+	found := im.open(file)
+	if found != nil && found.TooLarge != nil {
+		im.problem(at, "%v", found.TooLarge)
+		return nil
+	}
+	if found == nil || found.Dir {
+		im.problem(at, "%s is missing", file)
+		return nil
+	}
+	bundled := inBundle(found.Files[0].Path)
+	im.files[bundled] = found.Files[0].Content
+	return text(bundled)
 }

@@ -8,71 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"orch/engine/api"
 	"orch/engine/spec"
 )
-
-// kindOf decides what a mount of a project's path becomes. was is the mount in its place in the deployed stack, or nil.
-func (im *importer) kindOf(s *service, d *store, m mounted, was *api.Mount) mountKind {
-	released := im.releasedKind(d, m, was)
-	kind, what := im.folderKind(d, was, released), ""
-	if kind == asConfigs && released == asVolume {
-		what = "a volume hides the files of " + m.value
-	}
-	if kind != released && !im.defersTask(s, m.at, what) {
-		return kind
-	}
-	return released
-}
-
-// folderKind corrects the kind that 0.1.0 gave to the mount of a folder: what tasks write to it must last, and one that
-// they only read follows the project. A folder on a node stays there, as it has the data.
-func (im *importer) folderKind(d *store, was *api.Mount, released mountKind) mountKind {
-	found, isLocal := im.found(d), im.options.Target.Local
-	switch {
-	case found == nil || !found.Dir || d.path == "." || im.isBindOf(was, d):
-		return released
-	case released == asConfigs && d.written && d.kept:
-		return asVolume
-	case released == asConfigs && (found.Tree == nil || d.written && (isLocal || d.bound)):
-		return asBind
-	case released == asConfigs && d.written && !im.staysConfigs(d):
-		return asVolume
-	case found.Tree == nil:
-		return released
-	case released == asVolume && !d.written && (was.GetType() != api.MountVolume || im.hasFiles(was.Source)):
-		return asConfigs
-	case released == asVolume && !d.written && !im.isSharedWithOthers(d) && !im.options.Target.hasWritten(was.Source):
-		return asConfigs // it was empty at first
-	case released != asBind || d.bound || im.isSharedWithOthers(d):
-		return released
-	case !d.written:
-		return asConfigs
-	case !isLocal:
-		return asVolume
-	}
-	return released
-}
-
-// staysConfigs reports whether an earlier version has deployed a writable folder as a config for each file, and the
-// project hasn't asked for a volume since. That would tie tasks to their nodes that can run anywhere.
-func (im *importer) staysConfigs(d *store) bool {
-	st := im.storage()
-	_, hasCopies := im.unnamedVolume("", mounted{path: d.path}).(*call)
-	return d.written && !hasCopies && !slices.ContainsFunc(d.places, func(at mountPlace) bool {
-		isWhole := func(f *api.FileRef) bool { return f.Folder == at.target }
-		return !st.hadConfigs(at) || slices.ContainsFunc(st.deployed[at.service].Task.Configs, isWhole)
-	})
-}
-
-// isSharedWithOthers reports whether what is written to a folder, or to one in or around it, is seen by another mount.
-func (im *importer) isSharedWithOthers(d *store) bool {
-	st := im.storage()
-	return len(st.writtenNear(d)) > 0 || d.written && slices.ContainsFunc(st.stores, func(o *store) bool {
-		return o.service == "" && (slices.Contains(outerPaths(o.path), d.path) ||
-			slices.Contains(outerPaths(d.path), o.path))
-	})
-}
 
 // hasFiles reports whether a volume of the deployed stack has started with files.
 func (im *importer) hasFiles(volume string) bool {
@@ -82,15 +19,15 @@ func (im *importer) hasFiles(volume string) bool {
 // startsWithFiles reports whether the volume of a folder is declared with its files.
 func (im *importer) startsWithFiles(d *store) bool {
 	t := &im.options.Target
-	switch found := im.found(d); {
+	switch found := im.onDisk(d); {
 	case found == nil || found.Tree == nil:
 		return false
-	case !d.kept:
+	case !d.hasClusterVolume:
 		return true
 	case spec.DeclaredVolume(t.Stack, d.volume) != nil:
-		return im.hasFiles(d.volume)
+		return im.hasFiles(d.volume) // a deployed declaration stays as it is
 	}
-	return !t.Local && !im.defersStack(nil, "")
+	return !t.Local
 }
 
 // filledVolume returns the volume that starts with the files of a folder.
@@ -110,7 +47,7 @@ func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 		if !isCall {
 			c = fn("volume", text(d.volume))
 		}
-		files := im.folderConfig(s, d, m, true)
+		files := im.volumeFiles(s, d, m)
 		im.objects[key] = &object{at: im.place(m.at)}
 		im.declare(im.objects[key], d.volume, "volume", c.with("files", files))
 		im.writable = append(im.writable, WritableFolder{Volume: d.volume, Dir: im.onHost(d.path)})
@@ -118,32 +55,45 @@ func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 	return im.objects[key].node()
 }
 
-// folderConfig returns the config() with all that is in a folder, for a volume or to be mounted as a whole.
-func (im *importer) folderConfig(s *service, d *store, m mounted, isForVolume bool) *call {
-	tree, dir := im.found(d).Tree, path.Clean(im.atHome(d.path))
-	// The translation of 0.1.0 leaves out files such as .gitkeep, but would get all that the bundle has in its folder.
-	apart := ""
-	isLeftOut := func(f File) bool {
-		return !slices.ContainsFunc(im.found(d).Files, func(o File) bool { return o.Path == f.Path })
+// folderConfig returns the config() that mounts a folder as a whole.
+func (im *importer) folderConfig(s *service, d *store, m mounted) *call {
+	c := im.newFolderConfig(s, d, m.at, m.target)
+	c.with("path", m.target).with("whole", word("True")).with("mode", octal(usualMode))
+	return im.describeTree(c, d, func(fs.FileMode) bool { return false })
+}
+
+// volumeFiles returns the config() with the files that the volume of a folder starts with. Whatever all users may write
+// to stays so.
+func (im *importer) volumeFiles(s *service, d *store, m mounted) *call {
+	return im.describeTree(im.newFolderConfig(s, d, m.at, ""), d, isWorldWritable)
+}
+
+func (im *importer) newFolderConfig(s *service, d *store, at []string, target text) *call {
+	c := im.newConfig(s, inBundle(im.expandHome(d.path))+"/", target)
+	return c.with("dir", text(im.steps.bundleFolder(d, at)))
+}
+
+// bundleFolder adds the files of a folder to the playbook, and returns the folder's path there.
+func (im *importer) bundleFolder(d *store, at []string) string {
+	for _, f := range im.onDisk(d).Tree.Files {
+		im.addFile("", f, at)
 	}
-	if len(im.options.Target.Released) > 0 && slices.ContainsFunc(tree.Files, isLeftOut) {
-		apart = "_whole/"
-	}
-	target := m.target
-	if isForVolume {
-		target = ""
-	}
-	c := im.newConfig(s, inBundle(dir)+"/", target).with("dir", text(apart+inBundle(dir)))
-	if !isForVolume {
-		c.with("path", m.target).with("whole", word("True")).with("mode", octal(usualMode))
-	}
+	return inBundle(im.expandHome(d.path))
+}
+
+// describeTree adds to the config() of a folder what a bundle can't hold: permissions, links and empty folders.
+// keepsMode selects the permissions that are passed on exactly.
+func (im *importer) describeTree(c *call, d *store, keepsMode func(fs.FileMode) bool) *call {
+	tree := im.onDisk(d).Tree
+	dir := path.Clean(im.expandHome(d.path))
 	var modes, links dict
 	var folders list
-	used := map[string]bool{} // the folders that something is in
+	hasEntries := map[string]bool{} // by folder
 	for _, f := range tree.Files {
-		im.addFile(apart, f, m.at)
-		name, mode := strings.TrimPrefix(path.Clean(f.Path), dir+"/"), portableMode(f.Mode)
-		if used[path.Dir(name)] = true; isForVolume && isOpen(f.Mode) {
+		name := strings.TrimPrefix(path.Clean(f.Path), dir+"/")
+		hasEntries[path.Dir(name)] = true
+		mode := portableMode(f.Mode)
+		if keepsMode(f.Mode) {
 			mode = f.Mode
 		}
 		if mode != usualMode {
@@ -151,18 +101,20 @@ func (im *importer) folderConfig(s *service, d *store, m mounted, isForVolume bo
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(tree.Links)) {
-		used[path.Dir(name)], links = true, append(links, part{key: text(name), value: text(tree.Links[name])})
+		hasEntries[path.Dir(name)] = true
+		links = append(links, part{key: text(name), value: text(tree.Links[name])})
 	}
 	for name := range tree.Folders {
-		used[path.Dir(name)] = true
+		hasEntries[path.Dir(name)] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(tree.Folders)) {
-		if isForVolume && isOpen(tree.Folders[name]) {
-			modes = append(modes, part{key: text(name), value: octal(tree.Folders[name])})
-		} else if used[name] {
-			continue
+		mode := tree.Folders[name]
+		if keepsMode(mode) {
+			modes = append(modes, part{key: text(name), value: octal(mode)})
 		}
-		folders = append(folders, part{value: text(name)})
+		if keepsMode(mode) || !hasEntries[name] {
+			folders = append(folders, part{value: text(name)})
+		}
 	}
 	return c.with("modes", unlessEmpty(modes)).with("links", unlessEmpty(links)).with("folders", unlessEmpty(folders))
 }
@@ -173,14 +125,18 @@ const usualMode fs.FileMode = 0o644
 // portableMode returns the permissions of a file without what differs between checkouts of one commit: whether others
 // may write depends on the umask, and Git lets all readers execute a program.
 func portableMode(mode fs.FileMode) fs.FileMode {
-	if mode = mode&^0o022 | 0o400; mode&0o111 != 0 {
-		mode |= mode & 0o444 >> 2
+	mode &^= 0o022 // only the owner may write
+	mode |= 0o400  // the owner may read
+	if mode&0o111 != 0 {
+		readers := mode & 0o444
+		mode |= readers >> 2 // each bit for reading becomes the one for executing
 	}
 	return mode
 }
 
-// isOpen reports whether all users may write, which is how Compose projects admit a container's user to a folder.
-func isOpen(mode fs.FileMode) bool { return mode&0o002 != 0 }
+// isWorldWritable reports whether all users may write, which is how Compose projects admit a container's user to a
+// folder.
+func isWorldWritable(mode fs.FileMode) bool { return mode&0o002 != 0 }
 
 func octal(mode fs.FileMode) word { return word(fmt.Sprintf("0o%o", uint32(mode))) }
 
@@ -197,8 +153,8 @@ func privateFiles(files []File) (names []string) {
 // notePrivate notes the files that a program can't read once it has given up root. On one machine, Compose would let it
 // if it changes to their owner.
 func (im *importer) notePrivate(s *service, m mounted, files []File) {
-	if names := privateFiles(files); names != nil && s.node["user"] == nil {
+	if names := privateFiles(files); names != nil && s.keys["user"] == nil {
 		im.note(m.at, "only the user that the container starts as can read %s: if the program changes to another "+
-			"user first, set `user:` or run `chmod a+r`", several(names, "other files"))
+			"user first, set `user:` or run `chmod a+r`", shortList(names, "other files"))
 	}
 }

@@ -1,30 +1,30 @@
 package compose
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"orch/internal/span"
 )
 
-// health reads a health check.
-func (im *importer) health(s *service, at []string, v any) {
+// readHealthcheck reads a health check.
+func (im *importer) readHealthcheck(s *service, at []string, v any) {
 	var test list
 	check := fn("health.cmd")
-	node, _ := v.(map[string]any)
-	if node["disable"] != nil && im.bool(below(at, "disable"), node["disable"]) != nil || im.isNone(node["test"]) {
-		if !s.job {
+	definition := mapOf(v)
+	isDisabled := definition["disable"] != nil && im.bool(below(at, "disable"), definition["disable"]) != nil
+	if isDisabled || im.isNone(definition["test"]) {
+		if !s.isJob {
 			s.args["health"] = fn("health.none")
 		}
 		return
 	}
 	var options []part
-	for key, v := range im.each(at, v) {
+	for key, v := range im.supportedKeys(at, v) {
 		here := below(at, key)
 		switch key {
 		case "test":
-			test = im.test(s, here, v)
+			test = im.healthCommand(s, here, v)
 		case "interval", "timeout", "start_period":
 			options = append(options, part{name: key, value: im.duration(here, v), at: im.place(here)})
 		case "retries":
@@ -32,25 +32,22 @@ func (im *importer) health(s *service, at []string, v any) {
 				options = append(options, part{name: key, value: n, at: im.place(here)})
 			}
 		case "disable":
+			continue // read above
 		default:
-			im.forgotten(here, v)
+			im.reportUnhandled(here)
 		}
 	}
 	switch {
-	case len(listOf(node["test"])) == 0 && len(options) > 0:
+	case len(listOf(definition["test"])) == 0 && len(options) > 0:
 		im.todo(at, "the image's health check keeps its own times: add `test:` with its command to change them")
 		return
 	case test == nil:
 		return
-	case s.job:
+	case s.isJob:
 		im.note(at, "a job ends, so it has no health check")
 		return
 	}
-	if im.defersTask(s, at, "") {
-		options = im.releasedTimes(s, at, options)
-	} else {
-		options = im.dockerTimes(options)
-	}
+	options = im.steps.healthTimes(s, at, options)
 	check.parts = append([]part{{value: test}}, options...)
 	s.args["health"] = check
 }
@@ -61,94 +58,69 @@ func (im *importer) isNone(test any) bool {
 	return len(words) > 0 && im.valueOf(words[0]) == "NONE"
 }
 
-// inDocker is the default of a health check's interval and timeout, also for 0 (moby's daemon/health.go).
-const inDocker = 30 * time.Second
-
-// dockerTimes completes the times of a health check with Docker's defaults. The long interval doesn't slow down a
-// rollout, because a task is checked more often until it is ready.
-func (im *importer) dockerTimes(options []part) []part {
-	for _, name := range []string{"interval", "timeout"} {
-		value := text(span.Format(inDocker))
-		if i := slices.IndexFunc(options, func(o part) bool { return o.name == name }); i < 0 {
-			options = append(options, part{name: name, value: value})
-		} else if d, err := time.ParseDuration(im.withDefaults(options[i].value)); err == nil && d == 0 {
-			options[i].value = value
-		}
-	}
-	return options
-}
-
-// releasedTimes completes the times of a health check as 0.1.0 did: the timeout is never longer than the interval, and
-// the defaults are shorter than Docker's.
-func (im *importer) releasedTimes(s *service, at []string, options []part) []part {
-	const enough = 10 * time.Second
-	options = slices.DeleteFunc(options, func(o part) bool {
-		d, err := time.ParseDuration(im.withDefaults(o.value))
-		return err == nil && d == 0 && (o.name == "interval" || o.name == "timeout") && im.earlier(s.as) == nil
-	})
-	interval, timeout, dockerInterval := enough, time.Duration(0), inDocker
-	for _, o := range options {
-		switch d, err := time.ParseDuration(im.withDefaults(o.value)); {
-		case err != nil:
-		case o.name == "interval":
-			interval, dockerInterval = d, d
-		case o.name == "timeout":
-			timeout = d
-		}
-	}
-	limit := min(timeout, max(interval, enough))
-	if timeout == 0 {
-		limit = min(max(interval, 3*time.Second), enough)
-	}
-	every := max(interval, limit)
-	if every != dockerInterval || limit != cmp.Or(timeout, inDocker) {
-		im.defersTask(s, at, "the health check runs every "+span.Format(every)+" with a timeout of "+span.Format(limit))
-	}
-	set := func(name string, old, now time.Duration) {
-		i := slices.IndexFunc(options, func(o part) bool { return o.name == name })
-		switch value := text(span.Format(now)); {
-		case now == old: // it may be a variable
-		case i < 0:
-			options = append(options, part{name: name, value: value})
-		default:
-			options[i].value = value
-		}
-	}
-	set("interval", interval, every)
-	set("timeout", timeout, limit)
-	return options
-}
-
-// test returns the command of a health check, or nil if it has none.
-func (im *importer) test(s *service, at []string, v any) list {
+// healthCommand returns the command of a health check, or nil if it has none.
+func (im *importer) healthCommand(s *service, at []string, v any) list {
 	words, isList := v.([]any)
 	if !isList {
-		return im.shell(s, v)
+		return im.commandList(s, im.steps.healthShell(s, []any{v}))
 	}
 	if len(words) == 0 {
 		return nil
 	}
-	switch kind := im.fixed(at, words[0]); {
+	switch kind := im.substitute(at, words[0]); {
 	case kind == "CMD-SHELL" && len(words) > 1:
-		return im.shell(s, words[1:]...)
+		return im.commandList(s, im.steps.healthShell(s, words[1:]))
 	case kind == "CMD" && len(words) > 1:
-		return im.words(s, words[1:])
+		return im.commandList(s, words[1:])
 	}
 	im.problem(at, `%s: test has to start with "CMD" or "CMD-SHELL"`, shown(at))
 	return nil
 }
 
-// shell returns the command that runs a script, with its arguments. Docker runs /bin/sh, which "sh" finds unless the
-// service has a PATH of its own.
-func (im *importer) shell(s *service, script ...any) list {
+// healthShell returns the command that runs a script, which its arguments may follow. Docker runs /bin/sh, which "sh"
+// finds unless the service has a PATH of its own.
+func (im *importer) healthShell(s *service, script []any) []any {
 	sh := text("sh")
-	for _, p := range im.pairs(below(s.path, "environment"), s.node["environment"]) {
-		if p.name == "PATH" {
-			sh = "/bin/sh"
+	if im.hasOwnPath(s) {
+		sh = "/bin/sh"
+	}
+	return append([]any{sh, text("-c")}, script...)
+}
+
+func (im *importer) hasOwnPath(s *service) bool {
+	return slices.ContainsFunc(im.environmentOf(s), func(p pair) bool { return p.name == "PATH" })
+}
+
+// dockerHealthDefault is the default of a health check's interval and timeout, also for 0 (moby's daemon/health.go).
+const dockerHealthDefault = 30 * time.Second
+
+// healthTimes completes the times of a health check with Docker's defaults. The long interval doesn't slow down a
+// rollout, because a task is checked more often until it is ready.
+func (im *importer) healthTimes(_ *service, _ []string, options []part) []part {
+	for _, name := range []string{"interval", "timeout"} {
+		if i := indexOfArgument(options, name); i < 0 || im.isZeroTime(options[i]) {
+			options = withDuration(options, name, dockerHealthDefault)
 		}
 	}
-	if (sh != "sh" || len(script) > 1) && im.holdsBack(s, s.path, "the health check runs sh without arguments") {
-		sh, script = "sh", script[:1]
+	return options
+}
+
+// isZeroTime reports whether an option is an interval or a timeout of 0.
+func (im *importer) isZeroTime(option part) bool {
+	if option.name != "interval" && option.name != "timeout" {
+		return false
 	}
-	return im.words(s, append([]any{sh, text("-c")}, script...))
+	d, err := time.ParseDuration(im.valueOfNode(option.value))
+	return err == nil && d == 0
+}
+
+// withDuration sets an option, which it adds if it is missing.
+func withDuration(options []part, name string, d time.Duration) []part {
+	value := text(span.Format(d))
+	i := indexOfArgument(options, name)
+	if i < 0 {
+		return append(options, part{name: name, value: value})
+	}
+	options[i].value = value
+	return options
 }

@@ -1,10 +1,10 @@
 package compose
 
 import (
-	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -20,102 +20,138 @@ type claim struct {
 
 var aliasName = regexp.MustCompile(`^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$`)
 
-// aliases gives each service the other names that it has under Compose. As in Docker, a name that several services
+// addAliases gives each service the other names that it has under Compose. As in Docker, a name that several services
 // share resolves to all of them.
-func (im *importer) aliases() {
-	var claims []claim
+func (im *importer) addAliases() {
 	owners := map[string]*service{} // by name in the stack
 	for _, s := range im.services {
-		claims = append(claims, im.claims(s)...)
-		if s.host == "" {
-			owners[s.as] = s
+		im.collectClaims(s)
+		if !s.isSidecar() {
+			owners[s.nameInStack] = s
 		}
 	}
-	im.claimed = claims
-	type pairing struct {
+	type alias struct {
 		name string
 		of   *service
 	}
-	first, shared, whole := map[string]*service{}, map[string]bool{}, map[pairing]bool{}
-	for _, c := range claims {
-		first[c.name] = cmp.Or(first[c.name], c.of)
-		shared[c.name] = shared[c.name] || first[c.name] != c.of
-		whole[pairing{c.name, c.of}] = whole[pairing{c.name, c.of}] || !c.partial
-	}
-	done := map[pairing]bool{}
-	for _, c := range claims {
-		key := pairing{c.name, c.of}
-		switch owner := owners[c.name]; {
-		case done[key], owner == c.of:
-		case c.of.job:
-			im.note(c.at, "a job has no aliases, so other services can't reach it by its other names")
-		case !aliasName.MatchString(c.name) || isAddress(c.name):
-			im.note(c.at, "%q isn't a valid DNS name, so it doesn't resolve: use %s", c.name, c.of.as)
-		case owner != nil:
-			im.todo(c.at, "the name %q resolves only to the service %s: use %s to reach %s",
-				c.name, owner.name, c.of.as, c.of.name)
-		case shared[c.name] && !whole[key] && !slices.Contains(im.earlier(c.of.as).GetAliases(), c.name):
-			im.todo(c.at, "the name %q means different services for different clients, so %s doesn't get it: use %s",
-				c.name, c.of.name, c.of.as)
-		case im.holdsBackAlias(c, first[c.name] == c.of):
-			im.note(c.at, "%s only gets the name %q with the stack's next change, as an earlier version of orch "+
-				"deployed it", c.of.as, c.name)
-			continue // an alias on a network may claim it, too
-		default:
-			c.of.lists["aliases"] = append(c.of.lists["aliases"], part{value: text(c.name), at: im.place(c.at)})
+	decided := map[alias]bool{} // several keys may claim the same name, such as hostname and container_name
+	for _, c := range im.claimed {
+		key := alias{c.name, c.of}
+		if decided[key] || owners[c.name] == c.of {
+			continue
 		}
-		done[key] = true
+		if im.checkAlias(c, owners[c.name]) {
+			decided[key] = im.steps.addAlias(c)
+		} else {
+			decided[key] = true
+		}
 	}
-	im.keepOrderOfAliases()
 }
 
-// claims returns the names that the definition of s gives to s, and to the services that it links to. Those of a
-// sidecar go to its service, whose network it shares.
-func (im *importer) claims(s *service) (all []claim) {
-	add := func(of *service, name text, at []string, partial bool) {
-		of = cmp.Or(im.byName[of.host], of)
-		plain, known := im.vars.resolve(name)
-		used := im.vars.used(name)
-		switch {
-		case name == "", hasNoNames(of):
-		case slices.ContainsFunc(used, func(u use) bool { return u.v.task }):
-			im.note(at, "other tasks can't resolve a name that differs from task to task: use SLOT.%s", of.as)
-		case !known:
-			im.note(at, "%s has no value, so other services can't resolve this name: set it in .env",
-				im.vars.source(name))
-		case plain != "":
-			if len(used) > 0 {
-				im.note(at, "the alias %q doesn't follow the param %s", plain, used[0].v.name)
-			}
-			all = append(all, claim{strings.ToLower(plain), of, at, partial})
+// checkAlias reports whether a claim can become an alias, and otherwise notes why not. owner is the service that has
+// this name in the stack, or nil.
+func (im *importer) checkAlias(c claim, owner *service) bool {
+	switch {
+	case c.of.isJob:
+		im.note(c.at, "a job has no aliases, so other services can't reach it by its other names")
+	case !aliasName.MatchString(c.name) || isAddress(c.name):
+		im.note(c.at, "%q isn't a valid DNS name, so it doesn't resolve: use %s", c.name, c.of.nameInStack)
+	case owner != nil:
+		im.todo(c.at, "the name %q resolves only to the service %s: use %s to reach %s",
+			c.name, owner.name, c.of.nameInStack, c.of.name)
+	case im.steps.isAmbiguous(c):
+		im.todo(c.at, "the name %q means different services for different clients, so %s doesn't get it: use %s",
+			c.name, c.of.name, c.of.nameInStack)
+	default:
+		return true
+	}
+	return false
+}
+
+// isAmbiguous reports whether only some clients know a service by a name that another service has too, as with the
+// links db1:db and db2:db. An alias would send clients to the wrong database.
+func (im *importer) isAmbiguous(c claim) bool {
+	if !c.partial {
+		return false
+	}
+	isShared := false
+	for _, other := range im.claimsByName[c.name] {
+		if other.of != c.of {
+			isShared = true
+		} else if !other.partial {
+			return false
 		}
 	}
-	if !s.job {
-		add(s, text(s.name), s.path, false)
+	return isShared
+}
+
+// addAlias gives a service the name of a claim, and reports whether it has that name afterwards.
+func (im *importer) addAlias(c claim) bool {
+	c.of.add("aliases", text(c.name), im.place(c.at))
+	return true
+}
+
+// collectClaims records the names that the definition of s gives to s, and to the services that it links to.
+func (im *importer) collectClaims(s *service) {
+	if !s.isJob {
+		im.addClaim(text(s.name), claim{of: s, at: s.path})
 	}
-	if s.host != "" {
-		add(s, text(s.as), s.path, false)
+	if s.isSidecar() {
+		im.addClaim(text(s.nameInStack), claim{of: s, at: s.path})
 	}
 	for _, key := range []string{"container_name", "hostname"} {
-		add(s, scalar(s.node[key]), below(s.path, key), false)
+		im.addClaim(scalar(s.keys[key]), claim{of: s, at: below(s.path, key)})
 	}
 	at := below(s.path, "networks")
-	networks, _ := s.node["networks"].(map[string]any)
-	for _, name := range im.sorted(at, networks) {
+	networks := mapOf(s.keys["networks"])
+	for _, name := range im.keysInOrder(at, networks) {
 		for _, alias := range aliasesOn(networks[name]) {
-			partial := false
-			for _, other := range networks {
-				partial = partial || !slices.Contains(aliasesOn(other), alias)
-			}
-			add(s, alias, below(below(at, name), "aliases"), partial)
+			im.addClaim(alias, claim{of: s, at: below(below(at, name), "aliases"), partial: !isOnAll(networks, alias)})
 		}
 	}
-	for _, link := range listOf(s.node["links"]) {
-		if of, alias, ok := strings.Cut(string(scalar(link)), ":"); ok && im.byName[of] != nil {
-			add(im.byName[of], text(alias), below(s.path, "links"), true)
+	for _, link := range listOf(s.keys["links"]) {
+		linked, alias, hasAlias := strings.Cut(string(scalar(link)), ":")
+		if hasAlias && im.byName[linked] != nil {
+			im.addClaim(text(alias), claim{of: im.byName[linked], at: below(s.path, "links"), partial: true})
 		}
 	}
-	return all
+}
+
+func isOnAll(networks map[string]any, alias text) bool {
+	for _, network := range networks {
+		if !slices.Contains(aliasesOn(network), alias) {
+			return false
+		}
+	}
+	return true
+}
+
+// addClaim records c under the current value of name. The names of a sidecar go to its main service, whose network it
+// shares.
+func (im *importer) addClaim(name text, c claim) {
+	c.of = im.mainService(c.of)
+	if name == "" || hasNoNames(c.of) {
+		return
+	}
+	if im.vars.hasTaskAttribute(name) {
+		im.note(c.at, "other tasks can't resolve a name that differs from task to task: use SLOT.%s", c.of.nameInStack)
+		return
+	}
+	plain, known := im.vars.resolve(name)
+	if !known {
+		im.note(c.at, "%s has no value, so other services can't resolve this name: set it in .env",
+			im.vars.source(name))
+		return
+	}
+	if plain == "" {
+		return
+	}
+	if used := im.vars.used(name); len(used) > 0 {
+		im.note(c.at, "the alias %q doesn't follow the param %s", plain, used[0].v.name)
+	}
+	c.name = strings.ToLower(plain)
+	im.claimed = append(im.claimed, c)
+	im.claimsByName[c.name] = append(im.claimsByName[c.name], c)
 }
 
 // aliasesOn returns the aliases in an entry of a service's networks.
@@ -144,7 +180,7 @@ func (im *importer) extraHosts(at []string, v any) node {
 		address = text(strings.Trim(string(address), "[]"))
 		all = append(all, part{key: name, value: address, at: im.place(at)})
 	}
-	for _, name := range im.sorted(at, mapOf(v)) {
+	for _, name := range im.keysInOrder(at, mapOf(v)) {
 		for _, a := range listOf(mapOf(v)[name]) {
 			add(text(name), scalar(a), below(at, name))
 		}
@@ -153,7 +189,7 @@ func (im *importer) extraHosts(at []string, v any) node {
 	for i, x := range list {
 		line := string(scalar(x))
 		if cut := strings.IndexAny(line, "=:"); cut > 0 {
-			add(text(line[:cut]), text(line[cut+1:]), below(at, string(number(i))))
+			add(text(line[:cut]), text(line[cut+1:]), below(at, strconv.Itoa(i)))
 		}
 	}
 	return all

@@ -1,10 +1,7 @@
 package compose
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 )
 
@@ -23,41 +20,41 @@ type Options struct {
 
 // importer imports one project.
 type importer struct {
-	project  *Project
-	model    map[string]any // the project's, with texts instead of strings
-	options  Options
-	vars     *variables
+	project *Project
+	model   map[string]any // the project's, with texts instead of strings
+	options Options
+	steps   steps // the importer's own methods; see steps.go
+
+	// What the project has.
+	vars         *variables
+	services     []*service          // in the order of the file
+	byName       map[string]*service // by their names in the project
+	static       map[string]*service // by their static addresses
+	claimed      []claim             // the DNS names of all services, in the order of the file
+	claimsByName map[string][]claim
+	stored       *storage // nil until storage() is called
+	envFiles     envFiles
+	takenPorts   map[int]bool // published ones; nil until a port has a range to choose from
+
+	// What the playbook declares.
 	names    names
-	services []*service // in the order of the file
-	byName   map[string]*service
-	static   map[string]*service // by their static addresses
-	claimed  []claim             // the names of all services
 	secrets  secrets
-	objects  map[string]*object // networks, volumes, configs, by kind and name
-	made     []*object          // in the order of their first use
+	objects  map[string]*object // by "KIND NAME"; an empty object only records that something has been seen
+	made     []*object          // those with a variable, in the order of their first use
 	configs  []configUse
 	profiles []*profile
 	routes   routes
 	folder   *variable // the project's folder on the nodes, for mounts that need it
-	stored   *storage  // see storage()
-	envFiles envFiles
-	files    map[string][]byte
-	notes    []Note
-	noted    map[noteKey]int // indexes of notes
-	problems []Note
-	unset    []UnsetMount
-	writable []WritableFolder
 
-	buildable  []string     // see Playbook
-	takenPorts map[int]bool // published ones; nil until a port has a range to choose from
-}
-
-// object is a network, a volume, a config or a dict that the playbook declares before the services.
-type object struct {
-	ident    string
-	value    node
-	comments []string
-	at       Place
+	// The other results; see Playbook.
+	files     map[string][]byte
+	notes     []Note
+	noted     map[noteKey]int // indexes of notes
+	mentioned map[mention]bool
+	problems  []Note
+	unset     []UnsetMount
+	writable  []WritableFolder
+	buildable []string
 }
 
 // profile is a param that says whether the services of a profile run.
@@ -65,31 +62,33 @@ type profile struct{ name, ident string }
 
 // Import turns a project into a playbook. It returns an *Error with all errors if that would be wrong or unsafe.
 func Import(p *Project, o Options) (*Playbook, error) {
-	// Where nobody can edit the playbook, a variable is a param everywhere or nowhere: else a new value would only
-	// reach some of its uses. What can't be a param shows on the way, so there may be a second round.
-	fixed := map[string]bool{}
-	for _, u := range p.Substituted {
-		fixed[u.Name] = o.Deploy
-		for name := range strings.FieldsSeq(u.Nested) {
-			fixed[name] = o.Deploy
+	// Where nobody can edit the playbook, a variable is a param everywhere or nowhere. Otherwise, a new value would
+	// only reach some of its uses.
+	notParams := map[string]bool{}
+	if o.Deploy {
+		for _, u := range p.Substituted {
+			notParams[u.Name] = true
+			for name := range strings.FieldsSeq(u.Nested) {
+				notParams[name] = true
+			}
 		}
 	}
-	im := convert(p, o, fixed)
+	im := convert(p, o, notParams)
 	if len(im.problems) > 0 {
 		return nil, &Error{sortedNotes(append(im.problems, UnsetVariables(im.vars.unset)...))}
 	}
-	playbook := im.playbook()
-	again := false
-	for _, v := range im.vars.all {
-		if o.Deploy && v.printed && v.secret == nil && im.vars.fixed[v.name] {
-			fixed[v.name], again = true, true
+	playbook := im.steps.playbook()
+
+	// Only the translation shows all places that can't have a param, so it may need a second round.
+	if partial := im.vars.partialParams(); o.Deploy && len(partial) > 0 {
+		for _, name := range partial {
+			notParams[name] = true
 		}
-	}
-	if again {
-		if im = convert(p, o, fixed); len(im.problems) > 0 {
+		im = convert(p, o, notParams)
+		if len(im.problems) > 0 {
 			return nil, &Error{sortedNotes(im.problems)}
 		}
-		playbook = im.playbook()
+		playbook = im.steps.playbook()
 	}
 	if problems := playbook.foreignBytes(); len(problems) > 0 {
 		return nil, &Error{sortedNotes(problems)}
@@ -97,44 +96,66 @@ func Import(p *Project, o Options) (*Playbook, error) {
 	return playbook, nil
 }
 
-// convert reads a project into the model of its playbook. The variables in fixed don't become params.
-func convert(p *Project, o Options, fixed map[string]bool) *importer {
+// partialParams returns the variables that are params in some places of the playbook, and substituted in others.
+func (vs *variables) partialParams() (names []string) {
+	for _, v := range vs.all {
+		if v.printed && v.secret == nil && vs.substituted[v.name] {
+			names = append(names, v.name)
+		}
+	}
+	return names
+}
+
+// newImporter returns an importer in which the variables in notParams don't become params.
+func newImporter(p *Project, o Options, notParams map[string]bool) *importer {
 	im := &importer{
 		project: p, options: o, names: names{}, byName: map[string]*service{}, static: map[string]*service{},
 		objects: map[string]*object{}, noted: map[noteKey]int{}, files: map[string][]byte{}, secrets: newSecrets(),
+		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{},
 		vars: &variables{
-			byName: map[string]*variable{}, values: p.Values, fixed: map[string]bool{}, pinned: fixed,
-			derived: map[string]bool{},
+			byName: map[string]*variable{}, values: p.Values, substituted: map[string]bool{}, notParams: notParams,
+			derived: map[string]bool{}, explained: map[string]bool{},
 		},
 	}
+	im.steps = withLegacy(im)
 	if o.Module {
-		im.names["services"], im.names["jobs"] = 1, 1
+		im.names.reserve("services", "jobs")
 	}
+	return im
+}
+
+// convert reads a project into the model of its playbook. The variables in notParams don't become params.
+func convert(p *Project, o Options, notParams map[string]bool) *importer {
+	im := newImporter(p, o, notParams)
 	im.model, _ = im.read(p.Model, nil).(map[string]any)
 	im.vars.derive(p.Substituted, im.vars.derived)
-	im.settle()
+	im.settleVariables()
 	im.declareServices()
 	im.findLiterals()
-	for key, value := range im.each(nil, im.model) {
+	for key := range im.supportedKeys(nil, im.model) {
 		switch key {
-		case "services", "networks", "volumes", "secrets", "configs": // read where services use them
+		case "services", "networks", "volumes", "secrets", "configs":
+			continue // services are read below, and the others where services use them
 		case "name", "include":
+			continue // package project has read them
 		default:
-			im.forgotten([]string{key}, value)
+			im.reportUnhandled([]string{key})
 		}
 	}
-	im.findRoutes()
+	im.findRoutes() // this decides which services are replaced
 	for _, s := range im.services {
 		if !s.replaced {
-			im.service(s)
+			im.readService(s)
 		}
 	}
+
+	// These steps need the secrets and configs of all services. Sidecars are moved once their arguments are complete.
 	im.keepNewlines()
 	im.nameConfigs()
 	im.markPrivateConfigs()
-	im.builds()
-	im.sidecars()
-	im.unusedObjects()
+	im.readBuilds()
+	im.moveSidecars()
+	im.noteUnusedObjects()
 	if len(im.services) == 0 {
 		im.problem(nil, "the project has no services")
 	}
@@ -155,7 +176,7 @@ func (im *importer) read(v any, path []string) any {
 		im.checkBackupKey(path, v)
 		im.checkPrivateKey(path, v)
 		out := make(map[string]any, len(v))
-		for _, k := range im.sorted(path, v) {
+		for _, k := range im.keysInOrder(path, v) {
 			if !isExtension(path, k) {
 				out[k] = im.read(v[k], below(path, k))
 			}
@@ -173,180 +194,6 @@ func (im *importer) read(v any, path []string) any {
 
 // isExtension reports whether a key of the project, or of one of its objects, means nothing to Compose or orch.
 func isExtension(path []string, key string) bool {
-	return strings.HasPrefix(key, "x-") && !strings.HasPrefix(key, "x-orch-") && (len(path) == 0 || len(path) == 2)
-}
-
-// defined returns what the project says about a path such as volumes, data.
-func (im *importer) defined(path []string) any {
-	v := any(im.model)
-	for _, name := range path {
-		v = mapOf(v)[name]
-	}
-	return v
-}
-
-func below(path []string, name string) []string { return append(slices.Clip(path), name) }
-
-// place returns the place of a path, or of the nearest one above it that has a place.
-func (im *importer) place(path []string) Place {
-	for n := len(path); n > 0; n-- {
-		if p, ok := im.project.Places[strings.Join(path[:n], Separator)]; ok {
-			return p
-		}
-	}
-	if len(im.project.Files) > 0 {
-		return Place{File: im.project.Files[0]}
-	}
-	return Place{}
-}
-
-// sorted returns the keys of a mapping in the order of the file.
-func (im *importer) sorted(path []string, m map[string]any) []string {
-	keys := slices.Sorted(maps.Keys(m))
-	if len(keys) < 2 {
-		return keys
-	}
-	places := make(map[string]Place, len(keys))
-	for _, key := range keys {
-		places[key] = im.place(below(path, key))
-	}
-	slices.SortStableFunc(keys, func(a, b string) int {
-		x, y := places[a], places[b]
-		if x.File != y.File {
-			return cmp.Compare(slices.Index(im.project.Files, x.File), slices.Index(im.project.Files, y.File))
-		}
-		return cmp.Or(x.Line-y.Line, x.Col-y.Col)
-	})
-	return keys
-}
-
-// each yields the keys of a mapping that have a counterpart, in the order of the file. It makes a note of each other
-// key, by the table.
-func (im *importer) each(path []string, v any) func(yield func(string, any) bool) {
-	m, _ := v.(map[string]any)
-	return func(yield func(string, any) bool) {
-		for _, key := range im.sorted(path, m) {
-			at := below(path, key)
-			if strings.HasPrefix(key, "x-") {
-				continue // an extension, which has no meaning for Compose either
-			}
-			name, _ := pattern(at)
-			row := rows[name]
-			switch {
-			case row == nil:
-				im.problem(at, "orch doesn't know the key %q", key)
-			case row.Outcome == Refused:
-				im.problem(at, "%s can't be imported: %s", shown(at), row.Text)
-			case unset(m[key]):
-			case row.Outcome == Ignored && slices.Contains(harmlessKeys, key):
-			case row.Outcome == Ignored && slices.Contains(usual[name], string(scalar(m[key]))):
-			case row.Outcome == Ignored:
-				im.note(at, "%s is left out: %s", ownKey(at), row.Text)
-			case row.Outcome == Todo:
-				im.todo(at, "%s: %s", key, row.Text)
-			default:
-				if !yield(key, m[key]) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// usual are values of ignored keys that ask for what tasks have anyway.
-var usual = map[string][]string{"networks.*.driver": {"bridge", "overlay"}}
-
-// harmlessKeys are ignored keys that make no difference to a running task on Linux, so a note would only hide others.
-var harmlessKeys = strings.Fields(`attach develop consistency cpu_percent credential_spec isolation labels provenance
-	sbom start_interval capabilities`)
-
-// unset reports whether a key has no effect: it is null, false or empty.
-func unset(v any) bool {
-	switch v := v.(type) {
-	case nil:
-		return true
-	case bool:
-		return !v
-	case text:
-		return v == ""
-	case []any:
-		return len(v) == 0
-	case map[string]any:
-		return len(v) == 0
-	}
-	return false
-}
-
-// shown returns a path for messages, such as web.ports.
-func shown(path []string) string {
-	if len(path) > 1 && path[0] == "services" {
-		path = path[1:]
-	}
-	return strings.Join(path, ".")
-}
-
-// ownKey returns the path of a key in its service, such as volumes.bind.
-func ownKey(path []string) string {
-	if len(path) > 2 && path[0] == "services" {
-		path = path[2:]
-	}
-	return strings.Join(path, ".")
-}
-
-// listOf returns the elements of a list, or the only one of a value that may stand for a list.
-func listOf(v any) []any {
-	switch v := v.(type) {
-	case nil:
-		return nil
-	case []any:
-		return v
-	}
-	return []any{v}
-}
-
-// mapOf returns nil for a value that is no mapping.
-func mapOf(v any) map[string]any {
-	m, _ := v.(map[string]any)
-	return m
-}
-
-// scalar returns a value of the project as a text.
-func scalar(v any) text {
-	switch v := v.(type) {
-	case nil:
-		return ""
-	case text:
-		return v
-	}
-	return text(fmt.Sprint(v))
-}
-
-// pairs returns the entries of a mapping, or of a list of NAME=VALUE. The value is nil for a NAME alone.
-func (im *importer) pairs(path []string, v any) (all []pair) {
-	switch v := v.(type) {
-	case map[string]any:
-		for _, k := range im.sorted(path, v) {
-			p := pair{name: k, path: below(path, k)}
-			if v[k] != nil {
-				p.value = new(scalar(v[k]))
-			}
-			all = append(all, p)
-		}
-	case []any:
-		for i, x := range v {
-			name, value, found := strings.Cut(string(scalar(x)), "=")
-			p := pair{name: name, path: below(path, fmt.Sprint(i))}
-			if found {
-				p.value = new(text(value))
-			}
-			all = append(all, p)
-		}
-	}
-	return all
-}
-
-type pair struct {
-	name  string
-	value *text
-	path  []string
+	isForeign := strings.HasPrefix(key, "x-") && !strings.HasPrefix(key, "x-orch-")
+	return isForeign && isTopOrDefinition(path) // elsewhere, it may be the name of a service or a label
 }

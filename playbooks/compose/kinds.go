@@ -2,6 +2,7 @@ package compose
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,14 +12,17 @@ import (
 // This file turns values of Compose into those of the same kind in a playbook. A variable that is all of a value gets
 // that kind, too, so that its param is a number or a size.
 
-// typed returns the node for a text whose literal form convert returns.
+// typed returns the node for a value of a kind: a param if the value is a single variable that can have this kind, and
+// otherwise the literal that convert makes of it.
 func (im *importer) typed(path []string, v any, kind string, convert func(string) (node, error)) node {
 	t := scalar(v)
-	if u := im.vars.only(t); u != nil && u.v.mayBe(kind, path, convert) && u.alternative+u.fallback == "" {
+	u := im.vars.only(t)
+	isBareVariable := u != nil && u.alternative == "" && u.fallback == ""
+	if isBareVariable && u.v.mayBe(kind, path, convert) {
 		u.v.kind = kind
 		return t
 	}
-	n, err := convert(im.fixed(path, t))
+	n, err := convert(im.substitute(path, t))
 	if err != nil {
 		im.problem(path, "%s: %v", shown(path), err)
 		return nil
@@ -29,19 +33,24 @@ func (im *importer) typed(path []string, v any, kind string, convert func(string
 // mayBe reports whether the variable's param can be of a kind, for its use at a path, without changing what its
 // default means there or elsewhere.
 func (v *variable) mayBe(kind string, path []string, convert func(string) (node, error)) bool {
-	if v.secret != nil || v.task || v.kind != "" && v.kind != kind {
+	hasOtherKind := v.kind != "" && v.kind != kind
+	if v.secret != nil || v.isTaskAttribute || hasOtherKind {
 		return false
-	} else if !v.has {
+	}
+	if !v.hasDefault {
 		return true
 	}
 	n, err := convert(string(v.value))
 	if err != nil {
 		return false
 	}
-	written, key := fmt.Sprint(n), path[len(path)-1]
-	if isOff := written == "0" || written == "0.0" || written[0] == '-'; isOff && key != "replicas" && key != "scale" {
+	written := fmt.Sprint(n)
+	key := lastKey(path)
+	isOff := written == "0" || written == "0.0" || written[0] == '-'
+	if isOff && key != "replicas" && key != "scale" {
 		return false // the argument is left out for such a value
 	}
+	// If 512m became 512Mi, a use of the same variable in a command would change too.
 	return written == string(v.value) || !v.asText
 }
 
@@ -55,10 +64,13 @@ func (im *importer) int(path []string, v any) node {
 	})
 }
 
+// maxFloat is far above any number of CPUs or ratio, and keeps out infinities, which have no literal.
+const maxFloat = 1e9
+
 func (im *importer) float(path []string, v any) node {
 	return im.typed(path, v, "float", func(s string) (node, error) {
 		f, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
-		if err != nil || f != f || f > 1e9 || f < -1e9 {
+		if err != nil || math.IsNaN(f) || math.Abs(f) > maxFloat {
 			return nil, fmt.Errorf("%q is not a number", s)
 		}
 		text := strconv.FormatFloat(f, 'f', -1, 64)
@@ -81,11 +93,12 @@ func (im *importer) cpus(path []string, v any) node {
 	return n
 }
 
+// bool returns True, or nil for false, so that the argument is left out.
 func (im *importer) bool(path []string, v any) node {
 	if b, ok := v.(bool); ok {
 		return boolean(b)
 	}
-	switch s := im.fixed(path, v); strings.ToLower(s) {
+	switch s := im.substitute(path, v); strings.ToLower(s) {
 	case "true", "yes", "on", "y", "1":
 		return boolean(true)
 	case "false", "no", "off", "n", "0", "":

@@ -14,76 +14,102 @@ import (
 // a secret may have been rotated, or created with a value that the project doesn't have. It stays in use until the
 // project has the same value; only then is it safe to let the project's value win.
 
-// SecretOrigin finds the secret of the cluster that an earlier version of orch used for a secret of a project.
-type SecretOrigin struct {
-	Name    string // that it had, unless another secret had that first and it got a number
-	Sites   []SecretSite
-	Literal bool // its value is written in the project, so it may have shared the name of any other secret
-}
-
-// SecretSite is where a service has a secret: in the variable Key, or in the file at Path.
-type SecretSite struct{ Service, Key, Path string }
-
 // Former returns the name of the cluster's secret that stands for a secret of the stack so far, or "".
 func (t *Target) Former(name string, o SecretOrigin) string {
-	if len(t.Secrets) == 0 || t.declares(name, false) {
+	if len(t.Secrets) == 0 || t.declaresOwn(name) {
 		return ""
 	}
-	for _, at := range o.Sites {
-		task := t.task(at.Service)
-		used := api.SecretsIn(task.GetEnv()[at.Key])
-		for _, ref := range task.GetSecrets() {
-			if at.Path != "" && ref.Path == at.Path {
-				used = append(used, ref.Name)
-			}
-		}
-		used = slices.DeleteFunc(used, func(name string) bool {
-			return !t.declares(name, true) || !o.Literal && !isNumbered(name, o.Name)
-		})
-		if used = slices.Compact(used); len(used) == 1 {
-			return used[0]
+	for _, site := range o.Sites {
+		if candidates := t.formerAt(site, o); len(candidates) == 1 {
+			return candidates[0]
 		}
 	}
 	// The name alone only tells if no other secret of the project can have had it.
 	_, exists := t.Secrets[o.Name]
 	_, isAmbiguous := t.Secrets[o.Name+"-2"]
-	isUsed := t.declares(o.Name, true)
-	if !exists || isAmbiguous || isUsed && len(o.Sites) > 0 || o.Literal && !isUsed {
+	if !exists || isAmbiguous {
 		return ""
 	}
+	isUsed := t.declaresExternal(o.Name)
+	if isUsed && len(o.Sites) > 0 {
+		return "" // the stack uses it, but it wasn't found where this secret is
+	}
+	if !isUsed && o.Literal {
+		return "" // it may be left from another service with a variable of the same name
+	}
 	return o.Name
+}
+
+// formerAt returns the cluster's secrets that are deployed at a site, and that may stand for a secret of the project.
+func (t *Target) formerAt(site SecretSite, o SecretOrigin) []string {
+	task := t.task(site.Service)
+	used := api.SecretsIn(task.GetEnv()[site.Key])
+	for _, ref := range task.GetSecrets() {
+		if site.Path != "" && ref.Path == site.Path {
+			used = append(used, ref.Name)
+		}
+	}
+	var candidates []string
+	for _, name := range used {
+		// A secret got a number if its name was taken, and a literal may have shared the name of any other secret.
+		nameFits := o.Literal || isNumbered(name, o.Name)
+		if t.declaresExternal(name) && nameFits {
+			candidates = append(candidates, name)
+		}
+	}
+	return slices.Compact(candidates)
+}
+
+func (t *Target) declaresExternal(name string) bool { return t.deployedSecret(name).GetExternal() }
+
+// task returns the tasks of a deployed service or sidecar, or nil.
+func (t *Target) task(name string) *api.TaskSpec {
+	if t.tasks == nil {
+		t.tasks = map[string]*api.TaskSpec{}
+		for _, s := range t.Stack.GetServices() {
+			t.tasks[s.Name] = s.Task
+			for _, sidecar := range s.Task.GetSidecars() {
+				t.tasks[sidecar.Name] = &api.TaskSpec{Env: sidecar.Task.GetEnv(), Secrets: s.Task.Secrets}
+			}
+		}
+	}
+	return t.tasks[name]
 }
 
 // isNumbered reports whether a name is base, or base with a number.
 func isNumbered(name, base string) bool {
 	number, ok := strings.CutPrefix(name, base+"-")
-	return name == base || ok && strings.Trim(number, "0123456789") == ""
+	return name == base || (ok && isDigits(number))
 }
 
-// keepFormer lets a secret stay that of the cluster, unless the project has the same value.
-func (im *importer) keepFormer(s *secret) {
-	t := &im.options.Target
-	former := t.Former(s.name, s.origin)
-	isKept := im.isInEarlierUse(former) // another name would replace tasks
-	if former == "" || t.Secrets[former] && !isKept {
+// nameOwnSecret lets a secret stay the cluster's, unless the project has the same value.
+func (l *legacy) nameOwnSecret(s *secret, scope, name string) {
+	l.importer.nameOwnSecret(s, scope, name)
+	former := l.target.Former(s.name, s.origin)
+	if former == "" {
 		return
 	}
-	s.name, s.external = former, true
-	if s.known && !t.Secrets[former] {
-		former = cmp.Or(t.OwnValues[former], former)
-		later := ", and every later change"
-		if isKept {
-			later = ""
-		}
-		im.notes = append(im.notes, Note{Place: s.at, Text: "the value here is NOT used, as the cluster's secret " +
-			former + " has another one. To use it" + later + ", give it to `orch secret rotate " + former +
-			" --from -` and deploy again"})
+	hasSameValue := l.target.Secrets[former]
+	mustKeepName := l.isInEarlierUse(former) // another name would replace tasks
+	if hasSameValue && !mustKeepName {
+		return
 	}
+	s.name = former
+	s.external = true
+	if !s.known || hasSameValue {
+		return
+	}
+	former = cmp.Or(l.target.OwnValues[former], former)
+	later := ", and every later change"
+	if mustKeepName {
+		later = ""
+	}
+	l.notes = append(l.notes, Note{Place: s.at, Text: "the value here is NOT used, as the cluster's secret " +
+		former + " has another one. To use it" + later + ", give it to `orch secret rotate " + former +
+		" --from -` and deploy again"})
 }
 
-// keepsSecret reports whether the cluster has a value for a variable that isn't set here.
-func (im *importer) keepsSecret(variable string, sites []SecretSite) bool {
-	t, name := &im.options.Target, im.secretName("", variable)
-	return t.declares(name, false) ||
-		t.Former(name, SecretOrigin{Name: im.externalName("", variable), Sites: sites}) != ""
+func (l *legacy) clusterHasSecret(variable string, sites []SecretSite) bool {
+	origin := SecretOrigin{Name: l.externalName("", variable), Sites: sites}
+	return l.importer.clusterHasSecret(variable, sites) || l.target.Former(l.secretName("", variable), origin) != ""
 }

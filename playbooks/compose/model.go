@@ -1,10 +1,8 @@
 package compose
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // A node is an expression of the playbook: one of the types below, or a text, which is a string.
@@ -81,47 +79,10 @@ func (c *call) with(name string, value node) *call {
 	return c
 }
 
-// reserved are names that a variable of a playbook can't have, or shouldn't: keywords, and functions that the
-// importer calls.
-var reserved = []string{
-	"and", "as", "assert", "async", "await", "break", "class", "continue", "def", "del", "elif", "else", "except",
-	"finally", "for", "from", "global", "if", "import", "in", "is", "lambda", "load", "nonlocal", "not", "or", "pass",
-	"raise", "return", "try", "while", "with", "yield",
-	"any", "all", "bool", "dict", "dir", "enumerate", "fail", "float", "getattr", "hasattr", "hash", "int", "len",
-	"list", "max", "min", "print", "range", "repr", "reversed", "set", "sorted", "str", "tuple", "type", "zip",
-	"compress", "cors", "forward_auth", "rate_limit", "sticky", "task_tls",
-	"bind", "cert", "compose", "config", "csv", "done", "env_file", "external", "file", "health", "job", "json", "math",
-	"mount", "network", "param", "port", "probe", "ready", "resources", "restart", "rollout", "route", "secret",
-	"service", "sidecar", "stack", "started", "struct", "task", "template", "time", "tmpfs", "toml", "url", "volume",
-	"build", "verbatim", "warn", "yaml", "sum",
+// indexOfArgument returns the position of the argument with a name, or -1.
+func indexOfArgument(arguments []part, name string) int {
+	return slices.IndexFunc(arguments, func(p part) bool { return p.name == name })
 }
 
-// names gives each value of the playbook a name of its own. For each name that is taken, it has the last number that
-// was tried as a suffix, or 1.
-type names map[string]int
-
-// pick returns a name like s; kind is added if the name is taken.
-func (ns names) pick(s, kind string) string {
-	var b []byte
-	for i := range len(s) {
-		switch c := s[i]; {
-		case 'a' <= c && c <= 'z', '0' <= c && c <= '9' && len(b) > 0:
-			b = append(b, c)
-		case 'A' <= c && c <= 'Z':
-			b = append(b, c|0x20)
-		case len(b) > 0 && b[len(b)-1] != '_':
-			b = append(b, '_')
-		}
-	}
-	name := cmp.Or(strings.TrimRight(string(b), "_"), kind)
-	free := func(s string) bool { return ns[s] == 0 && !slices.Contains(reserved, s) }
-	if !free(name) {
-		name += "_" + kind
-	}
-	for base := name; !free(name); {
-		ns[base] = max(ns[base], 1) + 1
-		name = base + "_" + strconv.Itoa(ns[base])
-	}
-	ns[name] = 1
-	return name
-}
+// onlyIf returns `value if cond else None`.
+func onlyIf(cond, value node) node { return condition{cond, value, word("None")} }

@@ -2,64 +2,72 @@ package compose
 
 import "strings"
 
-// networks reads networks and network_mode.
-func (im *importer) networks(s *service, at []string, v any) {
-	if at[len(at)-1] == "network_mode" {
-		im.networkMode(s, at, im.fixed(at, v))
+// readNetworks reads networks and network_mode.
+func (im *importer) readNetworks(s *service, at []string, v any) {
+	if lastKey(at) == "network_mode" {
+		im.readNetworkMode(s, at, im.substitute(at, v))
 		return
 	}
 	names := im.listedNetworks(s)
 	for _, name := range names {
 		here := below(at, name)
-		for key, v := range im.each(here, mapOf(v)[name]) {
-			if key != "aliases" {
-				im.forgotten(below(here, key), v)
+		for key := range im.supportedKeys(here, mapOf(v)[name]) {
+			if key != "aliases" { // collectClaims has read those
+				im.reportUnhandled(below(here, key))
 			}
 		}
 		if name == "default" && len(names) == 1 {
-			im.defaultNetwork(s)
+			im.joinDefaultNetwork(s)
 			return
 		}
-		s.lists["networks"] = append(s.lists["networks"], part{value: im.network(name), at: im.place(here)})
+		s.add("networks", im.network(name), im.place(here))
 	}
 }
 
 // listedNetworks returns the names that a service has under networks.
 func (im *importer) listedNetworks(s *service) []string {
 	at := below(s.path, "networks")
-	all, ok := s.node["networks"].(map[string]any)
+	all, ok := s.keys["networks"].(map[string]any)
 	if !ok {
 		all = map[string]any{}
-		for _, x := range listOf(s.node["networks"]) {
-			all[im.fixed(at, x)] = nil
+		for _, x := range listOf(s.keys["networks"]) {
+			all[im.substitute(at, x)] = nil
 		}
 	}
-	return im.sorted(at, all)
+	return im.keysInOrder(at, all)
 }
 
 // networksOf returns the names of the project's networks that a service is on.
 func (im *importer) networksOf(s *service) []string {
-	if names := im.listedNetworks(s); len(names) > 0 || !unset(s.node["network_mode"]) {
+	if names := im.listedNetworks(s); len(names) > 0 || !isUnset(s.keys["network_mode"]) {
 		return names
 	}
 	return []string{"default"}
 }
 
-// defaultNetwork attaches a service without networks of its own, if the project says more about the default one.
-func (im *importer) defaultNetwork(s *service) {
-	path := []string{"networks", "default"}
-	definition, _ := im.defined(path).(map[string]any)
-	for _, key := range []string{"external", "internal", "attachable", "ipam", "labels", "name"} {
-		if !unset(definition[key]) && (key != "name" || im.composeName(path) != nil) {
-			s.lists["networks"] = append(s.lists["networks"], part{value: im.network("default"), at: im.place(path)})
-			return
+// joinDefaultNetwork attaches a service without networks of its own, if the project says more about the default one.
+func (im *importer) joinDefaultNetwork(s *service) {
+	root := []string{"networks", "default"}
+	if im.isCustomized(root) {
+		s.add("networks", im.network("default"), im.place(root))
+		return
+	}
+	const noted = "notes on the default network" // they are made once, not for each service
+	if im.objects[noted] == nil {
+		im.objects[noted] = &object{}
+		im.noteUnsupportedKeys(root, im.defined(root))
+	}
+}
+
+// isCustomized reports whether the definition of a network has anything that network() would carry over.
+func (im *importer) isCustomized(root []string) bool {
+	definition := mapOf(im.defined(root))
+	for _, key := range []string{"external", "internal", "attachable", "ipam", "labels"} {
+		if !isUnset(definition[key]) {
+			return true
 		}
 	}
-	if key := "notes on the default network"; im.objects[key] == nil {
-		im.objects[key] = &object{}
-		for range im.each(path, definition) { // it makes notes of what has no counterpart
-		}
-	}
+	return !isUnset(definition["name"]) && im.steps.composeName(root) != nil
 }
 
 // composeName returns the name by which other projects join one of the project's networks, or nil if it has none.
@@ -68,16 +76,17 @@ func (im *importer) composeName(root []string) node {
 	switch plain, known := im.vars.resolve(name); {
 	case !known:
 		im.note(at, "%s has no value, so other projects can't join the network by this name", im.vars.source(name))
-	case plain != "" && !im.defersStack(at, "other projects can't join the network by this name"):
+	case plain != "":
 		return name
 	}
 	return nil
 }
 
-func (im *importer) networkMode(s *service, at []string, name string) {
+func (im *importer) readNetworkMode(s *service, at []string, name string) {
 	of, isService := strings.CutPrefix(name, "service:")
 	switch {
 	case isService && im.byName[of] != nil && of != s.name:
+		return // moveSidecars makes it a sidecar of that service
 	case isService:
 		im.problem(at, "%s shares the network of %q, which isn't in the project", s.name, of)
 	case name == "host", name == "none":
@@ -87,7 +96,7 @@ func (im *importer) networkMode(s *service, at []string, name string) {
 			im.declare(im.objects[key], name+"_network", "network",
 				fn("network", text(name)).with("external", word("True")))
 		}
-		s.lists["networks"] = append(s.lists["networks"], part{value: im.objects[key].node(), at: im.place(at)})
+		s.add("networks", im.objects[key].node(), im.place(at))
 	case name == "bridge", name == "default":
 		im.note(at, "network_mode %s is left out: the service joins the stack's default network", name)
 	default:
@@ -109,7 +118,7 @@ func (im *importer) network(name string) node {
 	o := &object{at: im.place(root)}
 	im.objects["network "+name] = o
 	c := fn("network", as)
-	for key, v := range im.each(root, definition) {
+	for key, v := range im.supportedKeys(root, definition) {
 		here := below(root, key)
 		switch key {
 		case "external":
@@ -125,30 +134,31 @@ func (im *importer) network(name string) node {
 		case "labels":
 			c.with(key, im.dict(here, v))
 		case "ipam":
-			im.subnet(c, here, v)
+			im.addSubnet(c, here, v)
 		case "name":
 			if !external {
-				c.with("compose_name", im.composeName(root))
+				c.with("compose_name", im.steps.composeName(root))
 			}
 		default:
-			im.forgotten(here, v)
+			im.reportUnhandled(here)
 		}
 	}
 	im.declare(o, name, "network", c)
 	return o.node()
 }
 
-func (im *importer) subnet(c *call, at []string, v any) {
-	for key, v := range im.each(at, v) {
+// addSubnet adds the first IPv4 subnet of ipam to the call of network().
+func (im *importer) addSubnet(c *call, at []string, v any) {
+	for key, v := range im.supportedKeys(at, v) {
 		if key != "config" {
 			continue
 		}
 		for _, x := range listOf(v) {
-			for key, v := range im.each(below(at, "config"), x) {
-				subnet := im.fixed(below(at, key), v)
+			for key, v := range im.supportedKeys(below(at, "config"), x) {
+				subnet := im.substitute(below(at, key), v)
 				if strings.Contains(subnet, ":") {
 					im.note(at, "the subnet %s is left out: networks have IPv4", subnet)
-				} else if len(c.parts) == 0 || c.parts[len(c.parts)-1].name != "subnet" {
+				} else if indexOfArgument(c.parts, "subnet") < 0 {
 					c.with("subnet", text(subnet))
 				}
 			}

@@ -4,29 +4,39 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"orch/internal/prose"
 )
 
-// noteKey identifies a note. Those with a service only record that the note names it.
+// noteKey identifies a note, which any number of services may share.
 type noteKey struct {
-	text, service string
-	ofServices    bool
+	text       string
+	ofServices bool
+}
+
+// mention says that the note with an index names a service.
+type mention struct {
+	note    int
+	service string
 }
 
 // note makes a note. What is the same for several services is one note, which names them.
 func (im *importer) note(path []string, format string, args ...any) {
-	text, service := fmt.Sprintf(format, args...), ""
+	service := ""
 	if len(path) > 1 && path[0] == "services" {
 		service = path[1]
 	}
-	key := noteKey{text: text, ofServices: service != ""}
-	i, known := im.noted[key]
-	if !known {
+	key := noteKey{text: fmt.Sprintf(format, args...), ofServices: service != ""}
+	i, exists := im.noted[key]
+	if !exists {
 		i = len(im.notes)
-		im.noted[key], im.notes = i, append(im.notes, Note{Place: im.place(path), Text: text})
+		im.noted[key] = i
+		im.notes = append(im.notes, Note{Place: im.place(path), Text: key.text})
 	}
-	key.service = service
-	if _, named := im.noted[key]; !named {
-		im.noted[key], im.notes[i].services = i, append(im.notes[i].services, service)
+	if service != "" && !im.mentioned[mention{i, service}] {
+		im.mentioned[mention{i, service}] = true
+		im.notes[i].services = append(im.notes[i].services, service)
 	}
 }
 
@@ -41,8 +51,8 @@ func (im *importer) todo(path []string, format string, args ...any) {
 	}
 }
 
-// missing reports a file that doesn't exist. what says what it is for, in the playbook.
-func (im *importer) missing(path []string, file, what string) {
+// reportMissing reports a file that doesn't exist. what says what it is for, in the playbook.
+func (im *importer) reportMissing(path []string, file, what string) {
 	if im.options.Deploy {
 		im.problem(path, "%s is missing: create it", file)
 		return
@@ -50,12 +60,13 @@ func (im *importer) missing(path []string, file, what string) {
 	im.todo(path, "%s is missing: %s", file, what)
 }
 
+// problem records an error. The translation goes on, so that one import reports all errors.
 func (im *importer) problem(path []string, format string, args ...any) {
 	im.problems = append(im.problems, Note{Place: im.place(path), Text: fmt.Sprintf(format, args...)})
 }
 
-// forgotten reports a key that the table has, but the importer doesn't carry over.
-func (im *importer) forgotten(path []string, _ any) {
+// reportUnhandled reports a key that the table has, but the importer doesn't carry over.
+func (im *importer) reportUnhandled(path []string) {
 	im.problem(path, "%s: this key can't be imported yet", shown(path))
 }
 
@@ -76,4 +87,12 @@ func sortedNotes(all []Note) []Note {
 
 func comparePlaces(a, b Place) int {
 	return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line, a.Col-b.Col)
+}
+
+// shortList returns at most four words as text: a, b, c and 5 others.
+func shortList(words []string, others string) string {
+	if n := len(words); n > 4 {
+		return fmt.Sprintf("%s and %d %s", strings.Join(words[:3], ", "), n-3, others)
+	}
+	return prose.List(words)
 }

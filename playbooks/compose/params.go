@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -11,48 +10,66 @@ import (
 // This file decides what each use of a variable becomes: a secret, a param, or its value. With the defaults of the
 // params, each of them stands for what Compose would substitute.
 
-// settle decides about all uses, and puts their values into the model where they become neither secrets nor params.
-func (im *importer) settle() {
-	of := map[*variable][]*use{}
+// settleVariables decides about all uses, and puts their values into the model where they become neither secrets nor
+// params.
+func (im *importer) settleVariables() {
+	usesOf := map[*variable][]*use{}
 	for i := range im.vars.uses {
-		if u := &im.vars.uses[i]; !u.v.task {
-			of[u.v] = append(of[u.v], u)
+		if u := &im.vars.uses[i]; !u.v.isTaskAttribute {
+			usesOf[u.v] = append(usesOf[u.v], u)
 		}
 	}
 	var substituted []Substituted
 	for _, v := range im.vars.all {
-		uses := of[v]
-		if len(uses) == 0 {
-			continue
-		}
-		v.settled = true
-		if uses = im.hideUses(v, uses); v.secret == nil {
-			im.chooseDefault(v, uses)
-		}
-		for _, u := range uses {
-			needed := !v.has && v.secret == nil
-			u.substituted = u.substituted || v.secret != nil && !isBuild(u.path) || im.vars.pinned[v.name] && !needed
-			if u.substituted {
-				substituted = append(substituted, Substituted{Use: u.from, Place: im.place(u.path)})
-				continue
-			}
-			v.asText = v.asText || !isQuantity(u.path)
-			if im.markNested(u.from); u.from.Nested != "" && u.from.Own == "" && v.has && !im.project.Run {
-				im.note(u.path, "the default of %s has the current value of %s", v.name,
-					prose.List(strings.Fields(u.from.Nested)))
-			}
-			if im.project.Run && u.from.Unset != "" {
-				unset := Use{Unset: u.from.Unset, Failure: u.from.Failure}
-				substituted = append(substituted, Substituted{Use: unset, Place: im.place(u.path)})
-			}
+		if len(usesOf[v]) > 0 {
+			substituted = append(substituted, im.settleVariable(v, usesOf[v])...)
 		}
 	}
+	// A variable only gets one note, which has to be at its first place in the files.
 	substituted = append(substituted, im.project.Substituted...)
 	slices.SortStableFunc(substituted, func(a, b Substituted) int { return comparePlaces(a.Place, b.Place) })
 	for _, u := range substituted {
-		im.substituted(u)
+		im.recordSubstitution(u)
 	}
-	im.model, _ = im.vars.substitute(im.model).(map[string]any)
+	im.model = mapOf(im.vars.applySubstitutions(im.model))
+}
+
+// settleVariable decides about the uses of one variable, and returns those that recordSubstitution has to see.
+func (im *importer) settleVariable(v *variable, uses []*use) (substituted []Substituted) {
+	v.settled = true
+	visible := im.hideUses(v, uses)
+	if v.secret == nil {
+		im.chooseDefault(v, visible)
+	}
+	for _, u := range visible {
+		if u.substituted || im.mustSubstitute(v, u) {
+			u.substituted = true
+			substituted = append(substituted, Substituted{Use: u.from, Place: im.place(u.path)})
+			continue
+		}
+		v.asText = v.asText || !isQuantity(u.path)
+		im.markNested(u.from)
+		hasNestedDefault := u.from.Nested != "" && u.from.Own == "" // as in ${A:-${B}} without A
+		if hasNestedDefault && v.hasDefault && !im.project.Run {
+			im.note(u.path, "the default of %s has the current value of %s", v.name,
+				prose.List(strings.Fields(u.from.Nested)))
+		}
+		if im.project.Run && u.from.Unset != "" {
+			// It stays a param, but gets Compose's warning or error. That is all that a Use without a name causes.
+			missing := Use{Unset: u.from.Unset, Failure: u.from.Failure}
+			substituted = append(substituted, Substituted{Use: missing, Place: im.place(u.path)})
+		}
+	}
+	return substituted
+}
+
+// mustSubstitute reports whether a use that hasn't become a secret can't be a param either.
+func (im *importer) mustSubstitute(v *variable, u *use) bool {
+	if v.secret != nil {
+		// A variable is never both. In a build, the use stays so that isSecretArg finds it.
+		return !isBuild(u.path) || im.vars.notParams[v.name]
+	}
+	return im.vars.notParams[v.name] && v.hasDefault // a required variable has no value to substitute
 }
 
 // chooseDefault gives a variable the default that fits its uses, and marks those that no default fits as substituted.
@@ -60,42 +77,58 @@ func (im *importer) chooseDefault(v *variable, uses []*use) {
 	if len(uses) == 0 {
 		return
 	}
-	isMissing := func(u *use) bool { return u.from.Unset != "" && !im.project.Run }
-	same, known, required := true, false, false
-	for _, u := range uses {
-		same = same && !u.isAlternative() && u.from.Value == uses[0].from.Value
-		known = known || !isMissing(u) && !u.isAlternative()
-		required = required || isMissing(u) && strings.HasSuffix(u.from.Op, "?")
-	}
-	v.has = !required && (known || !slices.ContainsFunc(uses, isMissing))
-	if v.value = text(uses[0].from.Own); same {
+	v.hasDefault = im.canHaveDefault(uses)
+	// If all uses agree, as with ${TAG:-1} everywhere, their value is the default. Otherwise the variable's own value
+	// is, and each use adds its word.
+	differs := func(u *use) bool { return u.from.isAlternative() || u.from.Value != uses[0].from.Value }
+	if slices.ContainsFunc(uses, differs) {
+		v.value = text(uses[0].from.Own)
+	} else {
 		v.value = text(uses[0].from.Value)
 	}
 	for _, u := range uses {
-		switch value := u.from.Value; {
-		case isMissing(u) && !v.has && !u.isAlternative():
-		case u.isAlternative():
+		switch {
+		case u.from.isAlternative(): // printed as `"word" if param else ""`, which needs a constant word
 			u.alternative = u.from.Word
-			u.substituted = u.from.Nested != "" || u.alternative == "" || value != u.value()
-		case v.value == "":
-			u.fallback = value
+			u.substituted = u.from.Nested != "" || u.alternative == "" || u.from.Value != u.value()
+		case im.lacksValue(u) && !v.hasDefault:
+			continue // it is the required param itself
+		case v.value == "": // printed as `param or "word"`
+			u.fallback = u.from.Value
 		default:
-			u.substituted = value != string(v.value)
+			u.substituted = u.from.Value != string(v.value)
 		}
 	}
 }
 
-func isBuild(path []string) bool { return len(path) > 2 && path[2] == "build" }
+// canHaveDefault reports whether the param for some uses gets a default. Otherwise, it is required.
+func (im *importer) canHaveDefault(uses []*use) bool {
+	if slices.ContainsFunc(uses, func(u *use) bool { return im.lacksValue(u) && u.from.isRequired() }) {
+		return false
+	}
+	hasValue := func(u *use) bool { return !im.lacksValue(u) && !u.from.isAlternative() }
+	return slices.ContainsFunc(uses, hasValue) || !slices.ContainsFunc(uses, im.lacksValue)
+}
+
+// lacksValue reports whether a use needs a variable that isn't set yet, but that may be set at the deployment.
+func (im *importer) lacksValue(u *use) bool { return u.from.Unset != "" && !im.project.Run }
 
 // isQuantity reports whether a path has a number, a size or a duration, whose spelling doesn't matter.
 func isQuantity(path []string) bool {
-	const keys = " ports scale cpus mem_limit mem_reservation shm_size stop_grace_period deploy healthcheck "
-	return len(path) > 2 && strings.Contains(keys, " "+path[2]+" ") &&
-		(len(path) == 3 || path[3] != "labels" && path[3] != "test")
+	if len(path) < 3 {
+		return false
+	}
+	if len(path) > 3 && (path[3] == "labels" || path[3] == "test") {
+		return false // deploy.labels and healthcheck.test are texts
+	}
+	return slices.Contains(quantityKeys, path[2])
 }
 
-// substitute returns a part of the model with the values of the uses that are marked as substituted.
-func (vs *variables) substitute(x any) any {
+var quantityKeys = strings.Fields("ports scale cpus mem_limit mem_reservation shm_size stop_grace_period deploy " +
+	"healthcheck")
+
+// applySubstitutions returns a part of the model with the values of the uses that are marked as substituted.
+func (vs *variables) applySubstitutions(x any) any {
 	switch x := x.(type) {
 	case text:
 		return text(vs.replace(x, func(u use, own string) string {
@@ -106,88 +139,12 @@ func (vs *variables) substitute(x any) any {
 		}))
 	case map[string]any:
 		for key, v := range x {
-			x[key] = vs.substitute(v)
+			x[key] = vs.applySubstitutions(v)
 		}
 	case []any:
 		for i, v := range x {
-			x[i] = vs.substitute(v)
+			x[i] = vs.applySubstitutions(v)
 		}
 	}
 	return x
-}
-
-// markNested records that the variables in the word of a use have been substituted.
-func (im *importer) markNested(u Use) {
-	for name := range strings.FieldsSeq(u.Nested) {
-		im.vars.fixed[name] = true
-	}
-}
-
-// substituted records that a use was replaced with its value, and says so where somebody might expect a param.
-func (im *importer) substituted(u Substituted) {
-	if u.Failure != "" && im.project.Run {
-		im.problems = append(im.problems, Note{Place: u.Place, Text: u.Failure})
-		return
-	}
-	if u.Unset != "" && !im.project.Run && u.Entry == "" {
-		im.problems = append(im.problems, Note{Place: u.Place, Text: u.Unset + " can't be a param here, and has no " +
-			"value: set it in .env, or by --env-file"})
-		return
-	}
-	if u.Unset != "" {
-		im.vars.unset = append(im.vars.unset, u)
-	}
-	if u.Name == "" {
-		return
-	}
-	im.vars.fixed[u.Name] = true
-	im.markNested(u.Use)
-	key := noteKey{text: "substituted " + u.Name}
-	v := im.vars.byName[u.Name]
-	hidden := (secretive(u.Name) || v != nil && v.secret != nil) && !plainValue(u.Value) &&
-		!strings.HasSuffix(u.Op, "+") || credentials.MatchString(u.Value)
-	entry, _, isEntry := strings.Cut(u.Value, "=")
-	switch {
-	case isEntry && secretive(entry): // all of NAME=VALUE, whose value becomes a secret
-	case im.noted[key] != 0, slices.Contains(automatic, u.Name), u.Entry != "" && (v == nil || hidden):
-		return
-	case hidden:
-		im.notes = append(im.notes, Note{Place: u.Place, Text: u.Name + " can't be a secret here, so plans and " +
-			"releases show its value"})
-	case !im.project.Run:
-		im.notes = append(im.notes, Note{Place: u.Place, Text: u.Name + " can't be a param here: the playbook has " +
-			"its current value " + quote(u.Value)})
-	}
-	im.noted[key] = 1
-}
-
-// automatic are the variables that a project has without anybody setting them.
-var automatic = []string{"COMPOSE_PROJECT_NAME", "PWD", "HOME"}
-
-// UnsetVariables returns one note for all variables that were substituted without being set, at the place of the
-// first. A variable with a message for that case, as in ${NAME:?message}, has a note of its own.
-func UnsetVariables(all []Substituted) (notes []Note) {
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b Substituted) int { return comparePlaces(a.Place, b.Place) })
-	var names []string
-	var first Place
-	seen := map[string]bool{"": true}
-	for _, u := range all {
-		switch {
-		case seen[u.Unset]:
-		case u.Failure != "":
-			notes = append(notes, Note{Place: u.Place, Text: u.Failure})
-		default:
-			names, first = append(names, u.Unset), cmp.Or(first, u.Place)
-		}
-		seen[u.Unset] = true
-	}
-	switch len(names) {
-	case 0:
-		return notes
-	case 1:
-		return append(notes, Note{Place: first, Text: "the variable " + names[0] + " is not set, so it is empty"})
-	}
-	text := "the variables " + prose.List(names) + " are not set, so they are empty"
-	return append(notes, Note{Place: first, Text: text})
 }

@@ -6,11 +6,16 @@ const pinKey = "x-orch-pin"
 
 // pin returns the argument `pin` for what is at a path: False, or nil. The key that is nearest to it counts.
 func (im *importer) pin(path []string, own any) node {
-	for _, v := range []any{own, im.defined(path[:2]), im.model} {
-		if pinned, set := mapOf(v)[pinKey].(bool); set && !pinned {
+	scopes := []any{own}
+	if path[0] != "volumes" { // a mount inherits the key from its service and the project, but a volume doesn't
+		scopes = append(scopes, im.defined(path[:2]), im.model)
+	}
+	for _, scope := range scopes {
+		switch mapOf(scope)[pinKey] {
+		case false:
 			return word("False")
-		} else if set || path[0] == "volumes" {
-			break
+		case true:
+			return nil
 		}
 	}
 	return nil
@@ -19,11 +24,16 @@ func (im *importer) pin(path []string, own any) node {
 // checkPinKey reports a pinKey in the mapping at path that would have no effect.
 func (im *importer) checkPinKey(path []string, m map[string]any) {
 	v, has := m[pinKey]
+	if !has {
+		return
+	}
 	_, isBool := v.(bool)
-	inMount := len(path) == 4 && path[0] == "services" && path[2] == "volumes" && m["type"] == "bind"
-	switch at := below(path, pinKey); {
-	case !has:
-	case len(path) != 0 && !inMount && (len(path) != 2 || path[0] != "services" && path[0] != "volumes"):
+	atTop := len(path) == 0
+	inBind := isMountPath(path) && m["type"] == "bind"
+	inDefinition := isDefinitionIn("services", path) || isDefinitionIn("volumes", path)
+	at := below(path, pinKey)
+	switch {
+	case !atTop && !inBind && !inDefinition:
 		im.problem(at, "%s belongs in a volume's definition, a mount of type bind, a service, "+
 			"or at the top of the file", pinKey)
 	case !isBool:

@@ -1,11 +1,8 @@
 package compose
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 )
 
 // width is how long a line may be before a call, list or dict is spread over several.
@@ -31,7 +28,7 @@ func (p *printer) print(all []statement) {
 		if s.name != "" {
 			p.out.WriteString(s.name + " = ")
 		}
-		p.node(s.value, len(s.name)+3)
+		p.node(s.value, len(s.name)+len(" = "))
 		p.newline()
 	}
 }
@@ -43,7 +40,7 @@ func (p *printer) newline() {
 
 func (p *printer) comment(lines []string) {
 	for _, text := range lines {
-		for _, line := range wrap(text, width-p.indent-2) {
+		for _, line := range wrap(text, width-p.indent-len("# ")) {
 			p.out.WriteString(strings.TrimRight("# "+line, " "))
 			p.newline()
 			p.out.WriteString(strings.Repeat(" ", p.indent))
@@ -56,7 +53,8 @@ func wrap(s string, width int) (lines []string) {
 	line := ""
 	for _, w := range strings.Fields(s) {
 		if line != "" && len(line)+len(w) >= width {
-			lines, line = append(lines, line), ""
+			lines = append(lines, line)
+			line = ""
 		}
 		line = strings.TrimPrefix(line+" "+w, " ")
 	}
@@ -65,47 +63,62 @@ func wrap(s string, width int) (lines []string) {
 
 // node writes a node, whose line has column characters already, besides the indent.
 func (p *printer) node(n node, column int) {
-	var start, end string
-	var parts []part
-	wide := false
-	switch n := n.(type) {
-	case *call:
-		start, parts, end, wide = n.fn+"(", n.parts, ")", n.wide
-	case list:
-		start, parts, end = "[", n, "]"
-	case dict:
-		start, parts, end = "{", n, "}"
-		wide = len(n) > 2
-	case sum:
-		if s := p.flat(n); len(s) == 0 || len(s)+column+p.indent > width {
-			for i, x := range n {
-				if i > 0 {
-					p.out.WriteString(" | ")
-				}
-				p.node(x, column)
-			}
-			return
-		}
-	}
-	if s := p.flat(n); !wide && s != "" && len(s)+column+p.indent <= width || len(parts) == 0 {
-		for i, line := range strings.Split(s, "\n") { // of a string
+	flat := p.flat(n)
+	fits := flat != "" && len(flat)+column+p.indent <= width
+	if operands, isSum := n.(sum); isSum && !fits {
+		for i, operand := range operands {
 			if i > 0 {
-				p.newline()
+				p.out.WriteString(" | ")
 			}
-			p.out.WriteString(line)
+			p.node(operand, column)
 		}
 		return
 	}
-	p.out.WriteString(start)
-	if only := lone(parts); only != nil && !wide && end != "}" { // f([ ... ]) needs no line of its own
+	b := bracketsOf(n)
+	if len(b.parts) > 0 && (b.wide || !fits) {
+		p.spread(b)
+		return
+	}
+	for i, line := range strings.Split(flat, "\n") { // a string may have several
+		if i > 0 {
+			p.newline()
+		}
+		p.out.WriteString(line)
+	}
+}
+
+// brackets are the parts of a call, a list or a dict, with what encloses them.
+type brackets struct {
+	start, end string
+	parts      []part
+	wide       bool // each part gets a line, however short it is
+}
+
+// bracketsOf returns the zero value for a node that can't be spread over lines.
+func bracketsOf(n node) brackets {
+	switch n := n.(type) {
+	case *call:
+		return brackets{start: n.fn + "(", end: ")", parts: n.parts, wide: n.wide}
+	case list:
+		return brackets{start: "[", end: "]", parts: n}
+	case dict:
+		return brackets{start: "{", end: "}", parts: n, wide: len(n) > 2}
+	}
+	return brackets{}
+}
+
+// spread writes each part on a line of its own.
+func (p *printer) spread(b brackets) {
+	p.out.WriteString(b.start)
+	if only := loneNestedPart(b.parts); only != nil && !b.wide && b.end != "}" { // f([ ... ]) needs no line of its own
 		p.out.WriteString(p.prefix(*only))
 		p.node(only.value, 0)
-		p.out.WriteString(end)
+		p.out.WriteString(b.end)
 		return
 	}
 	outer := p.at
 	p.indent += 4
-	for _, x := range parts {
+	for _, x := range b.parts {
 		p.newline()
 		if x.at.Line > 0 {
 			p.at = x.at
@@ -113,17 +126,17 @@ func (p *printer) node(n node, column int) {
 		p.out.WriteString(strings.Repeat(" ", p.indent))
 		p.comment(x.comments)
 		p.out.WriteString(p.prefix(x))
-		p.node(x.value, len(x.name)+4)
+		p.node(x.value, len(x.name)+len(" = ,"))
 		p.out.WriteString(",")
 	}
 	p.indent -= 4
 	p.newline()
 	p.at = outer
-	p.out.WriteString(strings.Repeat(" ", p.indent) + end)
+	p.out.WriteString(strings.Repeat(" ", p.indent) + b.end)
 }
 
-// lone returns the only part, if it is spread over lines by itself.
-func lone(parts []part) *part {
+// loneNestedPart returns the only part, if it is spread over lines by itself.
+func loneNestedPart(parts []part) *part {
 	if len(parts) != 1 || len(parts[0].comments) > 0 {
 		return nil
 	}
@@ -187,122 +200,16 @@ func (p *printer) group(start string, parts []part, end string) string {
 	return start + strings.Join(all, ", ") + end
 }
 
-// text returns the expression for a text: a string, a variable, or several of them.
-func (p *printer) text(t text) string {
-	if !p.aside && p.vars.hasKeptTemplate(t) {
-		return "verbatim(" + p.joined(t) + ")"
+// printed returns a node for messages and comparisons.
+func (im *importer) printed(n node) string {
+	if n == nil {
+		return ""
 	}
-	return p.joined(t)
+	return (&printer{vars: im.vars, aside: true}).flat(n)
 }
 
-// joined is text without verbatim().
-func (p *printer) joined(t text) string {
-	t = text(p.vars.replace(t, func(u use, own string) string { return own + u.newlines }))
-	if u := p.vars.only(t); u != nil {
-		return p.use(*u, true)
-	}
-	var format strings.Builder
-	var values []string
-	plain := true // all values are strings, so that + joins them
-	var sum []string
-	var literal strings.Builder
-	flush := func() {
-		if literal.Len() > 0 {
-			sum = append(sum, quote(literal.String()))
-		}
-		literal.Reset()
-	}
-	for _, r := range string(t) {
-		if r < firstUse {
-			literal.WriteRune(r)
-			format.WriteRune(r)
-			if r == '%' {
-				format.WriteByte('%')
-			}
-			continue
-		}
-		flush()
-		u := p.vars.uses[r-firstUse]
-		value := p.use(u, false)
-		plain = plain && u.v.isText() && !u.v.none
-		sum, values = append(sum, value), append(values, value)
-		format.WriteString("%s")
-	}
-	flush()
-	switch {
-	case len(values) == 0:
-		return quote(string(t))
-	case plain && len(sum) == 2:
-		return strings.Join(sum, " + ")
-	case len(values) == 1:
-		return quote(format.String()) + " % " + values[0]
-	}
-	return quote(format.String()) + " % (" + strings.Join(values, ", ") + ")"
-}
-
-// use returns the expression for a variable. alone means that it is a whole value, not part of a text.
-func (p *printer) use(u use, alone bool) string {
-	u.v.printed = u.v.printed || !p.aside
-	if u.v.secret != nil {
-		u.v.secret.printed = u.v.secret.printed || !p.aside
-		if alone {
-			return u.v.secret.ident
-		}
-		return u.v.secret.ident + ".value"
-	}
-	name := cmp.Or(u.v.ident, u.v.name) // params get their identifiers last
-	var s string
-	switch {
-	case u.alternative != "":
-		s = quote(u.alternative) + " if " + name + ` else ""`
-	case u.fallback != "":
-		s = name + " or " + quote(u.fallback)
-	default:
-		return name
-	}
-	if alone {
-		return s
-	}
-	return "(" + s + ")"
-}
-
-// quote returns a string literal.
-func quote(s string) string {
-	mark := `"`
-	if strings.Contains(s, `"`) && !strings.Contains(s, "'") {
-		mark = "'"
-	}
-	if strings.Count(s, "\n") > 1 && !strings.Contains(s, `"""`) && !strings.HasSuffix(s, `"`) {
-		mark = `"""`
-	}
-	var b strings.Builder
-	b.WriteString(mark)
-	for i, r := range s {
-		switch {
-		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\uFFFD"):
-			fmt.Fprintf(&b, `\x%02x`, s[i])
-		case r == '\\':
-			b.WriteString(`\\`)
-		case string(r) == mark:
-			b.WriteString(`\` + mark)
-		case r == '\n' && len(mark) == 1:
-			b.WriteString(`\n`)
-		case r == '\n':
-			b.WriteByte('\n')
-		case r == '\t':
-			b.WriteString(`\t`)
-		case r == '\r':
-			b.WriteString(`\r`)
-		case r < ' ' || r == 0x7f:
-			fmt.Fprintf(&b, `\x%02x`, r)
-		case !unicode.IsPrint(r) && r > 0xffff:
-			fmt.Fprintf(&b, `\U%08x`, r)
-		case !unicode.IsPrint(r):
-			fmt.Fprintf(&b, `\u%04x`, r)
-		default:
-			b.WriteRune(r)
-		}
-	}
-	b.WriteString(mark)
-	return b.String()
+// markUsed makes the playbook declare the params and secrets in t, even if it doesn't contain t.
+func (im *importer) markUsed(t text) {
+	p := &printer{vars: im.vars}
+	p.flat(t)
 }

@@ -43,13 +43,13 @@ func (im *importer) privacyMarks() (marks []privacyMark) {
 		}
 	}
 	for _, s := range im.services {
-		for _, mount := range listOf(s.node["volumes"]) {
+		for _, mount := range listOf(s.keys["volumes"]) {
 			isPrivate, isSet := mapOf(mount)[privateKey].(bool)
 			if !isSet {
 				continue
 			}
-			if source := im.mounted(s, mount).path; source != "" { // a host's files never become configs
-				marks = append(marks, privacyMark{inBundle(path.Clean(im.atHome(source))), isPrivate})
+			if source := im.parseMount(s, mount).path; source != "" { // a host's files never become configs
+				marks = append(marks, privacyMark{inBundle(path.Clean(im.expandHome(source))), isPrivate})
 			}
 		}
 	}
@@ -59,9 +59,8 @@ func (im *importer) privacyMarks() (marks []privacyMark) {
 // checkPrivateKey reports a privateKey in the mapping at path that is misspelled, misplaced or not a boolean. If it
 // were ignored like other extensions, its files would stay readable.
 func (im *importer) checkPrivateKey(path []string, m map[string]any) {
-	inConfig := len(path) == 2 && path[0] == "configs"
-	inVolumes := len(path) == 4 && path[0] == "services" && path[2] == "volumes"
-	inMount := inVolumes && m["type"] == "bind"
+	inConfig := isDefinitionIn("configs", path)
+	inMount := isMountPath(path) && m["type"] == "bind"
 	if inConfig || inMount {
 		im.checkPrivateTypos(path, m)
 	}
@@ -81,7 +80,7 @@ func (im *importer) checkPrivateKey(path []string, m map[string]any) {
 }
 
 func (im *importer) checkPrivateTypos(path []string, m map[string]any) {
-	for _, key := range im.sorted(path, m) {
+	for _, key := range im.keysInOrder(path, m) {
 		name, isOurs := strings.CutPrefix(strings.ToLower(key), "x-orch-")
 		if isOurs && key != privateKey && spelling.Nearest(name, []string{"private"}) != "" {
 			im.problem(below(path, key), "orch doesn't know the key %q; did you mean %q?", key, privateKey)

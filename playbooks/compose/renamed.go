@@ -5,7 +5,7 @@ const renamedKey = "x-orch-renamed-from"
 
 // checkRenamedKey reports a renamedKey in the mapping at path that would have no effect.
 func (im *importer) checkRenamedKey(path []string, m map[string]any) {
-	if _, has := m[renamedKey]; has && (len(path) != 2 || path[0] != "volumes") {
+	if _, has := m[renamedKey]; has && !isDefinitionIn("volumes", path) {
 		im.problem(below(path, renamedKey), "%s belongs in a volume's definition, under volumes at the top of the file",
 			renamedKey)
 	}
@@ -18,7 +18,7 @@ func (im *importer) renamedFrom(root []string, definition any) node {
 		return nil
 	}
 	if t, _ := v.(text); im.valueOf(t) != "" {
-		return text(objectName(im.fixed(below(root, renamedKey), v)))
+		return text(objectName(im.substitute(below(root, renamedKey), v)))
 	}
 	im.problem(below(root, renamedKey), "%s must be the volume's previous name", renamedKey)
 	return nil

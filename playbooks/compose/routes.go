@@ -20,7 +20,12 @@ type routes struct {
 // findRoutes decides on the routes of all services.
 func (im *importer) findRoutes() {
 	all, isReplaced := traefik.Routes(im.traefikProject())
-	im.routes = routes{isReplaced, map[string][]*traefik.Route{}, map[string][]int{}, map[string]bool{}}
+	im.routes = routes{
+		isReplaced: isReplaced,
+		to:         map[string][]*traefik.Route{},
+		authPorts:  map[string][]int{},
+		hasSidecar: map[string]bool{},
+	}
 	for _, r := range all {
 		im.routes.to[r.Service.Name] = append(im.routes.to[r.Service.Name], r)
 		if a := r.AuthService; a != nil {
@@ -28,19 +33,21 @@ func (im *importer) findRoutes() {
 		}
 	}
 	for _, s := range im.services {
-		im.routes.hasSidecar[s.host] = true
+		im.routes.hasSidecar[s.sidecarOf] = true
 	}
 }
 
-// labels reads the labels of a service.
-func (im *importer) labels(s *service) {
+// readLabels reads the labels of a service.
+func (im *importer) readLabels(s *service) {
 	var d dict
 	for _, p := range s.labels {
 		key, ok := strings.CutPrefix(strings.ToLower(p.name), "traefik.")
-		switch kind := key[:strings.IndexAny(key+".", ".[")]; {
+		kind := key[:strings.IndexAny(key+".", ".[")] // its first part, such as http in http.routers.web.rule
+		switch {
 		case !ok || !im.routes.isReplaced: // if Traefik stays, it reads its labels
 			d = append(d, part{key: text(p.name), value: labelValue(p), at: im.place(p.path)})
 		case kind == "enable", kind == "http":
+			continue // findRoutes has read them
 		case kind == "tcp", kind == "udp":
 			im.todo(p.path, "%s: publish the port under `ports:` instead", p.name)
 		default:
@@ -50,6 +57,12 @@ func (im *importer) labels(s *service) {
 	if len(d) > 0 {
 		s.args["labels"] = d
 	}
+	im.addRoutes(s)
+}
+
+// addRoutes gives a service its routes, and the ports that they need. All ports are declared first, because a route
+// only names its port if the task may have several.
+func (im *importer) addRoutes(s *service) {
 	routes := im.routes.to[s.name]
 	ports := make([]node, len(routes))
 	for i, c := range routes {
@@ -60,18 +73,11 @@ func (im *importer) labels(s *service) {
 	}
 	for i, c := range routes {
 		route := im.expression(c.Call()).(*call)
-		if len(s.lists["ports"]) > 1 || s.host != "" || im.routes.hasSidecar[s.name] {
+		if len(s.lists["ports"]) > 1 || s.isSidecar() || im.routes.hasSidecar[s.name] {
 			route.with("port", ports[i])
 		}
-		s.lists["routes"] = append(s.lists["routes"], part{value: route, at: im.place(c.At)})
+		s.add("routes", route, im.place(c.At))
 	}
-}
-
-func labelValue(p pair) text {
-	if p.value == nil {
-		return ""
-	}
-	return *p.value
 }
 
 // routePort returns the port of a route, and adds it to the service's. Without a label, Traefik uses the lowest port
@@ -83,13 +89,14 @@ func (im *importer) routePort(s *service, c *traefik.Route) (port node) {
 	case len(known) > 0:
 		value := func(n node) int {
 			t, _ := n.(text)
-			i, _ := strconv.Atoi(cmp.Or(im.current(t), im.printed(n)))
+			i, _ := strconv.Atoi(cmp.Or(im.valueOrSource(t), im.printed(n)))
 			return i
 		}
 		return slices.MinFunc(known, func(a, b node) int { return value(a) - value(b) })
 	default: // Traefik would ask the image
-		v := im.vars.named(strings.ReplaceAll(s.as, "-", "_")+"_port", im.place(c.At))
-		v.kind, v.users = "int", []string{s.name}
+		v := im.vars.named(strings.ReplaceAll(s.nameInStack, "-", "_")+"_port", im.place(c.At))
+		v.kind = "int"
+		v.users = []string{s.name}
 		port = im.useAt(c.At, use{v: v})
 		im.note(c.At, "the param %s has to be the port on which it listens", v.name)
 	}
@@ -112,7 +119,7 @@ func streamPorts(s *service) (known []node) {
 // declarePort adds a TCP port to those of a service, unless it has it.
 func (im *importer) declarePort(s *service, port node, at []string) {
 	if !slices.ContainsFunc(streamPorts(s), func(n node) bool { return im.printed(n) == im.printed(port) }) {
-		s.lists["ports"] = append(s.lists["ports"], part{value: port, at: im.place(at)})
+		s.add("ports", port, im.place(at))
 	}
 }
 
@@ -147,9 +154,9 @@ func (im *importer) expression(v traefik.Value) node {
 func (im *importer) routeSecret(at []string, name, value string, isKnown bool) traefik.Value {
 	var s *secret
 	if isKnown {
-		s = im.literal(name, value, im.place(at))
+		s = im.literalSecret(name, value, im.place(at))
 	} else {
-		s = im.secret(name, im.place(at))
+		s = im.externalSecret(name, im.place(at))
 	}
 	s.printed = true
 	return word(s.ident)
@@ -160,12 +167,4 @@ func (im *importer) routeTodo(at []string, todo string) {
 	if !slices.Contains(im.byName[at[1]].comments, "TODO(you): "+todo) {
 		im.todo(at, "%s", todo)
 	}
-}
-
-// current returns a text with the values of its variables, or as it is written if one of them has no value.
-func (im *importer) current(t text) string {
-	if s, ok := im.vars.resolve(t); ok {
-		return s
-	}
-	return im.vars.source(t)
 }

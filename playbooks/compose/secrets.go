@@ -2,9 +2,6 @@ package compose
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
-	"regexp"
 	"strings"
 )
 
@@ -33,7 +30,7 @@ type secrets struct {
 	declared   map[string]*secret   // by their names in the project
 	literals   map[literal]*secret  // so that each is declared once
 	ofVariable map[string]text      // for variables that aren't written as ${NAME} in a Compose file
-	byStart    map[string][]*secret // those that concealed looks for, by the start of their values
+	byStart    map[string][]*secret // those that hideKnownPasswords looks for, by the start of their values
 }
 
 type literal struct{ scope, name, value string }
@@ -51,7 +48,9 @@ type envSite struct {
 	services   []string
 }
 
-func (s *service) site(key string) envSite { return envSite{s.as, key, []string{s.as}} }
+func (s *service) site(key string) envSite {
+	return envSite{s.nameInStack, key, []string{s.nameInStack}}
+}
 
 func (at envSite) sites() (all []SecretSite) {
 	for _, service := range at.services {
@@ -63,87 +62,49 @@ func (at envSite) sites() (all []SecretSite) {
 // ownsSecrets reports whether secrets belong to the stack. That needs a command that reads the project whenever it
 // deploys it, and sends their values along. Otherwise they are external, and somebody has to create them.
 func (im *importer) ownsSecrets() bool {
-	return im.project.Run || im.options.OwnSecrets || im.options.Module && im.options.Deploy
+	isDeployedModule := im.options.Module && im.options.Deploy
+	return im.project.Run || im.options.OwnSecrets || isDeployedModule
 }
 
 // addSecret names a secret after what has its value, and nothing else: so it can't pass to another service when the
 // project changes. scope is "" for a variable or a secret of the project.
 func (im *importer) addSecret(s *secret, scope, name string) {
 	s.ident = im.names.pick(name, "secret")
-	s.origin.Name, s.origin.Literal = im.externalName("", name), s.literal
-	switch {
-	case s.external:
-	case im.ownsSecrets():
-		s.name = im.unique(im.secretName(scope, name), s.at)
-		im.keepFormer(s)
-	default:
-		s.name, s.external = im.unique(im.externalName(scope, name), s.at), true
+	s.origin.Name = im.externalName("", name)
+	s.origin.Literal = s.literal
+	if !s.external { // an external secret comes with its name
+		if im.ownsSecrets() {
+			im.steps.nameOwnSecret(s, scope, name)
+		} else {
+			s.name = im.uniqueSecretName(im.externalName(scope, name), s.at)
+			s.external = true
+		}
 	}
 	im.secrets.all = append(im.secrets.all, s)
-	if s.known && s.file == "" && len(s.value) >= minConcealed && strings.ContainsAny(s.value, "0123456789") {
+
+	// A password such as "postgres" is also an ordinary word in commands, so only one with a digit is looked for.
+	isDistinctive := len(s.value) >= minConcealed && strings.ContainsAny(s.value, "0123456789")
+	if s.known && s.file == "" && isDistinctive {
 		start := s.value[:minConcealed]
 		im.secrets.byStart[start] = append(im.secrets.byStart[start], s)
 	}
 }
 
-var (
-	invalid       = regexp.MustCompile(`[^a-z0-9]+`)
-	invalidInName = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
-)
-
-// externalName returns a name with the stack in it, as such names are those of the cluster.
-func (im *importer) externalName(scope, name string) string {
-	id := strings.Trim(invalid.ReplaceAllString(strings.ToLower(scope+"-"+name), "-"), "-")
-	return fitted(StackName(cmp.Or(im.options.Name, im.project.FormerName, im.project.Name))+"-"+id, "")
-}
-
-// secretName returns a name in the stack, such as DB_PASSWORD or web.API_KEY. A playbook may read several projects.
-func (im *importer) secretName(scope, name string) string {
-	if scope != "" {
-		name = scope + "." + name
-	}
-	if im.options.Module {
-		name = im.stack() + "." + name
-	}
-	if valid := invalidInName.ReplaceAllString(name, ""); valid != name {
-		return fitted(valid, name)
-	}
-	return fitted(name, "")
-}
-
-// fitted returns a name that isn't too long. It ends with a hash of distinction, unless that is empty.
-func fitted(name, distinction string) string {
-	const longest = 63
-	if distinction == "" && len(name) <= longest {
-		return name
-	}
-	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(name+" "+distinction)))[:6]
-	return strings.TrimPrefix(name[:min(len(name), longest-len(hash)-1)]+"-"+hash, "-")
-}
-
-// unique returns a name that no other secret has. Two have the same one if, say, a variable has two defaults.
-func (im *importer) unique(name string, at Place) string {
-	for base, i := name, 2; im.secrets.names[name]; i++ {
-		name = fitted(base, fmt.Sprint(i, at.Line))
-	}
-	im.secrets.names[name] = true
-	return name
-}
-
-// secret returns a secret whose value the project doesn't have.
-func (im *importer) secret(name string, at Place) *secret {
-	s := &secret{at: at, external: true, name: im.unique(im.externalName("", name), at)}
+// externalSecret returns a secret whose value the project doesn't have.
+func (im *importer) externalSecret(name string, at Place) *secret {
+	s := &secret{at: at, external: true, name: im.uniqueSecretName(im.externalName("", name), at)}
 	im.addSecret(s, "", name)
 	return s
 }
 
-// literal returns the secret for a value that is written in the project. name says what it is for.
-func (im *importer) literal(name, value string, at Place) *secret {
-	return im.literalAt(envSite{}, name, value, at)
+// literalSecret returns the secret for a value that is written in the project. name says what it is for.
+func (im *importer) literalSecret(name, value string, at Place) *secret {
+	return im.literalSecretAt(envSite{}, name, value, at)
 }
 
-// literalAt is literal for a part of an environment. Where somebody has to create the secrets, equal values share one.
-func (im *importer) literalAt(where envSite, name, value string, at Place) *secret {
+// literalSecretAt is literalSecret for a part of an environment. Where somebody has to create the secrets, equal values
+// share one.
+func (im *importer) literalSecretAt(where envSite, name, value string, at Place) *secret {
 	key := literal{value: value}
 	if im.ownsSecrets() {
 		key.scope, key.name = where.scope, name
@@ -162,7 +123,7 @@ func (im *importer) literalAt(where envSite, name, value string, at Place) *secr
 
 // secretText returns a text that stands for the secret's value.
 func (im *importer) secretText(s *secret) text {
-	return im.use(use{v: &variable{name: s.name, secret: s, has: s.known, value: text(s.value)}})
+	return im.use(use{v: &variable{name: s.name, secret: s, hasDefault: s.known, value: text(s.value)}})
 }
 
 // secretCall returns the declaration of a secret, without its path and mode.
@@ -203,3 +164,18 @@ func (im *importer) neededSecrets() (all []Secret) {
 	}
 	return all
 }
+
+// clusterHasSecret reports whether the cluster has a value for a variable that isn't set here.
+func (im *importer) clusterHasSecret(variable string, _ []SecretSite) bool {
+	return im.options.Target.declaresOwn(im.secretName("", variable))
+}
+
+// SecretOrigin says where a project uses a secret, so that it can be recognized in a cluster under another name.
+type SecretOrigin struct {
+	Name    string // the name that it would have as an external secret without a scope
+	Sites   []SecretSite
+	Literal bool // its value is written in the project
+}
+
+// SecretSite is where a service has a secret: in the variable Key, or in the file at Path.
+type SecretSite struct{ Service, Key, Path string }

@@ -10,8 +10,8 @@ import (
 
 // This file finds the passwords, tokens and keys of a project.
 
-// telling are the words in the name of a variable whose value is a secret.
-var telling = []string{
+// secretWords are the words in the name of a variable whose value is a secret.
+var secretWords = []string{
 	"PASSWORD", "PASSWD", "PASS", "PASSPHRASE", "PWD", "SECRET", "SECRETS", "TOKEN", "KEY", "APIKEY",
 	"CREDENTIALS", "SALT",
 }
@@ -24,29 +24,42 @@ var harmless = []string{
 	"LOCATION", "DURATION",
 }
 
+// boundary matches what separates the words of a name, also in camelCase.
 var boundary = regexp.MustCompile(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
 
-// secretive reports whether a variable of this name holds a secret.
-func secretive(name string) bool {
+// isSecretName reports whether a variable of this name holds a secret.
+func isSecretName(name string) bool {
 	words := strings.Split(strings.ToUpper(boundary.ReplaceAllString(name, "${1}_${2}")), "_")
-	if strings.HasPrefix(name, "_") || len(words) > 0 && words[0] == "PWD" {
+	isWorkingDirectory := words[0] == "PWD" // unlike MYSQL_PWD
+	if strings.HasPrefix(name, "_") || isWorkingDirectory {
 		return false
 	}
 	has := func(all []string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(all, w) })
 	}
-	return has(telling) && !has(harmless)
+	return has(secretWords) && !has(harmless)
 }
 
-// plainValue reports whether a value can't be a secret: a switch, a number of few digits, or a path.
-func plainValue(s string) bool {
+// isPlainValue reports whether a value can't be a secret: a switch, a number of few digits, or a path.
+func isPlainValue(s string) bool {
 	switch strings.ToLower(s) {
 	case "", "true", "false", "yes", "no", "on", "off", "none", "null":
 		return true
 	}
-	isRandom := strings.ContainsAny(s, "+=") || // as base64 is, which may start with a slash
-		!strings.Contains(s, ".") && s != strings.ToLower(s) && strings.ContainsAny(s, "0123456789")
-	return strings.HasPrefix(s, "/") && !isRandom || len(s) < 4 && strings.Trim(s, "0123456789") == ""
+	if strings.HasPrefix(s, "/") {
+		return !looksRandom(s)
+	}
+	const maxDigits = 3 // more may be a PIN
+	return len(s) <= maxDigits && isDigits(s)
+}
+
+// looksRandom tells base64, which may start with a slash, from a path.
+func looksRandom(s string) bool {
+	if strings.ContainsAny(s, "+=") {
+		return true
+	}
+	hasUpperCase := s != strings.ToLower(s)
+	return hasUpperCase && strings.ContainsAny(s, "0123456789") && !strings.Contains(s, ".")
 }
 
 // credentials matches the password in a URL.
@@ -54,146 +67,88 @@ var credentials = regexp.MustCompile(`(://[^/@:\s]*:)([^/@\s]+)(@)`)
 
 // mayHoldSecret reports whether the string at a path can have a secret's value in a playbook.
 func mayHoldSecret(path []string) bool {
-	return len(path) > 2 && (path[0] == "configs" ||
-		slices.Contains([]string{"environment", "command", "entrypoint"}, path[2]) ||
-		len(path) > 3 && path[2] == "healthcheck" && path[3] == "test")
-}
-
-// hideUses makes a variable a secret if one of its uses says that it is one, unless it is off: a secret has to exist.
-// It returns the uses that aren't the secret's.
-func (im *importer) hideUses(v *variable, uses []*use) (others []*use) {
-	var sites []SecretSite
-	for _, u := range uses {
-		if u.key != "" {
-			sites = append(sites, SecretSite{Service: ServiceName(u.path[1]), Key: u.key})
-		}
+	if len(path) < 3 {
+		return false
 	}
-	isKept := !im.project.Run || im.keepsSecret(v.name, sites)
-	isHidden := func(u *use) bool {
-		if u.from.Unset != "" && u.from.Value == "" {
-			return isKept || u.from.Failure != "" // without a value in the cluster, the release fails
-		}
-		return !plainValue(u.from.Value)
+	if path[0] == "configs" {
+		return true
 	}
-	if !slices.ContainsFunc(uses, func(u *use) bool {
-		isNamed := u.isSecretive() || im.vars.derived[v.name] || u.isWhole && secretive(u.key) && !u.isAlternative()
-		return mayHoldSecret(u.path) && (isNamed || credentials.MatchString(u.from.Value)) && isHidden(u)
-	}) {
-		return uses
+	switch path[2] {
+	case "environment", "command", "entrypoint":
+		return true
+	case "healthcheck":
+		return len(path) > 3 && path[3] == "test"
 	}
-	byValue := map[string]*variable{} // uses may have different defaults
-	for _, u := range uses {
-		if !mayHoldSecret(u.path) || !isHidden(u) || u.isAlternative() && !u.isSecretive() {
-			others = append(others, u)
-			continue
-		}
-		known := u.from.Unset == "" || u.from.Value != "" && im.project.Run
-		if byValue[u.from.Value] == nil {
-			s := &secret{value: u.from.Value, known: known, at: im.place(u.path), origin: SecretOrigin{Sites: sites}}
-			if known {
-				im.substituted(Substituted{Use: Use{Unset: u.from.Unset}, Place: s.at})
-			}
-			if !u.isAlternative() {
-				s.variable = v.name
-			}
-			im.addSecret(s, "", v.name)
-			byValue[u.from.Value] = &variable{name: v.name, secret: s, value: text(s.value), has: known}
-			if v.secret == nil {
-				v.secret, v.value, v.has = s, text(s.value), known
-			}
-		}
-		u.v = byValue[u.from.Value]
-		im.markNested(u.from)
-	}
-	return others
-}
-
-// secretVariable returns a text that stands for a variable of the project, if that is a secret.
-func (im *importer) secretVariable(name string, sites []SecretSite, at Place) (text, bool) {
-	if t, ok := im.secrets.ofVariable[name]; ok {
-		return t, true
-	}
-	value, set := im.vars.values[name]
-	var s *secret
-	switch v := im.vars.byName[name]; {
-	case v != nil && v.secret != nil && v.secret.value == value:
-		s = v.secret
-	case set && !plainValue(value) && (im.vars.isSecretive(name) || credentials.MatchString(value)),
-		!set && secretive(name) && im.ownsSecrets() && im.keepsSecret(name, sites):
-		s = &secret{value: value, known: set, variable: name, at: at, origin: SecretOrigin{Sites: sites}}
-		im.addSecret(s, "", name)
-		im.vars.fixed[name] = true
-	default:
-		return "", false
-	}
-	im.secrets.ofVariable[name] = im.secretText(s)
-	return im.secrets.ofVariable[name], true
-}
-
-// isSecretive is secretive, and includes the variables that a file has built from secretive ones.
-func (vs *variables) isSecretive(name string) bool { return secretive(name) || vs.derived[name] }
-
-// derive records the variables of a file whose values have a secret in them.
-func (vs *variables) derive(all []Substituted, into map[string]bool) {
-	for _, u := range all {
-		if u.Entry != "" && (vs.isSecretive(u.Name) || into[u.Name]) && !plainValue(u.Value) &&
-			!strings.HasSuffix(u.Op, "+") && !strings.ContainsFunc(u.Value, IsUse) {
-			into[u.Entry] = true
-		}
-	}
+	return false
 }
 
 // findLiterals makes secrets of the passwords that are written into the services' environment, so that the commands
 // and URLs that repeat them can use those.
 func (im *importer) findLiterals() {
 	for _, s := range im.services {
-		for _, p := range im.pairs(below(s.path, "environment"), s.node["environment"]) {
-			if v := p.value; v != nil && len(im.vars.used(*v)) == 0 && secretive(p.name) && !plainValue(string(*v)) {
-				im.literalAt(s.site(p.name), p.name, string(*p.value), im.place(p.path))
+		for _, p := range im.environmentOf(s) {
+			if p.value != nil && im.isLiteralSecret(p.name, *p.value) {
+				im.literalSecretAt(s.site(p.name), p.name, string(*p.value), im.place(p.path))
 			}
 		}
 	}
 }
 
-// concealed returns a part of a command with secrets instead of passwords that are written out, as in a health check.
-// Values that might be ordinary words stay.
-func (im *importer) concealed(t text) text {
+// isLiteralSecret reports whether an environment variable has a password that is written out.
+func (im *importer) isLiteralSecret(name string, value text) bool {
+	return len(im.vars.used(value)) == 0 && isSecretName(name) && !isPlainValue(string(value))
+}
+
+// hideKnownPasswords returns a part of a command with secrets instead of passwords that are written out, as in a health
+// check. Values that might be ordinary words stay.
+func (im *importer) hideKnownPasswords(t text) text {
 	var out text
-	for start, i := 0, 0; ; i++ {
-		if i+minConcealed > len(t) {
-			return out + t[start:]
+	copied := 0 // out stands for t[:copied]
+	for i := 0; i+minConcealed <= len(t); {
+		s := im.longestSecretAt(string(t[i:]))
+		if s == nil {
+			i++
+			continue
 		}
-		var longest *secret
-		for _, s := range im.secrets.byStart[string(t[i:i+minConcealed])] {
-			if strings.HasPrefix(string(t[i:]), s.value) && (longest == nil || len(s.value) > len(longest.value)) {
-				longest = s
-			}
-		}
-		if longest != nil {
-			out += t[start:i] + im.secretText(longest)
-			start = i + len(longest.value)
-			i = start - 1
+		out += t[copied:i] + im.secretText(s)
+		i += len(s.value)
+		copied = i
+	}
+	return out + t[copied:]
+}
+
+// longestSecretAt returns the secret with the longest value that rest starts with, or nil.
+func (im *importer) longestSecretAt(rest string) (longest *secret) {
+	for _, s := range im.secrets.byStart[rest[:minConcealed]] {
+		isLonger := longest == nil || len(s.value) > len(longest.value)
+		if isLonger && strings.HasPrefix(rest, s.value) {
+			longest = s
 		}
 	}
+	return longest
 }
 
 // minConcealed is the length of the shortest password that is looked for in other texts.
 const minConcealed = 6
 
-// hidden returns the value of an environment variable, with secrets instead of what must not be in a playbook.
-func (im *importer) hidden(at envSite, value text, place Place) text {
-	if len(im.vars.used(value)) == 0 && secretive(at.key) && !plainValue(string(value)) {
-		return im.secretText(im.literalAt(at, at.key, string(value), place))
-	} else if !strings.Contains(string(value), "://") {
+// hidePasswords returns the value of an environment variable, with secrets instead of what must not be in a playbook.
+func (im *importer) hidePasswords(at envSite, value text, place Place) text {
+	if im.isLiteralSecret(at.key, value) {
+		return im.secretText(im.literalSecretAt(at, at.key, string(value), place))
+	}
+	if !strings.Contains(string(value), "://") {
 		return value
 	}
-	return text(credentials.ReplaceAllStringFunc(string(value), func(url string) string {
-		m := credentials.FindStringSubmatch(url)
-		password := text(m[2])
-		if uses := im.vars.used(password); len(uses) > 0 {
-			return url
+	return text(credentials.ReplaceAllStringFunc(string(value), func(found string) string {
+		m := credentials.FindStringSubmatch(found)
+		before := m[1]
+		password := m[2]
+		after := m[3]
+		if len(im.vars.used(text(password))) > 0 {
+			return found // hideUses has decided about its variables
 		}
-		return m[1] + string(im.secretText(im.literalAt(at, at.key+"_password", m[2], place))) + m[3]
+		s := im.literalSecretAt(at, at.key+"_password", password, place)
+		return before + string(im.secretText(s)) + after
 	}))
 }
 

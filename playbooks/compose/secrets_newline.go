@@ -7,55 +7,54 @@ import (
 )
 
 // orch fills in a secret without its trailing newlines, whereas Compose passes a value as it is. So the playbook has
-// them after each use of the secret. A secret that is deployed without them never gets them unasked, not even with new
-// tasks, because a database may have been initialized with it.
+// them after each use of the secret.
 
 // newlinesLabel is the label of services that has those newlines by the secrets' names, as the query of a URL. A
-// project may set it to names alone, to ask for the newlines.
+// deployment that lacks a secret's value takes them from there.
 const newlinesLabel = "orch-newlines"
 
-// keepNewlines decides which secrets are followed by their trailing newlines.
+// keepNewlines lets the trailing newlines of secrets follow their uses, and records them in newlinesLabel.
 func (im *importer) keepNewlines() {
-	t, labels := &im.options.Target, ""
-	for _, s := range t.Stack.GetServices() {
-		labels += s.Labels[newlinesLabel] + "&"
+	recorded := im.recordedNewlines()
+	added := url.Values{}
+	for i, u := range im.vars.uses {
+		if u.v.secret == nil || u.isSplit {
+			continue
+		}
+		if newlines := im.steps.trailingNewlines(u.v.secret, recorded); newlines != "" {
+			im.vars.uses[i].newlines = newlines
+			added.Set(u.v.secret.name, newlines)
+		}
+	}
+	if len(added) == 0 || !im.options.Deploy {
+		return
+	}
+	for _, s := range im.services {
+		if !s.isSidecar() {
+			s.setLabel(newlinesLabel, added.Encode())
+		}
+	}
+}
+
+// recordedNewlines merges the newlinesLabel of the deployed services and of the project's.
+func (im *importer) recordedNewlines() url.Values {
+	var labels []string
+	for _, s := range im.options.Target.Stack.GetServices() {
+		labels = append(labels, s.Labels[newlinesLabel])
 	}
 	for _, s := range im.services {
 		if i := slices.IndexFunc(s.labels, func(p pair) bool { return p.name == newlinesLabel }); i >= 0 {
-			labels += im.valueOf(labelValue(s.labels[i])) + "&"
+			labels = append(labels, im.valueOf(labelValue(s.labels[i])))
 		}
 	}
-	asked, _ := url.ParseQuery(labels) // an invalid part names no secret
-	trimmed := map[string][]string{}   // names by value, so that a new client of that database gets the same password
-	for _, s := range im.secrets.all {
-		mayBeDeployed := t.declares(s.name, s.external) || t.Former(s.name, s.origin) != "" ||
-			t.Stack == nil && len(t.Volumes) > 0 && len(strings.Fields(s.value)) == 1 || // a removed stack's password
-			im.project.Swarm && im.options.Deploy // flags have no target
-		if mayBeDeployed && !asked.Has(s.name) {
-			trimmed[s.value] = append(trimmed[s.value], s.name)
-		}
+	recorded, _ := url.ParseQuery(strings.Join(labels, "&")) // an invalid part names no secret
+	return recorded
+}
+
+// trailingNewlines returns the newlines at the end of a secret's value.
+func (im *importer) trailingNewlines(s *secret, recorded url.Values) string {
+	if !s.known { // it keeps the value that the cluster has
+		return recorded.Get(s.name)
 	}
-	kept := url.Values{}
-	for i, u := range im.vars.uses {
-		s := u.v.secret
-		if s == nil || u.isSplit {
-			continue
-		}
-		newlines := s.value[len(strings.TrimRight(s.value, "\r\n")):]
-		if !s.known { // it keeps its value
-			newlines = asked.Get(s.name)
-		}
-		if names := trimmed[s.value]; newlines != "" && names != nil && !asked.Has(s.name) {
-			im.notes = append(im.notes, Note{Place: s.at, Text: "tasks get " + s.name + " without its trailing " +
-				"newline, because stored data may depend on that value: to pass it unchanged, as SSH keys require, " +
-				"give a service the label " + newlinesLabel + "=" + strings.Join(names, "&")})
-		} else if newlines != "" {
-			im.vars.uses[i].newlines, kept[s.name] = newlines, []string{newlines}
-		}
-	}
-	for _, s := range im.services {
-		if len(kept) > 0 && im.options.Deploy && s.host == "" {
-			s.setLabel(newlinesLabel, kept.Encode())
-		}
-	}
+	return s.value[len(strings.TrimRight(s.value, "\r\n")):]
 }

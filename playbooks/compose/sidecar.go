@@ -3,6 +3,7 @@ package compose
 import (
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -12,58 +13,58 @@ var taskArgs = strings.Fields("mounts secrets configs ports routes constraints")
 // sidecarArgs are the arguments that a sidecar has itself.
 var sidecarArgs = strings.Fields("image entrypoint command env user workdir resources health stop_signal stop_grace")
 
-// sidecars moves the services that share the network of another one into that.
-func (im *importer) sidecars() {
+// moveSidecars moves the services that share the network of another one into that.
+func (im *importer) moveSidecars() {
 	mounts := map[mountPlace]mounted{}
 	for _, s := range im.services {
-		if s.host == "" {
+		if !s.isSidecar() {
 			continue
 		}
-		of := im.byName[s.host]
+		of := im.byName[s.sidecarOf]
 		if of == nil || of == s {
-			continue // networkMode has reported it
+			continue // readNetworkMode has reported it
 		}
-		if of.host != "" {
+		if of.isSidecar() {
 			im.problem(below(s.path, "network_mode"), "%s shares the network of %s, which shares that of %s: name %s",
-				s.name, of.name, of.host, of.host)
+				s.name, of.name, of.sidecarOf, of.sidecarOf)
 			continue
 		}
-		c := &call{fn: "sidecar", wide: true, parts: []part{{value: text(s.as)}}}
+		c := &call{fn: "sidecar", wide: true, parts: []part{{value: text(s.nameInStack)}}}
 		for _, name := range order {
 			if s.args[name] != nil && slices.Contains(sidecarArgs, name) {
 				c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
 			}
 		}
 		c.with("start", text("after")) // as its network is that of the service
-		runs := s.runs()
-		if runs != nil && im.holdsBack(s, below(s.path, "profiles"), "this sidecar also runs if its profile is off") {
-			runs = nil
-		}
+		runs := im.steps.sidecarCondition(s)
 		for _, name := range taskArgs {
 			if l := s.lists[name]; len(l) > 0 {
 				of.args[name] = merged(im, of.args[name], l, runs)
 			}
 		}
 		if s.runs() == nil { // otherwise it may never run
-			im.sidecarMounts(s, of, mounts)
+			im.checkSidecarMounts(s, of, mounts)
 		}
-		im.sidecarLosses(s, of)
+		im.noteSidecarLosses(s, of)
 		of.args["sidecars"] = merged(im, of.args["sidecars"],
 			list{{value: c, comments: s.comments, at: im.place(s.path)}}, runs)
 	}
 }
 
-// sidecarMounts reports paths at which a sidecar and the rest of its task mount different things. mounts has those
+// checkSidecarMounts reports paths at which a sidecar and the rest of its task mount different things. mounts has those
 // of the task so far.
-func (im *importer) sidecarMounts(s, of *service, mounts map[mountPlace]mounted) {
+func (im *importer) checkSidecarMounts(s, of *service, mounts map[mountPlace]mounted) {
 	for _, one := range []*service{of, s} {
-		for i, x := range listOf(one.node["volumes"]) {
-			m := im.mounted(one, x)
+		for i, x := range listOf(one.keys["volumes"]) {
+			m := im.parseMount(one, x)
 			other, taken := mounts[m.place]
 			if !taken {
 				mounts[m.place] = m
-			} else if one == s && (path.Clean(other.value) != path.Clean(m.value) || other.readOnly != m.readOnly) {
-				im.problem(below(below(s.path, "volumes"), string(number(i))), "%s and %s have different mounts at "+
+				continue
+			}
+			differs := path.Clean(other.value) != path.Clean(m.value) || other.readOnly != m.readOnly
+			if one == s && differs {
+				im.problem(below(below(s.path, "volumes"), strconv.Itoa(i)), "%s and %s have different mounts at "+
 					"%s, but services that share a network also share their mounts: change one of the paths",
 					other.owner, s.name, m.place.target)
 			}
@@ -81,30 +82,44 @@ func merged(im *importer, n node, more list, cond node) list {
 			}
 			return im.printed(y.value) == im.printed(x.value)
 		})
-		if i < 0 || im.printed(x.value) == "" {
+		hasComments := im.printed(x.value) == "" // such elements can't be compared
+		if i < 0 || hasComments {
 			if cond != nil {
 				x.value = onlyIf(cond, x.value)
 			}
 			all = append(all, x)
-		} else if old, ok := all[i].value.(condition); ok && cond == nil {
+			continue
+		}
+		// Several programs of the task have the element, so it counts while any of them runs.
+		old, isConditional := all[i].value.(condition)
+		if !isConditional {
+			continue
+		}
+		if cond == nil {
 			all[i].value = x.value
-		} else if ok && old.cond != cond {
+		} else if old.cond != cond {
 			all[i].value = onlyIf(word(im.printed(old.cond)+" or "+im.printed(cond)), x.value)
 		}
 	}
 	return all
 }
 
-// sidecarLosses makes a note of all that is different for s as a sidecar of another service.
-func (im *importer) sidecarLosses(s, of *service) {
+// noteSidecarLosses makes a note of all that is different for s as a sidecar of another service.
+func (im *importer) noteSidecarLosses(s, of *service) {
 	var lost []string
 	for _, name := range order {
-		switch {
-		case s.args[name] == nil, slices.Contains(sidecarArgs, name), slices.Contains(taskArgs, name):
-		case name == "networks", name == "aliases", name == "depends_on": // those of its service; see below
-		case name == "restart":
+		if s.args[name] == nil || slices.Contains(sidecarArgs, name) || slices.Contains(taskArgs, name) {
+			continue
+		}
+		switch name {
+		case "networks", "aliases", "depends_on":
+			continue // the main service's apply; the notes about dependencies follow below
+		case "restart":
 			im.note(s.path, "a sidecar is restarted whenever it exits, also with exit code 0")
-		case name == "pull" && im.printed(s.args[name]) == im.printed(of.args[name]):
+		case "pull":
+			if im.printed(s.args[name]) != im.printed(of.args[name]) {
+				lost = append(lost, name)
+			}
 		default:
 			lost = append(lost, name)
 		}
@@ -116,7 +131,7 @@ func (im *importer) sidecarLosses(s, of *service) {
 	if s.args["pull"] == nil && of.args["pull"] != nil {
 		im.note(s.path, "a sidecar has the pull policy of its service, %s", of.name)
 	}
-	if s.job {
+	if s.isJob {
 		im.todo(s.path, "it is meant to run to completion, but a sidecar of %s is restarted whenever it exits", of.name)
 	}
 	if slices.ContainsFunc([]string{"mounts", "secrets", "configs"}, func(k string) bool { return of.args[k] != nil }) {
@@ -126,7 +141,7 @@ func (im *importer) sidecarLosses(s, of *service) {
 		im.note(below(s.path, "healthcheck"), "while a sidecar is unhealthy, %s gets no traffic, and the sidecar is "+
 			"restarted", of.name)
 	}
-	if how := mapOf(s.node["depends_on"])[of.name]; mapOf(how)["condition"] == text("service_healthy") {
+	if how := mapOf(s.keys["depends_on"])[of.name]; mapOf(how)["condition"] == text("service_healthy") {
 		im.note(below(s.path, "depends_on"), "a sidecar starts once %s is running, even if it isn't healthy yet",
 			of.name)
 	}
@@ -136,3 +151,6 @@ func (im *importer) sidecarLosses(s, of *service) {
 		}
 	}
 }
+
+// sidecarCondition returns the condition under which a task has a sidecar and its mounts, or nil if it always does.
+func (im *importer) sidecarCondition(s *service) node { return s.runs() }

@@ -10,6 +10,10 @@ import (
 	"orch/engine/spec"
 )
 
+// Compose takes a variable that isn't set for empty. So ${DATA}/pg becomes /pg for whoever forgets to set DATA, and a
+// database would start there without its data. This file finds such mounts. One that is already deployed with the
+// incomplete source is accepted, because its data is there.
+
 // SourceKey names what decides the data of a mount: a Service with the mount's clean target as Key, or a Volume with
 // the Key "name" or "device".
 type SourceKey struct{ Service, Volume, Key string }
@@ -39,62 +43,100 @@ func (u UnsetMount) Problem() Note {
 
 // checkSource records a mount if it is an UnsetMount.
 func (im *importer) checkSource(s *service, m mounted) {
-	if len(im.project.Unset) == 0 && !m.lacksSource || m.kind == "tmpfs" {
+	if m.kind == "tmpfs" {
+		return // it has no source
+	}
+	// A bind without a source would mount the project's folder.
+	if st := im.storage(); m.lacksSource && !im.isBindOf(st.deployedMounts[m.place], st.folders[m.path]) {
+		im.unset = append(im.unset, UnsetMount{Program: im.programName(s), Source: m.value, Place: im.place(m.at)})
+	}
+	if len(im.project.Unset) == 0 {
 		return
 	}
-	program := s.as
-	if m.place.service != s.as {
-		program = m.place.service + "/" + s.as
+	if !im.isDeployed(m) {
+		im.recordIfUnset(s, m, SourceKey{Service: m.owner, Key: m.place.target}, m.value)
 	}
-	if st := im.storage(); m.lacksSource && !im.isBindOf(st.before[m.place], st.folders[m.path]) {
-		im.unset = append(im.unset, UnsetMount{Program: program, Source: m.value, Place: im.place(m.at)})
+	if m.kind == "volume" {
+		im.checkVolumeSource(s, m)
 	}
-	check := func(key SourceKey, source string, isDeployed bool) {
-		if u, lacks := im.project.Unset[key]; lacks && !isDeployed {
-			at := cmp.Or(u.Place, im.place(m.at))
-			mount := UnsetMount{Program: program, Variable: u.Unset, Source: source, Place: at}
-			if u.Entry != "" {
-				mount.Through = u.Name
-			}
-			im.unset = append(im.unset, mount)
-		}
+}
+
+// checkVolumeSource checks the two keys in the definition of a mount's volume that select its data.
+func (im *importer) checkVolumeSource(s *service, m mounted) {
+	deployed := spec.DeclaredVolume(im.options.Target.Stack, im.declaredName(m.value))
+
+	// Unless the volume is external, `name` isn't the mount's source. It names the Docker volume to take over, which
+	// the deployed volume has in Formerly.
+	name := im.valueOf(im.defined([]string{"volumes", m.value, "name"}))
+	takenOver := deployed.GetFormerly()
+	hasOtherName := name != "" && len(takenOver) > 0 && !slices.Contains(takenOver, name)
+	if !im.isDeployed(m) || hasOtherName {
+		im.recordIfUnset(s, m, SourceKey{Volume: m.value, Key: "name"}, name)
 	}
-	isDeployed := im.isDeployed(m)
-	check(SourceKey{Service: m.owner, Key: m.place.target}, m.value, isDeployed)
-	if m.kind != "volume" {
+
+	device := im.valueOf(im.defined([]string{"volumes", m.value, "driver_opts", "device"}))
+	if deployed == nil || deployed.Options["device"] != device {
+		im.recordIfUnset(s, m, SourceKey{Volume: m.value, Key: "device"}, device)
+	}
+}
+
+// recordIfUnset records an UnsetMount if the value of key, which is source, lacks a variable.
+func (im *importer) recordIfUnset(s *service, m mounted, key SourceKey, source string) {
+	u, isUnset := im.project.Unset[key]
+	if !isUnset {
 		return
 	}
-	value := func(keys ...string) string {
-		return im.valueOf(im.defined(append([]string{"volumes", m.value}, keys...)))
+	mount := UnsetMount{Program: im.programName(s), Variable: u.Unset, Source: source}
+	mount.Place = cmp.Or(u.Place, im.place(m.at))
+	if u.Entry != "" { // the variable is missing in an env file
+		mount.Through = u.Name
 	}
-	name, device := value("name"), value("driver_opts", "device")
-	was := spec.DeclaredVolume(im.options.Target.Stack, im.declaredName(m.value))
-	check(SourceKey{Volume: m.value, Key: "name"}, name,
-		isDeployed && (name == "" || len(was.GetFormerly()) == 0 || slices.Contains(was.Formerly, name)))
-	check(SourceKey{Volume: m.value, Key: "device"}, device, was != nil && was.Options["device"] == device)
+	im.unset = append(im.unset, mount)
+}
+
+// programName returns SERVICE, or SERVICE/SIDECAR for a sidecar.
+func (im *importer) programName(s *service) string {
+	if main := im.mainService(s); main != s {
+		return main.nameInStack + "/" + s.nameInStack
+	}
+	return s.nameInStack
 }
 
 // isDeployed reports whether the deployed stack has a mount's source in the same place. If it has nothing there, any
 // volume or folder of the stack counts.
 func (im *importer) isDeployed(m mounted) bool {
 	st := im.storage()
-	source, was := path.Clean(m.value), st.before[m.place]
-	switch {
-	case im.isPerTask(m.source):
-		return was != nil
-	case m.isAnonymous():
-		d := st.anonymous[[2]string{m.owner, m.place.target}]
-		return d.kept && slices.Contains(d.names(im), d.volume)
-	case m.path != "":
-		d := st.folders[m.path]
-		return im.isBindOf(was, d) || d.kept && slices.Contains(d.names(im), d.volume) ||
-			was == nil && (d.bound || st.hadConfigs(m.place))
-	case m.kind == "volume":
+	deployed := st.deployedMounts[m.place]
+	if im.isPerTask(m.source) {
+		return deployed != nil // each task has another source, so there is no single one to compare
+	}
+	if m.isAnonymous() {
+		return st.anonymous[anonymousKey{m.owner, m.place.target}].hasClusterVolume
+	}
+	if m.path != "" {
+		return im.isProjectPathDeployed(m)
+	}
+	source := path.Clean(m.value)
+	if m.kind == "volume" {
 		source = im.declaredName(m.value)
 	}
-	if was != nil {
-		return path.Clean(api.TaskNames{}.Fill(was.Source)) == source
+	if deployed == nil {
+		_, exists := st.users[source]
+		return exists
 	}
-	_, exists := st.users[source]
-	return exists
+	// Templates such as {{.Task.Slot}} are empty in m.value, so they are emptied in the deployed source, too.
+	return path.Clean(api.TaskNames{}.Fill(deployed.Source)) == source
+}
+
+// isProjectPathDeployed is isDeployed for a path of the project, which may have become a volume, a bind or configs.
+func (im *importer) isProjectPathDeployed(m mounted) bool {
+	st := im.storage()
+	d := st.folders[m.path]
+	if d.hasClusterVolume {
+		return true
+	}
+	if deployed := st.deployedMounts[m.place]; deployed != nil {
+		return im.isBindOf(deployed, d)
+	}
+	return d.isOnNode || st.hadConfigs(m.place)
 }

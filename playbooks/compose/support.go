@@ -60,7 +60,7 @@ func pattern(path []string) (key string, closed bool) {
 	for i, name := range path {
 		if i > 0 && slices.Contains(named, key) {
 			name = "*"
-		} else if strings.Trim(name, "0123456789") == "" {
+		} else if isDigits(name) {
 			continue // an index
 		}
 		key = strings.TrimPrefix(key+"."+name, ".")
@@ -256,10 +256,13 @@ var serviceRows = []Row{
 // Unknown reports whether the Compose Specification has no key with this path. hint may suggest another one.
 func Unknown(path []string) (hint string, unknown bool) {
 	parent, closed := pattern(path[:len(path)-1])
-	name := path[len(path)-1]
+	name := lastKey(path)
 	key, _ := pattern(path)
-	switch {
-	case !closed && parent != "", strings.HasPrefix(name, "x-"), rows[key] != nil, slices.Contains(named, parent):
+	if rows[key] != nil || strings.HasPrefix(name, "x-") {
+		return "", false
+	}
+	takesAnyKey := parent != "" && !closed
+	if takesAnyKey || slices.Contains(named, parent) {
 		return "", false
 	}
 	var known []string

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 )
@@ -16,63 +17,59 @@ type Target struct {
 	// Volumes are those that the cluster has for the stack, even if that is stopped or removed, with the services that
 	// have used them as far as that is known. A folder of a node has its absolute path as its name.
 	Volumes map[string][]string
+	// Writable has the sources of the mounts that any kept release of Stack lets tasks write to.
+	Writable map[string]bool
+	// Builds has the services and sidecars with both build and image, by name; see build_missing.go.
+	Builds map[string]BuildChoice
+
+	// Only the legacy_*.go files use the fields from here to OldEngines.
+
 	// Secrets are the names of the cluster's secrets, which earlier versions of orch may have created for the project.
 	// A name maps to true if the secret has the value that the project has today.
 	Secrets map[string]bool
 	// OwnValues has STACK/NAME for each of Secrets for which the stack has its own value.
 	OwnValues map[string]string
-	// Earlier are the services of Stack that keep the translation of builds before 0.1.0; see legacy_builds.go.
+	// Earlier are the services of Stack that keep the translation of builds before 0.1.0.
 	Earlier []string
 	// Untouched means that nothing has changed since such a build deployed Stack, so it gets no labels or aliases.
 	Untouched bool
-	// Unbuilt are the services and sidecars that keep the image from `docker compose build`; see build_options.go.
+	// Unbuilt are the services and sidecars that keep the image from `docker compose build`.
 	Unbuilt []string
-	// Builds has the services and sidecars with both build and image, by name; see build_missing.go.
-	Builds map[string]BuildChoice
-	// Released are the services of Stack whose tasks keep the translation of 0.1.0; see legacy_release.go.
+	// Released are the services of Stack whose tasks keep the translation of 0.1.0.
 	Released []string
 	// Unchanged means that nothing has changed since 0.1.0 or an earlier build deployed Stack.
 	Unchanged bool
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
-	// Writable has the sources of the mounts that any kept release of Stack lets tasks write to.
-	Writable map[string]bool
 
 	// Imports run in a child process, which doesn't get unexported fields.
-	hasSucceeded bool // a release of Stack has
+	hasSucceeded bool // a release of Stack has succeeded
 
 	secrets map[string]*api.SecretSpec // of Stack, once they are needed
 	tasks   map[string]*api.TaskSpec
 }
 
-// task returns the tasks of a deployed service or sidecar, or nil.
-func (t *Target) task(name string) *api.TaskSpec {
-	if t.tasks == nil {
-		t.tasks = map[string]*api.TaskSpec{}
-		for _, s := range t.Stack.GetServices() {
-			t.tasks[s.Name] = s.Task
-			for _, sidecar := range s.Task.GetSidecars() {
-				t.tasks[sidecar.Name] = &api.TaskSpec{Env: sidecar.Task.GetEnv(), Secrets: s.Task.Secrets}
-			}
-		}
-	}
-	return t.tasks[name]
+// declaresOwn reports whether the deployed stack has a secret of its own by this name.
+func (t *Target) declaresOwn(name string) bool {
+	s := t.deployedSecret(name)
+	return s != nil && !s.External
 }
 
-// declares reports whether the deployed stack has a secret of its own, or an external one.
-func (t *Target) declares(name string, external bool) bool {
+// deployedSecret returns a secret of the deployed stack, or nil.
+func (t *Target) deployedSecret(name string) *api.SecretSpec {
 	if t.secrets == nil {
 		t.secrets = map[string]*api.SecretSpec{}
 		for _, s := range t.Stack.GetSecrets() {
 			t.secrets[s.Name] = s
 		}
 	}
-	s := t.secrets[name]
-	return s != nil && s.External == external
+	return t.secrets[name]
 }
 
-// findWritable sets Writable.
-func (t *Target) findWritable(releases []*api.Release) {
+// readReleases sets hasSucceeded and Writable from the releases that the cluster keeps for Stack.
+func (t *Target) readReleases(releases []*api.Release) {
+	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }
+	t.hasSucceeded = slices.ContainsFunc(releases, isSuccess)
 	t.Writable = map[string]bool{}
 	for _, r := range releases {
 		for _, svc := range r.Spec.GetServices() {
@@ -91,4 +88,24 @@ func (t *Target) hasWritten(volume string) bool {
 	return t.Writable[volume] || slices.ContainsFunc(t.Stack.GetServices(), func(s *api.ServiceSpec) bool {
 		return slices.ContainsFunc(s.Task.GetMounts(), writes)
 	})
+}
+
+// VolumeUsers returns Target.Volumes for a stack's volumes, as its cluster lists them.
+func VolumeUsers(listed []*api.VolumeStatus) map[string][]string {
+	users := map[string][]string{}
+	for _, v := range listed {
+		if v.Row != nil && !v.Row.Exists && !v.Row.Unowned {
+			continue // it has never had data
+		}
+		_, name, _ := strings.Cut(v.Id, "/")
+		services := users[name]
+		for _, slot := range slices.Concat(v.Slots, v.Row.GetSlots()) { // STACK/SERVICE.KEY
+			_, slot, _ = strings.Cut(slot, "/")
+			if service, _, _ := strings.Cut(slot, "."); !slices.Contains(services, service) {
+				services = append(services, service)
+			}
+		}
+		users[name] = services
+	}
+	return users
 }

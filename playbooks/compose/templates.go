@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// A text such as {{.Task.Slot}} has two meanings. Docker Swarm fills it in for each task, whereas Docker Compose passes
+// it to the program. By default, orch does as Swarm does (templates_swarm.go). This file handles the other meaning, for
+// which the playbook wraps the text in verbatim(), to say that the template is meant to stay.
+
 // verbatimKey says whether templates such as {{.Service.Name}} are meant for the program, as with Docker Compose, or
 // are filled in for each task, as with Docker Swarm. It may be set for the project, a service or a config.
 const verbatimKey = "x-orch-verbatim"
@@ -13,83 +17,60 @@ const verbatimKey = "x-orch-verbatim"
 // swarmField matches the fields of Docker Swarm's templates.
 var swarmField = regexp.MustCompile(`\.(Task|Node|Service)\.[A-Z][A-Za-z]*`)
 
-// isVerbatim returns the value of verbatimKey that applies to a path, and whether the project sets one.
-func (im *importer) isVerbatim(path []string) (verbatim, set bool) {
+// isVerbatim reports whether the templates at a path are meant for the program.
+func (im *importer) isVerbatim(path []string) bool {
+	verbatim, _ := im.verbatimSetting(path)
+	return verbatim
+}
+
+// verbatimSetting returns the value of verbatimKey that applies to a path, and whether the project sets one. The key of
+// a service or a config wins over the one at the top of the file.
+func (im *importer) verbatimSetting(path []string) (verbatim, isSet bool) {
+	model := im.project.Model // templates are filled in while im.model is still being built
 	if len(path) >= 2 {
-		own := mapOf(im.project.Model[path[0]])[path[1]]
-		if verbatim, set = mapOf(own)[verbatimKey].(bool); set {
+		section, name := path[0], path[1]
+		definition := mapOf(mapOf(model[section])[name])
+		if verbatim, isSet := definition[verbatimKey].(bool); isSet {
 			return verbatim, true
 		}
 	}
-	verbatim, set = im.project.Model[verbatimKey].(bool)
-	return verbatim, set
+	verbatim, isSet = model[verbatimKey].(bool)
+	return verbatim, isSet
 }
 
 // checkVerbatimKey reports a verbatimKey in the mapping at path that would have no effect.
 func (im *importer) checkVerbatimKey(path []string, m map[string]any) {
 	v, has := m[verbatimKey]
+	if !has {
+		return
+	}
 	_, isBool := v.(bool)
-	switch at := below(path, verbatimKey); {
-	case !has:
-	case len(path) != 0 && len(path) != 2:
+	at := below(path, verbatimKey)
+	switch {
+	case !isTopOrDefinition(path):
 		im.problem(at, "%s belongs at the top of the file, or directly in a service or a config", verbatimKey)
 	case !isBool:
 		im.problem(at, "%s must be true or false", shown(at))
 	}
 }
 
-// templates are what Docker Swarm fills in for each task, with orch's names.
-var templates = map[string]string{
-	".Service.Name": "task.service", ".Task.Slot": "task.slot", ".Task.Name": "task.id", ".Task.ID": "task.id",
-	".Node.Hostname": "task.node", ".Node.ID": "task.node",
+// markVerbatim records that the templates in s are meant for the program.
+func (vs *variables) markVerbatim(s string) {
+	vs.verbatimFields = append(vs.verbatimFields, swarmField.FindAllString(s, -1)...)
 }
 
-var template = regexp.MustCompile(`{{\s*(\.[A-Z][A-Za-z]+\.[A-Z][A-Za-z]+)\s*}}`)
-
-// fillTemplates returns the string at a path with a use of a task's attribute for each of Swarm's templates.
-func (im *importer) fillTemplates(s string, path []string) text {
-	if !strings.Contains(s, "{{") || !takesTemplates(path) {
-		return text(s)
-	}
-	if verbatim, _ := im.isVerbatim(path); verbatim {
-		im.vars.keepTemplates(s)
-		return text(s)
-	}
-	t := im.taskAttributes(im.fillConstants(s, path), path)
-	if string(t) != s {
-		im.noteTemplate(path)
-	}
-	return t
-}
-
-func (im *importer) taskAttributes(s string, path []string) text {
-	return text(template.ReplaceAllStringFunc(s, func(found string) string {
-		name := templates[template.FindStringSubmatch(found)[1]]
-		if name == "" {
-			return found
-		}
-		v := im.vars.named(name, im.place(path))
-		v.task = true
-		return string(im.use(use{v: v}))
-	}))
-}
-
-// keepTemplates records that the templates in s are meant for the program.
-func (vs *variables) keepTemplates(s string) {
-	if strings.Contains(s, "{{") {
-		vs.kept = append(vs.kept, swarmField.FindAllString(s, -1)...)
-	}
-}
-
-// hasKeptTemplate reports whether the playbook has to pass t through verbatim(). It looks for fields instead of whole
+// needsVerbatim reports whether the playbook has to pass t through verbatim(). It looks for fields instead of whole
 // templates, as t may be a word of a command, without the quotes and escapes that the file has.
-func (vs *variables) hasKeptTemplate(t text) bool {
-	if u := vs.only(t); len(vs.kept) == 0 || u != nil && u.v.secret != nil { // a secret isn't a string
+func (vs *variables) needsVerbatim(t text) bool {
+	if len(vs.verbatimFields) == 0 {
 		return false
 	}
-	s, _ := vs.resolve(t) // a required variable is empty
-	return strings.Contains(s, "{{") &&
-		slices.ContainsFunc(vs.kept, func(field string) bool { return strings.Contains(s, field) })
+	if u := vs.only(t); u != nil && u.v.secret != nil {
+		return false // it is printed as a secret(), but verbatim() takes a string
+	}
+	value, _ := vs.resolve(t) // a variable without a default counts as empty
+	isInValue := func(field string) bool { return strings.Contains(value, field) }
+	return strings.Contains(value, "{{") && slices.ContainsFunc(vs.verbatimFields, isInValue)
 }
 
 // paramDefault is a text that is printed without verbatim(), so that `orch params` can read it. The param's uses have

@@ -1,6 +1,9 @@
 package compose
 
-// Use is a use of a variable in a Compose file, such as ${TAG:-1}, and what Compose makes of it.
+import "strings"
+
+// Use is a use of a variable in a Compose file, such as ${TAG:-1}, and what Compose makes of it. As in the shell, its
+// word is what follows the operator.
 type Use struct {
 	Source  string // as it is written
 	Name    string
@@ -12,6 +15,12 @@ type Use struct {
 	Unset   string // the name of a variable that it needs, and that isn't set; or ""
 	Failure string // Compose's error, if that variable is required
 }
+
+// isAlternative reports whether the use is ${NAME:+word} or ${NAME+word}, which never has the variable's own value.
+func (u Use) isAlternative() bool { return strings.HasSuffix(u.Op, "+") }
+
+// isRequired reports whether the use is ${NAME:?message} or ${NAME?message}.
+func (u Use) isRequired() bool { return strings.HasSuffix(u.Op, "?") }
 
 // Substituted is a use of a variable that was replaced with its value, so that no param can change it.
 type Substituted struct {

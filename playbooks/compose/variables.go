@@ -6,36 +6,40 @@ import (
 	"strings"
 )
 
-// text is a string of a Compose file in which each use of a variable is one rune: firstUse + its index in
-// variables.uses.
-type text string
-
 // variable is a variable of a Compose file, which becomes a param or a secret.
 type variable struct {
-	name    string
-	at      Place
-	ident   string // its name in the playbook
-	task    bool   // it is a template of Docker Swarm, and its name an attribute of orch's task
-	kind    string // "" | int | float | size | duration | path: how the playbook uses its value
-	value   text   // its default, if has; it has no uses
-	has     bool
-	none    bool    // its default is None
-	settled bool    // its default has been chosen
-	asText  bool    // a use needs its value as it is written
-	secret  *secret // if it is one
-	users   []string
-	printed bool // the playbook uses it
+	name            string
+	at              Place
+	ident           string // its name in the playbook
+	isTaskAttribute bool   // it is a template of Docker Swarm, and its name an attribute of orch's task
+	kind            string // "" | int | float | size | duration | path: how the playbook uses its value
+	value           text   // its default, if it has one; it has no uses
+	hasDefault      bool
+	defaultsToNone  bool     // its default is None
+	settled         bool     // its default has been chosen
+	asText          bool     // a use needs its value as it is written
+	secret          *secret  // if it is one
+	users           []string // the services that use it, for the param's documentation
+	printed         bool     // the playbook uses it
 }
 
 // isText reports whether the variable's param is a string.
 func (v *variable) isText() bool { return v.kind != "int" && v.kind != "float" }
 
-// usedBy records that a service uses the variable. Services are read one after the other.
+// usedBy records that a service uses the variable.
 func (v *variable) usedBy(service string) {
-	if n := len(v.users); n == 0 || v.users[n-1] != service && !slices.Contains(v.users[:min(n, 8)], service) {
+	// Searching all users would take quadratic time in a large project. Services are read one after the other, and only
+	// the first few are shown by name, so it is enough to look at those and at the last one.
+	const maxSearched = 8
+	n := len(v.users)
+	isLast := n > 0 && v.users[n-1] == service
+	if !isLast && !slices.Contains(v.users[:min(n, maxSearched)], service) {
 		v.users = append(v.users, service)
 	}
 }
+
+// isParam reports whether the playbook declares a param for the variable. It is known once the playbook is printed.
+func (v *variable) isParam() bool { return v.printed && v.secret == nil && !v.isTaskAttribute }
 
 // use is a variable in a text.
 type use struct {
@@ -53,24 +57,27 @@ type use struct {
 
 // isSecretive reports whether the name of the variable, or of one in its word, says that it holds a secret.
 func (u use) isSecretive() bool {
-	return secretive(u.v.name) && !u.isAlternative() || slices.ContainsFunc(strings.Fields(u.from.Nested), secretive)
+	if isSecretName(u.v.name) && !u.from.isAlternative() {
+		return true
+	}
+	return slices.ContainsFunc(strings.Fields(u.from.Nested), isSecretName)
 }
-
-func (u use) isAlternative() bool { return strings.HasSuffix(u.from.Op, "+") }
 
 // variables are those of a project.
 type variables struct {
-	uses    []use
-	all     []*variable // in the order of their first use
-	byName  map[string]*variable
-	values  map[string]string // from .env
-	fixed   map[string]bool   // names of those whose value is written into the playbook somewhere
-	pinned  map[string]bool   // names of those that must not become params
-	derived map[string]bool   // names of those that .env has built from secrets
-	unset   []Substituted     // the uses that are empty because they aren't set
-	kept    []string          // fields of the templates that are meant for programs
+	uses           []use
+	all            []*variable // in the order of their first use
+	byName         map[string]*variable
+	values         map[string]string // from .env
+	substituted    map[string]bool   // names of those whose value is written into the playbook somewhere
+	notParams      map[string]bool   // names of those that must not become params
+	derived        map[string]bool   // names of those that .env has built from secrets
+	explained      map[string]bool   // names of those whose substitution needs no further note
+	unset          []Substituted     // the uses that are empty because they aren't set
+	verbatimFields []string          // fields of the templates that are meant for programs
 }
 
+// named returns the variable of a name, which it creates at its first use.
 func (vs *variables) named(name string, at Place) *variable {
 	if v := vs.byName[name]; v != nil {
 		return v
@@ -101,26 +108,29 @@ func (im *importer) readString(s string, path []string) text {
 	}
 	var out, literal strings.Builder
 	for i, r := range s {
-		if IsUse(r) && UseIndex(r) >= len(im.project.Uses) {
-			im.problem(path, "the text contains characters for private use")
-			return ""
-		} else if !IsUse(r) {
+		if !IsUse(r) {
 			literal.WriteRune(r)
 			continue
 		}
+		if UseIndex(r) >= len(im.project.Uses) {
+			im.problem(path, "the text contains characters for private use")
+			return ""
+		}
 		from := im.project.Uses[UseIndex(r)]
 		if strings.Contains(from.Value, "{{") && swarmField.MatchString(from.Value) {
+			// A template in the value of a param wouldn't be filled in.
 			literal.WriteString(from.Value)
-			im.substituted(Substituted{Use: from, Place: im.place(path)})
+			im.recordSubstitution(Substituted{Use: from, Place: im.place(path)})
 			continue
 		}
 		u := use{v: im.vars.named(from.Name, im.place(path)), from: from, path: path}
 		if len(path) > 1 && path[0] == "services" {
 			u.v.usedBy(path[1])
 		}
-		if len(path) == 4 && path[0] == "services" && path[2] == "environment" {
-			start := 0
-			if u.key = path[3]; strings.Trim(u.key, "0123456789") == "" { // an element of a list
+		if len(path) == 4 && serviceKey(path) == "environment" {
+			start := 0 // of the value in s
+			u.key = lastKey(path)
+			if isDigits(u.key) { // s is NAME=VALUE in a list
 				u.key, _, _ = strings.Cut(s, "=")
 				start = len(u.key) + 1
 			}
@@ -132,23 +142,6 @@ func (im *importer) readString(s string, path []string) text {
 	return text(out.String()) + im.fillTemplates(literal.String(), path)
 }
 
-// fixed returns a text with the values of its variables, for what can't be a param.
-func (im *importer) fixed(path []string, v any) string {
-	t := scalar(v)
-	s, known := im.vars.resolve(t)
-	for _, u := range im.vars.used(t) {
-		switch {
-		case !known && !u.v.has:
-			im.problem(path, "%s needs the value of %s: set it in .env, or by --env-file", shown(path), u.v.name)
-			return s
-		case u.v.secret == nil:
-			u.from.Name, u.from.Value = u.v.name, u.value()
-			im.substituted(Substituted{Use: u.from, Place: im.place(path)})
-		}
-	}
-	return s
-}
-
 // value returns what a use stands for with the default of its variable.
 func (u use) value() string {
 	switch {
@@ -158,59 +151,4 @@ func (u use) value() string {
 		return u.fallback
 	}
 	return cmp.Or(u.alternative, string(u.v.value))
-}
-
-// used returns the uses in t.
-func (vs *variables) used(t text) (all []use) {
-	for _, r := range string(t) {
-		if IsUse(r) {
-			all = append(all, vs.uses[UseIndex(r)])
-		}
-	}
-	return all
-}
-
-// only returns the use that is all of t, or nil.
-func (vs *variables) only(t text) *use {
-	if r := []rune(string(t)); len(r) == 1 && IsUse(r[0]) {
-		return &vs.uses[UseIndex(r[0])]
-	}
-	return nil
-}
-
-// replace returns t with a string for each use.
-func (vs *variables) replace(t text, with func(u use, own string) string) string {
-	if !strings.ContainsFunc(string(t), IsUse) {
-		return string(t)
-	}
-	var out strings.Builder
-	for _, r := range string(t) {
-		if IsUse(r) {
-			out.WriteString(with(vs.uses[UseIndex(r)], string(r)))
-		} else {
-			out.WriteRune(r)
-		}
-	}
-	return out.String()
-}
-
-// source returns t as the Compose file has it.
-func (vs *variables) source(t text) string {
-	return vs.replace(t, func(u use, _ string) string { return cmp.Or(u.from.Source, "${"+u.v.name+"}") })
-}
-
-// resolve returns t with the defaults of its variables. ok means that all have one.
-func (vs *variables) resolve(t text) (s string, ok bool) {
-	ok = true
-	s = vs.replace(t, func(u use, _ string) string {
-		ok = ok && (u.v.has || u.fallback != "")
-		return u.value()
-	})
-	return s, ok
-}
-
-// valueOf returns a scalar with the current values of its variables. One that has none is empty.
-func (im *importer) valueOf(v any) string {
-	s, _ := im.vars.resolve(scalar(v))
-	return s
 }

@@ -14,20 +14,24 @@ type store struct {
 	path    string // clean, from the project's folder; of an anonymous volume, in the container
 	service string // of an anonymous volume; "": it is a path of the project
 	places  []mountPlace
-	written bool
+	written bool // a mount lets tasks write to this path of the project
 
-	volume string // its name; "": it has none yet
-	kept   bool   // the cluster has that volume from an earlier run
-	bound  bool   // an earlier run has mounted it from the node
-	passed string // a volume of the cluster that may be its own, but that other services have used
+	volume           string // its name; "": it has none yet
+	hasClusterVolume bool   // the cluster has that volume from an earlier run
+	isOnNode         bool   // an earlier run has mounted it from the node
+	skippedVolume    string // a volume of the cluster that may be its own, but that other services have used
 
-	found  *Found
+	found  *Found // what is on the disk, once opened is set; see importer.onDisk
 	opened bool
 }
 
+func (d *store) isAnonymous() bool { return d.service != "" }
+
+func (d *store) isProjectFolder() bool { return d.path == "." }
+
 // String returns the store for messages.
 func (d *store) String() string {
-	if d.service != "" {
+	if d.isAnonymous() {
 		return d.path + " of " + d.service
 	}
 	return shownPath(d.path)
@@ -36,41 +40,32 @@ func (d *store) String() string {
 // hashedName returns a name that is only this store's.
 func (d *store) hashedName() string {
 	readable := d.path
-	if d.service != "" {
+	if d.isAnonymous() {
 		readable = d.service + "-" + path.Base(d.path)
 	}
 	readable = objectName(readable)
 	sum := sha256.Sum256([]byte(d.service + "\x00" + d.path))
-	return fmt.Sprintf("%s-%x", readable[:min(len(readable), 54)], sum[:4])
+	suffix := fmt.Sprintf("-%x", sum[:4])
+	return truncated(readable, maxNameLength-len(suffix)) + suffix
 }
 
 // ownName returns the name of a new volume: data for ./data, and blog.data for ./blog/data. Where such a name could
 // stand for two paths, and for anonymous volumes, it has a hash.
 func (d *store) ownName() string {
 	name := strings.ReplaceAll(d.path, "/", ".")
-	if d.service != "" || strings.Contains(d.path, ".") || objectName(name) != name {
+	if d.isAnonymous() || strings.Contains(d.path, ".") || objectName(name) != name {
 		return d.hashedName()
 	}
 	return name
 }
 
-// names returns all names that a store's volume can have, the most specific first. Earlier versions named a folder by
-// as many of its last parts as were free, and an anonymous volume by its service and its last part.
-func (d *store) names(im *importer) []string {
-	all := []string{d.hashedName(), d.ownName()}
-	if d.service != "" {
-		name := objectName(im.byName[d.service].as + "-" + path.Base(d.path))
-		return append(all, name+"-folder-folder", name+"-folder", name)
-	}
-	const numbered = 8 // paths that differ only in characters that a name can't have
-	full := path.Clean("/" + d.path)
-	for n := strings.Count(full, "/") + numbered; n > 0; n-- {
-		all = append(all, nameByParts(full, n))
-	}
-	return all
-}
+// volumeNames returns all names that a store's volume can have in a cluster, the most specific first.
+func (im *importer) volumeNames(d *store) []string { return []string{d.hashedName(), d.ownName()} }
 
-// volumeOf returns the name of a store's volume, and notes what is special about it.
+// isVolumeFree reports whether a store may take a volume, because no other store has it.
+func (im *importer) isVolumeFree(name string, _ *store) bool { return im.storage().owners[name] == nil }
+
+// volumeOf returns the name of a store's volume. It chooses one if the cluster has no volume for the store.
 func (im *importer) volumeOf(d *store, at []string) string {
 	st := im.storage()
 	if d.volume == "" {
@@ -84,11 +79,7 @@ func (im *importer) volumeOf(d *store, at []string) string {
 		}
 		st.give(d, name)
 	}
-	if owners := st.owners[d.volume]; len(owners) > 1 {
-		im.note(at, "%s and %s share the volume %s, as in earlier runs: to separate them, mount a named volume at "+
-			"one of them", owners[0], owners[1], d.volume)
-	}
-	if d.kept && st.named[d.volume] {
+	if d.hasClusterVolume && st.named[d.volume] {
 		im.problem(at, "the volume %s has the data of %s from earlier runs, and the project now declares a volume of "+
 			"that name: rename that one, or mount it here, too", d.volume, d)
 	}
@@ -112,12 +103,21 @@ func (st *storage) give(d *store, name string) {
 func objectName(s string) string {
 	var b strings.Builder
 	for _, r := range s {
-		letter := r >= '0' && r <= '9' || r|0x20 >= 'a' && r|0x20 <= 'z'
-		if letter || strings.ContainsRune("._-", r) && b.Len() > 0 {
+		switch {
+		case '0' <= r && r <= '9', 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
 			b.WriteRune(r)
-		} else if b.Len() > 0 {
+		case b.Len() == 0:
+			continue // a name starts with a letter or a digit
+		case r == '.' || r == '_':
+			b.WriteRune(r)
+		default:
 			b.WriteByte('-')
 		}
 	}
-	return cmp.Or(strings.TrimRight(b.String()[:min(b.Len(), 63)], "-"), "data")
+	return cmp.Or(strings.TrimRight(truncated(b.String(), maxNameLength), "-"), "data")
 }
+
+// maxNameLength is the length of a DNS label, which also limits the names of stacks and their objects.
+const maxNameLength = 63
+
+func truncated(s string, length int) string { return s[:min(len(s), length)] }

@@ -1,0 +1,156 @@
+// Legacy: which services keep the translation of builds before 0.1.0 (5521930), or of 0.1.0 (2a761d3).
+//
+// Releases store no Compose files, so the only way to recognize an unchanged service is to translate it the old way and
+// to compare the result with what is deployed. A command calls FindEarlier and FindUnbuilt, imports the project, and
+// passes the result to DropChanged.
+
+package compose
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// earlierLabel is the label of a stack that lists the services in Target.Earlier.
+const earlierLabel = "compose.earlier"
+
+// FindEarlier sets what a target knows from the releases that the cluster keeps for Stack. That includes Earlier,
+// Untouched, Released and Unchanged, which assume that no service has changed.
+func (t *Target) FindEarlier(releases []*api.Release) {
+	t.readReleases(releases)
+	t.findReleased()
+	if t.Stack == nil {
+		return
+	}
+	if t.Stack.Labels[projectLabel] != "" {
+		t.Earlier = strings.Fields(t.Stack.Labels[earlierLabel])
+		return
+	}
+	// A stack from a Compose file only lacks that label if an early build has deployed it. A playbook that calls
+	// compose() never has it, so the age of its releases has to tell.
+	isEarly := func(r *api.Release) bool { return r.CausePhrase == nil }
+	if spec.HasYAMLOrigin(t.Stack) || slices.ContainsFunc(releases, isEarly) {
+		t.Untouched = true
+		for _, s := range t.Stack.Services {
+			t.Earlier = append(t.Earlier, s.Name)
+		}
+	}
+}
+
+// findReleased sets Released and Unchanged for a first import.
+func (t *Target) findReleased() {
+	for _, s := range t.Stack.GetServices() {
+		// A rollback to the translation of 0.1.0 keeps the volumes of VOLUMEs, which that translation would drop.
+		if s.Labels[correctedLabel] == "" && len(spec.ImageVolumePaths(s.Task)) == 0 {
+			t.Released = append(t.Released, s.Name)
+		}
+	}
+	t.Unchanged = t.Stack != nil && len(t.Released) == len(t.Stack.Services)
+}
+
+// FindUnbuilt sets Unbuilt for a first import. next is the result of one without a target.
+func (t *Target) FindUnbuilt(next *api.StackSpec) {
+	isUnbuilt := map[string]bool{}
+	for _, s := range spec.Programs(t.Stack).Services {
+		isUnbuilt[s.Name] = s.Task.GetBuild() == nil
+	}
+	for _, s := range spec.Programs(next).Services {
+		if isUnbuilt[s.Name] && hasContextsOrSSH(s.Task.GetBuild()) {
+			t.Unbuilt = append(t.Unbuilt, s.Name)
+		}
+	}
+}
+
+// Deferred counts the services and stacks that keep an older translation.
+func (t *Target) Deferred() int {
+	n := len(t.Earlier) + len(t.Unbuilt) + len(t.Released)
+	for _, whole := range []bool{t.Untouched, t.Unchanged} {
+		if whole {
+			n++
+		}
+	}
+	return n
+}
+
+// DropChanged takes the result of the first import, and ends the older translations of the services whose tasks it
+// would replace anyway. It reports whether the target has changed, so that the project has to be imported again.
+func (t *Target) DropChanged(next *api.StackSpec) bool {
+	before := t.Deferred()
+	if before == 0 {
+		return false
+	}
+	old := asDeclared(t.Stack, next)
+	next = asDeclared(next, next)
+	isChanged := func(name string) bool {
+		name, _, _ = strings.Cut(name, "/") // a sidecar changes with its service
+		return !hasSameTasks(old, next, name)
+	}
+	for _, names := range []*[]string{&t.Earlier, &t.Unbuilt, &t.Released} {
+		*names = slices.DeleteFunc(*names, isChanged)
+	}
+	if len(spec.Changes(old, next)) > 0 {
+		t.Untouched, t.Unchanged = false, false
+	}
+	return t.Deferred() != before
+}
+
+// hasSameTasks reports whether a service would keep its tasks from one stack to the next.
+func hasSameTasks(old, next *api.StackSpec, name string) bool {
+	before := spec.Find(old.Services, name)
+	after := spec.Find(next.Services, name)
+	return before != nil && after != nil && spec.Version(before.Task) == spec.Version(after.Task)
+}
+
+// asDeclared returns a copy of a stack without what a cluster fills in, such as digests, so that it can be compared
+// with evaluated, which no cluster has seen yet.
+func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
+	s = proto.CloneOf(s)
+	spec.Normalize(s)
+	for _, secret := range s.Secrets {
+		secret.Digest = ""
+	}
+	for _, c := range s.Configs {
+		c.Content = nil // the cluster may have withheld it, and the digest says enough
+	}
+	for _, svc := range s.Services {
+		spec.SetImageVolumes(s, svc, nil)
+	}
+	programs := spec.Programs(evaluated).Services
+	for _, svc := range spec.Programs(s).Services {
+		i := slices.IndexFunc(programs, func(p *api.ServiceSpec) bool { return p.Name == svc.Name })
+		if i < 0 {
+			continue
+		}
+		resetToDeclared(svc.Task, programs[i].Task)
+		for _, r := range svc.Routes {
+			r.Digests = nil
+		}
+	}
+	return s
+}
+
+// resetToDeclared removes from a task what a cluster would add to declared.
+func resetToDeclared(task, declared *api.TaskSpec) {
+	task.Generation = 0
+	if spec.WithoutDigest(task.Image) == declared.Image {
+		task.Image = declared.Image
+	}
+	if task.Build != nil {
+		task.Image = spec.BuildName(task.Build)
+		task.Images = nil
+		task.Build = spec.WithoutCaches(task.Build)
+	}
+	for _, ref := range task.Secrets {
+		ref.Digest = ""
+		ref.DefaultMode = false
+		hasDefaultMode := func(f *api.FileRef) bool { return f.Path == ref.Path && f.DefaultMode }
+		if slices.ContainsFunc(declared.Secrets, hasDefaultMode) {
+			ref.Mode = 0
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package compose
+
+import (
+	"strings"
+	"time"
+)
+
+// setDefaultRestart sets the policy of a service that has none. Compose wouldn't run it again after exit code 0.
+func (im *importer) setDefaultRestart(s *service) {
+	s.args["restart"] = fn("restart", text("on-failure"))
+}
+
+func (im *importer) readRestart(s *service, at []string, v any) {
+	policy, count, _ := strings.Cut(im.substitute(at, v), ":")
+	switch {
+	case policy == "on-failure" && s.isJob && count != "":
+		s.args["retries"] = im.int(at, text(count))
+	case s.isJob:
+		return // a job only has retries
+	case policy == "always", policy == "unless-stopped":
+		return // that is orch's default
+	case policy == "no":
+		s.args["restart"] = fn("restart", text("none"))
+	case policy == "on-failure":
+		r := fn("restart", text(policy))
+		if count != "" && count != "0" {
+			r.with("max_attempts", im.int(at, text(count)))
+		}
+		s.args["restart"] = r
+	default:
+		im.problem(at, "there is no restart policy %q", policy)
+	}
+}
+
+func (im *importer) readRestartPolicy(s *service, at []string, v any) {
+	if s.isJob {
+		return // a job takes its retries from the key restart
+	}
+	r := fn("restart")
+	for key, v := range im.supportedKeys(at, v) {
+		here := below(at, key)
+		switch key {
+		case "condition":
+			// Compose also takes the values of restart here: mapRestartPolicyCondition in pkg/compose/create.go.
+			if c := im.substitute(here, v); c != "any" && c != "always" && c != "unless-stopped" {
+				if c == "no" {
+					c = "none"
+				}
+				r.parts = append([]part{{value: text(c)}}, r.parts...)
+			}
+		case "max_attempts":
+			if n := im.int(here, v); n != word("0") {
+				r.with(key, n)
+			}
+		case "delay", "window":
+			value := im.duration(here, v)
+			d, err := time.ParseDuration(im.valueOfNode(value))
+			isZero := err == nil && d <= 0 // a required param has no value yet
+			if !isZero {
+				r.with(key, value)
+			}
+			if key == "delay" && d > time.Minute { // the default of max_delay would be shorter than the delay
+				r.with("max_delay", value)
+			}
+		default:
+			im.reportUnhandled(here)
+		}
+	}
+	if len(r.parts) > 0 {
+		s.args["restart"] = r
+	}
+}

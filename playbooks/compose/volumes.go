@@ -1,0 +1,96 @@
+package compose
+
+import (
+	"path"
+	"slices"
+
+	"orch/engine/api"
+)
+
+// volume returns the volume of a name: the name itself, unless the project says more about it.
+func (im *importer) volume(name string) node {
+	if o := im.objects["volume "+name]; o != nil {
+		return o.node()
+	}
+	root := []string{"volumes", name}
+	o := &object{value: text(objectName(name)), at: im.place(root)}
+	im.objects["volume "+name] = o
+	definition := im.defined(root)
+	external, as := im.external(definition, name)
+	c := fn("volume", text(objectName(name)))
+	for key, v := range im.supportedKeys(root, definition) {
+		here := below(root, key)
+		switch key {
+		case "driver":
+			if driver := im.substitute(here, v); driver != "local" {
+				c.with("driver", text(driver))
+			}
+		case "driver_opts":
+			c.with("options", im.driverOptions(name, here, definition, v))
+		case "external", "name":
+			continue // external and formerly read them
+		default:
+			im.reportUnhandled(here)
+		}
+	}
+	if external {
+		c = fn("volume", as).with("external", word("True"))
+	}
+	c.with("renamed_from", im.renamedFrom(root, definition))
+	c.with("formerly", im.steps.formerly(root, definition)).with("backup", im.backup(root, definition))
+	c.with("copies", copiesOf(definition))
+	c.with("pin", im.pin(root, definition))
+	if len(c.parts) > 1 { // it has more than its name
+		im.declare(o, name, "volume", c)
+	}
+	return o.node()
+}
+
+// declaredName returns the name that a volume of the project has in the stack.
+func (im *importer) declaredName(name string) string {
+	if external, as := im.external(im.defined([]string{"volumes", name}), name); external {
+		return im.valueOf(as)
+	}
+	return objectName(name)
+}
+
+// driverOptions returns the options of a volume. The relative device of a bind is in the project's folder.
+func (im *importer) driverOptions(name string, at []string, definition, v any) node {
+	d, _ := im.dict(at, v).(dict)
+	if d == nil {
+		return nil
+	}
+	options := map[string]string{}
+	for _, p := range d {
+		options[string(p.key.(text))] = im.valueOf(p.value.(text))
+	}
+	i := slices.IndexFunc(d, func(p part) bool { return p.key == text("device") })
+	if i < 0 || !api.IsBindVolume(im.valueOf(mapOf(definition)["driver"]), options) {
+		return d
+	}
+	device, isKnown := im.vars.resolve(d[i].value.(text))
+	if isKnown && device != "" && !path.IsAbs(device) {
+		d[i].value = im.steps.resolveDevice(name, below(at, "device"), d[i].value.(text))
+	}
+	return d
+}
+
+// resolveDevice returns the path on the node for the relative device of a volume.
+func (im *importer) resolveDevice(_ string, at []string, device text) text {
+	value := im.valueOf(device)
+	if !im.options.Target.Local {
+		im.note(at, "%s has to exist on the node: create it there, or remove driver_opts", im.onHost(value))
+	}
+	return im.inFolder(value)
+}
+
+// externalTemplate reports whether the project says that volumes whose name has a template exist already.
+func (im *importer) externalTemplate(source text) bool {
+	for name, definition := range mapOf(im.project.Model["volumes"]) {
+		if im.printed(im.taskAttributes(name, nil)) == im.printed(source) {
+			external, _ := im.external(definition, name)
+			return external
+		}
+	}
+	return false
+}
