@@ -14,11 +14,13 @@ import (
 	"orch/internal/wake"
 )
 
-// auditLook is how often -f looks for new entries.
-const auditLook = time.Second
+// auditInterval is how often -f looks for new entries.
+const auditInterval = time.Second
 
 func auditCommand() *cobra.Command {
-	output, follow, tail := "", false, uint32(0)
+	var output string
+	var follow bool
+	var tail uint32
 	cmd := &cobra.Command{
 		Use: "audit", Short: "Show the audit log of operator actions", Args: cli.Exactly(),
 		Long: `Print who deployed, changed or removed what, and who ran commands in tasks or
@@ -44,24 +46,14 @@ JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 					render.PrintEvent(cmd.OutOrStdout(), "audit", e)
 					continue
 				}
-				text := e.About + ": " + e.Did
-				if e.Detail != "" {
-					text += " (" + e.Detail + ")"
-				}
-				if e.From != "" {
-					text += ", from " + e.From
-				}
-				if e.Ci != nil {
-					text += fmt.Sprintf(", repository %s, commit %s, run %s", e.Ci.Repository, e.Ci.Commit, e.Ci.Run)
-				}
 				fmt.Fprintf(cmd.OutOrStdout(), "%s  %-12s %s\n", e.Time.AsTime().Local().Format(time.DateTime), e.By,
-					term.Line(text))
+					term.Line(auditText(e)))
 			}
 			if !follow {
 				return nil
 			}
 			request.From = max(request.From, 1)
-			if !wake.Sleep(cmd.Context(), auditLook) {
+			if !wake.Sleep(cmd.Context(), auditInterval) {
 				return nil
 			}
 		}
@@ -70,4 +62,19 @@ JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 	cmd.Flags().Uint32VarP(&tail, "tail", "n", 100, "print the newest `number` of entries; 0: all")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
+}
+
+// auditText returns what an operator has done, and from where.
+func auditText(e *api.AuditEntry) string {
+	text := e.About + ": " + e.Did
+	if e.Detail != "" {
+		text += " (" + e.Detail + ")"
+	}
+	if e.From != "" {
+		text += ", from " + e.From
+	}
+	if e.Ci != nil {
+		text += fmt.Sprintf(", repository %s, commit %s, run %s", e.Ci.Repository, e.Ci.Commit, e.Ci.Run)
+	}
+	return text
 }

@@ -30,16 +30,16 @@ import (
 // bootstrapFlags are the flags of `orch bootstrap` and `orch upgrade`.
 type bootstrapFlags struct {
 	bootstrap.Options
-	dialer     sshexec.Dialer
-	join       string
-	ssh        string
-	binaries   map[string]*string // paths by architecture
-	askSudo    bool
-	output     string
-	yes, reset bool
-	backup     backupSource
-	context    string // the one that was saved
-	switched   string // what the operator must know about the default context
+	dialer       sshexec.Dialer
+	join         string
+	ssh          string
+	binaries     map[string]*string // paths by architecture
+	askSudo      bool
+	output       string
+	yes, reset   bool
+	backup       backupSource
+	context      string // the one that was saved
+	contextNotes string // what the operator must know about the default context
 }
 
 func bootstrapCommand() *cobra.Command {
@@ -204,12 +204,12 @@ func (f *bootstrapFlags) loadBinaries() error {
 			f.Binaries[arch], f.Unavailable[arch] = installed.Binary(arch)
 			continue
 		}
-		b, is, err := bootstrap.LoadBinary(*path)
+		b, actualArch, err := bootstrap.LoadBinary(*path)
 		if err != nil {
 			return fmt.Errorf("cannot upload orch: %w", err)
 		}
-		if is != arch {
-			return cli.Exit(2, fmt.Sprintf("orch: --binary-%s: %s is for %s", arch, *path, is))
+		if actualArch != arch {
+			return cli.Exit(2, fmt.Sprintf("orch: --binary-%s: %s is for %s", arch, *path, actualArch))
 		}
 		f.Binaries[arch] = b
 	}
@@ -225,25 +225,21 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	if !cmd.Flags().Changed("install-restic") {
 		f.InstallRestic = f.InstallDocker
 	}
-	f.Credentials = f.saveAndTry
+	f.Credentials = f.saveAndTestContext
 	recovered := &recovery{cmd: cmd, json: f.output == "json", replacesAll: true, started: time.Now()}
 	if err := f.prepareRestore(cmd, p, recovered); err != nil {
 		return err
 	}
 	do := bootstrap.Run
 	if f.reset {
-		question := "Remove orch, its tasks and its data folder from " + cli.Counted(len(f.Hosts), "host") + "?"
-		if f.DeleteData {
-			question = "Remove orch from " + cli.Counted(len(f.Hosts), "host") + ", and delete its volumes and images?"
-		}
-		if err := cli.Confirm(cmd, f.yes || f.DryRun, question); err != nil {
+		if err := cli.Confirm(cmd, f.yes || f.DryRun, f.resetQuestion()); err != nil {
 			return err
 		}
 		do = bootstrap.Reset
 	}
 	r, err := do(cmd.Context(), f.Options)
 	p.stop()
-	defer fmt.Fprint(cmd.ErrOrStderr(), f.switched) // last, and also after a failure
+	defer fmt.Fprint(cmd.ErrOrStderr(), f.contextNotes) // last, and also after a failure
 	if r == nil {
 		return err
 	}
@@ -274,9 +270,18 @@ func (f *bootstrapFlags) run(cmd *cobra.Command, inventory string) error {
 	return nil
 }
 
+func (f *bootstrapFlags) resetQuestion() string {
+	hosts := cli.Counted(len(f.Hosts), "host")
+	if f.DeleteData {
+		return "Remove orch from " + hosts + ", and delete its volumes and images?"
+	}
+	return "Remove orch, its tasks and its data folder from " + hosts + "?"
+}
+
 // prepareRestore checks the flags of a restore, and reads what they name.
 func (f *bootstrapFlags) prepareRestore(cmd *cobra.Command, p *bootstrapProgress, data *recovery) error {
-	if f.backup.from != "" && (f.reset || f.join != "" || f.Cluster != "") {
+	hasConflictingFlag := f.reset || f.join != "" || f.Cluster != ""
+	if f.backup.from != "" && hasConflictingFlag {
 		return cli.Exit(2, "orch: --restore can't be combined with --reset, --join or --cluster")
 	}
 	if err := f.backup.load(cmd, "--restore"); err != nil || f.backup.from == "" {
@@ -306,7 +311,8 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 	}
 	retry := cmd.CommandPath()
 	if f.reset {
-		if retry += " --reset"; f.DeleteData {
+		retry += " --reset"
+		if f.DeleteData {
 			retry += " --delete-data"
 		}
 	} else if r.Cluster != "" {

@@ -99,10 +99,13 @@ func selectedContextOf(ctx context.Context, cluster *api.Cluster, hosts []*boots
 func (f *bootstrapFlags) saveOperator(
 	ctx context.Context, cluster *api.Cluster, known []string, sign bootstrap.Sign,
 ) error {
-	name, oldKey, selected := cluster.Name, "", selectedContextOf(ctx, cluster, f.Hosts)
+	selected := selectedContextOf(ctx, cluster, f.Hosts)
+	name := cluster.Name
 	if cluster.Lineage.GetRehearsal() {
 		name += rehearsalSuffix
 	}
+	// Try NAME, NAME-2 and so on, until a name is free, may be overwritten, or has a working context for this cluster.
+	var oldKey string
 	for n := 1; ; n++ {
 		f.context = numbered(name, n)
 		c, err := clients.ReadContext(f.context)
@@ -110,11 +113,12 @@ func (f *bootstrapFlags) saveOperator(
 			break
 		}
 		if creds, err := c.ParseCredentials(); c.SSH != "" || err != nil || creds.ClusterId != cluster.Id {
-			continue
+			continue // the name may belong to another cluster
 		}
 		other := clusterAt(ctx, f.context)
 		if other == nil && slices.Contains(known, f.context) {
-			if names, of := unreached(ctx, f.context); len(names) == of {
+			// If no engine can be reached at all, the network is at fault, so the context counts as working.
+			if names, total := unreached(ctx, f.context); len(names) == total {
 				other = cluster
 			}
 		}
@@ -131,8 +135,9 @@ func (f *bootstrapFlags) saveOperator(
 			}
 			return f.useContext()
 		}
+		// The context reaches a fork: a cluster with the same id, from which a restore has separated this one.
 		if !cluster.Lineage.GetRehearsal() && !other.Lineage.GetRehearsal() {
-			f.switched += fmt.Sprintf("Warning: the same cluster still runs at context %s, and both write to its "+
+			f.contextNotes += fmt.Sprintf("Warning: the same cluster still runs at context %s, and both write to its "+
 				"backup targets. Remove one with `orch bootstrap --reset`; to test a restore, use --rehearse.\n",
 				f.context)
 		}
@@ -145,7 +150,7 @@ func (f *bootstrapFlags) saveOperator(
 		return err
 	}
 	if selected != "" {
-		f.switched += fmt.Sprintf("Saved context %s. To make it the default: orch context use %[1]s\n", f.context)
+		f.contextNotes += fmt.Sprintf("Saved context %s. To make it the default: orch context use %[1]s\n", f.context)
 		return nil
 	}
 	return f.useContext()
@@ -196,6 +201,6 @@ func numbered(name string, n int) string {
 // useContext makes the saved context the default.
 func (f *bootstrapFlags) useContext() error {
 	note, err := clients.SwitchContext(f.context)
-	f.switched += note
+	f.contextNotes += note
 	return err
 }

@@ -54,7 +54,7 @@ func TestBootstrapKeepsASelectedContextOfTheCluster(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got, selected)
 		require.Equal(t, want, f.context, "the context for --join")
-		require.Equal(t, want != selected, f.switched != "")
+		require.Equal(t, want != selected, f.contextNotes != "")
 	}
 }
 

@@ -60,34 +60,39 @@ func (p *bootstrapProgress) event(e bootstrap.Event) {
 		p.erase()
 		fmt.Fprintf(p.out, "%s: warning: %s\n", e.Host, line)
 		p.draw()
-	case p.painter.Width == 0:
+	case p.painter.Width == 0: // the output is not a terminal
 		if e.Op == bootstrap.OpProbe {
 			return // findings prints the results
 		}
 		prefix := map[string]string{bootstrap.EventFailed: "FAILED: ", bootstrap.EventDone: "done: "}[e.State]
 		fmt.Fprintf(p.out, "%s: %s%s\n", e.Host, prefix, line)
 	default:
-		if e.Op == bootstrap.OpProbe && e.State == bootstrap.EventDone {
-			// Later events may have another name for the host.
-			p.order = slices.DeleteFunc(p.order, func(h string) bool { return h == e.Host })
-			delete(p.lines, e.Host)
-			p.draw()
-			return
-		}
-		look := eventLooks[e.State]
-		if e.Op == bootstrap.OpProbe && e.State != bootstrap.EventFailed {
-			line = "checking"
-		}
-		if _, known := p.lines[e.Host]; !known {
-			p.order = append(p.order, e.Host)
-		}
-		p.lines[e.Host] = term.Row{
-			Text:  look.mark + " " + e.Host + "  " + term.Line(line),
-			State: look.state,
-			Done:  e.State == bootstrap.EventDone,
-		}
-		p.draw()
+		p.updateRow(e, line)
 	}
+}
+
+// updateRow shows an event in its host's row on the terminal. The caller holds p.mu.
+func (p *bootstrapProgress) updateRow(e bootstrap.Event, line string) {
+	if e.Op == bootstrap.OpProbe && e.State == bootstrap.EventDone {
+		// Later events may have another name for the host.
+		p.order = slices.DeleteFunc(p.order, func(h string) bool { return h == e.Host })
+		delete(p.lines, e.Host)
+		p.draw()
+		return
+	}
+	look := eventLooks[e.State]
+	if e.Op == bootstrap.OpProbe && e.State != bootstrap.EventFailed {
+		line = "checking"
+	}
+	if _, known := p.lines[e.Host]; !known {
+		p.order = append(p.order, e.Host)
+	}
+	p.lines[e.Host] = term.Row{
+		Text:  look.mark + " " + e.Host + "  " + term.Line(line),
+		State: look.state,
+		Done:  e.State == bootstrap.EventDone,
+	}
+	p.draw()
 }
 
 // eventLooks has how a host looks on a terminal after an event, by Event.State.
@@ -145,7 +150,10 @@ func (p *bootstrapProgress) findings(all []bootstrap.Finding) {
 	var order []row
 	hosts := map[row][]string{}
 	for _, f := range all {
-		r := row{map[bool]string{true: "error", false: "warning"}[f.Error], f.Text, f.Fix}
+		r := row{level: "warning", text: f.Text, fix: f.Fix}
+		if f.Error {
+			r.level = "error"
+		}
 		if p.json {
 			line := map[string]any{
 				"host": f.Host.String(), "state": r.level, "op": "preflight", "text": r.text, "fix": r.fix,

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"orch/cmd/internal/bootstrap"
+	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/sshexec"
 	"orch/engine/api"
@@ -22,8 +23,8 @@ func isOverSSHTo(url string, hosts []*bootstrap.Host) bool {
 	return err == nil && slices.ContainsFunc(hosts, func(h *bootstrap.Host) bool { return h.Address == d.Address })
 }
 
-// saveAndTry saves a context for the cluster, and warns of the engines that it doesn't reach.
-func (f *bootstrapFlags) saveAndTry(
+// saveAndTestContext saves a context for the cluster, and warns of the engines that it doesn't reach.
+func (f *bootstrapFlags) saveAndTestContext(
 	ctx context.Context, cluster *api.Cluster, engines []*api.Peer, sign bootstrap.Sign,
 ) error {
 	known, _ := contextsOf(cluster.Id) // saving one reports what is wrong with their folder
@@ -31,7 +32,7 @@ func (f *bootstrapFlags) saveAndTry(
 	if err := f.saveOperator(ctx, cluster, known, sign); err != nil {
 		return err
 	}
-	names, of := unreached(ctx, f.context)
+	names, total := unreached(ctx, f.context)
 	if len(names) == 0 {
 		return nil
 	}
@@ -42,21 +43,29 @@ func (f *bootstrapFlags) saveAndTry(
 		}
 	}
 	effect := "so commands will fail"
-	if len(names) < of {
+	if len(names) < total {
 		effect = "so commands fail whenever the other engines are down"
 	}
-	f.switched += fmt.Sprintf("Warning: context %s can't reach %s from this machine, %s. It has tried %s.\n"+
+	f.contextNotes += fmt.Sprintf("Warning: context %s can't reach %s from this machine, %s. It has tried %s.\n"+
 		"Allow TCP port %d from this machine in your provider's firewall or security group, and on the hosts. "+
 		"If an address is wrong, add public=ADDRESS to the host's line and run this again.\n",
 		f.context, strings.Join(names, ", "), effect, strings.Join(addresses, ", "), f.Port)
-	i := slices.IndexFunc(f.Hosts, func(h *bootstrap.Host) bool { return h.Role == api.RoleEngine })
-	i = max(i, slices.IndexFunc(f.Hosts, func(h *bootstrap.Host) bool { // prefer one that is known to be up
-		return h.Role == api.RoleEngine && h.Name != "" && !slices.Contains(names, h.Name)
-	}))
-	if i >= 0 && f.DataDir == clients.InstalledDir { // an ssh:// context looks nowhere else
-		f.switched += overSSH(f.context+"-ssh", f.Hosts[i].Destination, f.dialer.ConfigFile != "")
+	host := engineForSSH(f.Hosts, names)
+	if host != nil && f.DataDir == clients.InstalledDir { // an ssh:// context looks nowhere else
+		f.contextNotes += overSSH(f.context+"-ssh", host.Destination, f.dialer.ConfigFile != "")
 	}
 	return nil
+}
+
+// engineForSSH returns the engine's host to suggest for an ssh:// context, or nil if the inventory has no engine.
+// It prefers one that has responded, and so is known to be up.
+func engineForSSH(hosts []*bootstrap.Host, unreachable []string) *bootstrap.Host {
+	for _, h := range hosts {
+		if h.Role == api.RoleEngine && h.Name != "" && !slices.Contains(unreachable, h.Name) {
+			return h
+		}
+	}
+	return cli.First(hosts, func(h *bootstrap.Host) bool { return h.Role == api.RoleEngine })
 }
 
 // overSSH returns advice on how to reach a cluster through an engine's host.

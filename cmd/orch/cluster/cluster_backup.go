@@ -37,7 +37,8 @@ saves the state on a schedule.`,
 			receive := func(to io.Writer) error {
 				for stream.Receive() {
 					n, err := to.Write(stream.Msg().Data)
-					if size += n; err != nil {
+					size += n
+					if err != nil {
 						return err
 					}
 				}
@@ -48,11 +49,14 @@ saves the state on a schedule.`,
 			} else {
 				err = atomicfile.WriteOutput(args[0], 0o600, receive)
 			}
-			if err != nil && stream.Err() == nil {
+			if stream.Err() != nil {
+				return stream.Err()
+			}
+			if err != nil {
 				return fmt.Errorf("cannot write the backup: %w", err)
 			}
-			if err != nil || args[0] == "-" {
-				return stream.Err()
+			if args[0] == "-" {
+				return nil
 			}
 			return cli.Report(cmd, nil, "Wrote %s (%d KiB). It holds the cluster's secrets and its CA: keep it safe.",
 				args[0], size>>10)
@@ -93,22 +97,7 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 	}
 	running := clients.DaemonRunning(dir)
 	if running {
-		client, s, err := clients.ConnectLocal(cmd.Context())
-		if err != nil {
-			return err
-		}
-		r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
-		if err == nil && r.Header().Get(api.StaleHeader) == "" {
-			return errors.New("the cluster has a leader, and with it a majority of its engines: " +
-				"there is nothing to recover; `orch node rm` removes engines that are lost")
-		}
-		if s.State == api.HostDamaged {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+s.Reason)
-		}
-		if err := cli.Confirm(cmd, yes, "Make this engine the only one of the cluster?"); err != nil {
-			return err
-		}
-		if err := local.StopDaemon(cmd.Context(), int(s.Pid)); err != nil {
+		if err := stopForRecovery(cmd, yes); err != nil {
 			return err
 		}
 	} else if err := cli.Confirm(cmd, yes, "Make this engine the only one of the cluster?"); err != nil {
@@ -131,4 +120,24 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 		return err
 	}
 	return cli.Report(cmd, nil, "Node %s leads cluster %q as its only engine.", s.Name, s.ClusterName)
+}
+
+// stopForRecovery stops this host's daemon, if its cluster has no leader and the operator agrees.
+func stopForRecovery(cmd *cobra.Command, yes bool) error {
+	client, s, err := clients.ConnectLocal(cmd.Context())
+	if err != nil {
+		return err
+	}
+	r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
+	if err == nil && r.Header().Get(api.StaleHeader) == "" {
+		return errors.New("the cluster has a leader, and with it a majority of its engines: " +
+			"there is nothing to recover; `orch node rm` removes engines that are lost")
+	}
+	if s.State == api.HostDamaged {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+s.Reason)
+	}
+	if err := cli.Confirm(cmd, yes, "Make this engine the only one of the cluster?"); err != nil {
+		return err
+	}
+	return local.StopDaemon(cmd.Context(), int(s.Pid))
 }

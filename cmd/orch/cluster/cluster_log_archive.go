@@ -12,6 +12,9 @@ import (
 	"orch/internal/bytesize"
 )
 
+// archivesLogs is the command set since which engines have a log archive.
+const archivesLogs = 12
+
 func clusterLogArchive() *cobra.Command {
 	var text string
 	var yes bool
@@ -31,10 +34,11 @@ longer fit, so it asks for confirmation, or needs --yes without a terminal.`,
 		if err != nil {
 			return err
 		}
-		if c := r.Cluster; c.GetVersion() < 12 {
+		if r.Cluster.GetVersion() < archivesLogs {
 			return errors.New("the cluster's engines have no log archive: upgrade them to this version")
-		} else if c.LogArchiveSize != nil {
-			size = *c.LogArchiveSize
+		}
+		if r.Cluster.LogArchiveSize != nil {
+			size = *r.Cluster.LogArchiveSize
 		}
 		if cmd.Flags().Changed("size") {
 			bytes, ok := parseSize(text)

@@ -133,17 +133,24 @@ func hostRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r.Node, r.Address, r.At = o.name, o.advertise, at.Time
+			r.Node = o.name
+			r.Address = o.advertise
+			r.At = at.Time
+			// Standard input is in use, so the list goes to `orch bootstrap`, which asks the operator.
 			r.Choose = func(list string) (string, error) {
 				err := json.NewEncoder(cmd.OutOrStdout()).Encode(bootstrap.HostRestored{Choice: list})
 				return "", errors.Join(err, errNoChoice)
 			}
-			if !isTarget {
+			if isTarget {
+				text, err := sizelimit.Text.Read("standard input", cmd.InOrStdin())
+				if err != nil {
+					return err
+				}
+				if r.Target, err = restic.ParseKeyFile(text); err != nil {
+					return err
+				}
+			} else {
 				r.File = cmd.InOrStdin()
-			} else if text, err := sizelimit.Text.Read("standard input", cmd.InOrStdin()); err != nil {
-				return err
-			} else if r.Target, err = restic.ParseKeyFile(text); err != nil {
-				return err
 			}
 			err = o.prepare(dir, func(f *datadir.Folder) error { return local.Restore(cmd.Context(), f, r) })
 			if err != nil {

@@ -53,28 +53,42 @@ func contextLs() *cobra.Command {
 		}
 		t := &cli.Table{Header: []string{"", "NAME", "CLUSTER", "ROLE", "REACHED BY"}}
 		for _, name := range names {
-			mark, cluster, role, by := "", "", "admin", "this machine"
+			mark := ""
 			if name == current {
 				mark = "*"
 			}
-			if name != clients.LocalContext {
-				c, err := clients.ReadContext(name)
-				if err != nil {
-					return err
-				}
-				if by = c.SSH; by == "" {
-					creds, err := c.ParseCredentials()
-					if err != nil {
-						return fmt.Errorf("context %q is corrupt: %w", name, err)
-					}
-					cluster, role, by = creds.ClusterName, creds.Role, render.EngineNames(creds.Engines)
-				}
+			row, err := describeContext(name)
+			if err != nil {
+				return err
 			}
-			t.Add(mark, name, cluster, role, by)
+			t.Add(mark, name, row.cluster, row.role, row.reachedBy)
 		}
 		return t.Print(cmd, "table")
 	}
 	return cmd
+}
+
+// contextRow is what `orch context ls` shows about a context.
+type contextRow struct{ cluster, role, reachedBy string }
+
+// describeContext returns the row of a context. The local one and those over SSH use a daemon's socket, where everyone
+// is an admin. They have no credentials that would name their cluster.
+func describeContext(name string) (contextRow, error) {
+	if name == clients.LocalContext {
+		return contextRow{role: "admin", reachedBy: "this machine"}, nil
+	}
+	c, err := clients.ReadContext(name)
+	if err != nil {
+		return contextRow{}, err
+	}
+	if c.SSH != "" {
+		return contextRow{role: "admin", reachedBy: c.SSH}, nil
+	}
+	creds, err := c.ParseCredentials()
+	if err != nil {
+		return contextRow{}, fmt.Errorf("context %q is corrupt: %w", name, err)
+	}
+	return contextRow{cluster: creds.ClusterName, role: creds.Role, reachedBy: render.EngineNames(creds.Engines)}, nil
 }
 
 func contextUse() *cobra.Command {
@@ -256,7 +270,11 @@ func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) 
 // another cause.
 func UnreachableContextHint(err error) string {
 	name, failed := clients.CurrentContext()
-	if failed != nil || name == "" || connect.CodeOf(err) != connect.CodeUnavailable || connect.IsWireError(err) {
+	if failed != nil || name == "" {
+		return ""
+	}
+	hasResponded := connect.IsWireError(err)
+	if connect.CodeOf(err) != connect.CodeUnavailable || hasResponded {
 		return ""
 	}
 	if strings.HasPrefix(name, "ssh://") { // it isn't saved, and ssh has said what is wrong

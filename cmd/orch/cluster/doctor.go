@@ -74,7 +74,8 @@ func printReport(w io.Writer, report *doctor.Report) {
 	printInherited(w, report)
 	nothing := "Nothing"
 	for _, f := range report.Notes {
-		f.About, nothing = "Note on "+f.About, "Nothing else"
+		nothing = "Nothing else"
+		f.About = "Note on " + f.About
 		printFinding(w, f, "")
 	}
 	for _, f := range report.Findings {

@@ -119,7 +119,8 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, n *api.Node, timeou
 		left, err := remainingOn(ctx, client, n)
 		switch {
 		case err == nil:
-			if text = left; text == "" {
+			text = left
+			if text == "" {
 				return true
 			}
 		case ctx.Err() == nil:
@@ -173,7 +174,8 @@ func remainingTasks(r *api.ListTasksResponse, node string) string {
 		if r.NodeNames[t.NodeId] == node || t.NodeId == node {
 			remaining = append(remaining, t)
 		}
-		if t.Wait != nil && (t.NodeId != "" || waits[t.SlotId] == "") { // its own says more than the next one's
+		// The reason of a task that has a node says more than that of its replacement, which has none yet.
+		if t.Wait != nil && (t.NodeId != "" || waits[t.SlotId] == "") {
 			waits[t.SlotId] = term.Line(t.Wait.Reason)
 		}
 	}
@@ -187,7 +189,8 @@ func remainingTasks(r *api.ListTasksResponse, node string) string {
 			text += " …"
 			break
 		}
-		if text += ", " + t.Id; waits[t.SlotId] != "" {
+		text += ", " + t.Id
+		if waits[t.SlotId] != "" {
 			text += " (" + waits[t.SlotId] + ")"
 		}
 	}
@@ -215,10 +218,9 @@ Tasks with local volumes don't move. orch never rebalances by itself.`,
 		switch {
 		case output == "json":
 			return cli.PrintMessages(cmd, r.Moves)
-		case len(r.Moves) > 0:
-		case len(r.Skipped) > 0:
+		case len(r.Moves) == 0 && len(r.Skipped) > 0:
 			return cli.Report(cmd, nil, "Nothing to move now: try again once the reasons for skipping are gone.")
-		default:
+		case len(r.Moves) == 0:
 			return cli.Report(cmd, nil, "Nothing to move: the tasks are spread as well as they can be.")
 		}
 		t := &cli.Table{Header: []string{"TASK", "FROM", "TO", "WHY"}}

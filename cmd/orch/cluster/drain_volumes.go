@@ -48,7 +48,8 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 	for _, v := range all {
 		list += "\n  " + render.SizedVolumes(v)
 		if drain.IsHeldUpBy(v, tasks.Tasks) {
-			heldUp, list = true, list+", used by "+strings.Join(v.Slots, ", ")
+			heldUp = true
+			list += ", used by " + strings.Join(v.Slots, ", ")
 		} else if v.Unused {
 			list += ", unused"
 		}
@@ -77,6 +78,7 @@ func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster
 		if err != nil || len(all) == 0 {
 			return err
 		}
+		// Moves that are in progress come first, such as the one that an interrupted drain has left.
 		i := slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] && drain.IsLeaving(v) })
 		if i < 0 {
 			i = slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] })

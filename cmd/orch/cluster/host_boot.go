@@ -18,12 +18,17 @@ import (
 // cluster on.
 func (o *hostOptions) dataDir() (string, error) {
 	dir, err := clients.DataDir()
-	if err != nil || o.foreground || o.noUnit || os.Getenv("ORCH_HOME") != "" {
+	if err != nil {
 		return dir, err
 	}
-	_, err = os.Stat(dir)
-	if errors.Is(err, os.ErrNotExist) &&
-		(o.restores && os.Geteuid() == 0 || systemd.CheckInstall(clients.InstalledDir) == nil) {
+	if o.foreground || o.noUnit || os.Getenv("ORCH_HOME") != "" {
+		return dir, nil
+	}
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		return dir, nil // the host may have data there already
+	}
+	isRestoreByRoot := o.restores && os.Geteuid() == 0
+	if isRestoreByRoot || systemd.CheckInstall(clients.InstalledDir) == nil {
 		return clients.InstalledDir, nil
 	}
 	return dir, nil

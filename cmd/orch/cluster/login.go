@@ -109,7 +109,8 @@ func loginContext(args []string, name *string) (*clients.Context, error) {
 		if err != nil {
 			return nil, err
 		}
-		if *name = cmp.Or(*name, current); *name == "" {
+		*name = cmp.Or(*name, current)
+		if *name == "" {
 			return nil, cli.Exit(2, "orch: name the file that `orch cluster login file` wrote: orch login FILE")
 		}
 		return clients.ReadContext(*name)
@@ -129,13 +130,13 @@ func loginContext(args []string, name *string) (*clients.Context, error) {
 	return c, err
 }
 
-// loginWithin is how long an operator may take at the provider.
-const loginWithin = 5 * time.Minute
+// loginTimeout is how long an operator may take at the provider.
+const loginTimeout = 5 * time.Minute
 
 // inBrowser has the operator log in at the provider, and returns the query that the browser comes back with, to a
 // loopback address as in RFC 8252.
 func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerLogin, url.Values, error) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), loginWithin)
+	ctx, cancel := context.WithTimeout(cmd.Context(), loginTimeout)
 	defer cancel()
 	redirect, err := url.Parse(s.Redirect)
 	if err != nil {
@@ -147,21 +148,7 @@ func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerL
 	}
 	redirect.Host = fmt.Sprintf("%s:%d", redirect.Hostname(), l.Addr().(*net.TCPAddr).Port)
 	state, back := rand.Text(), make(chan url.Values, 1)
-	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(
-		func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != redirect.Path || r.URL.Query().Get("state") != state {
-				http.NotFound(w, r)
-				return
-			}
-			const done = "You can close this page and return to the terminal.\n"
-			w.Header().Set("Content-Length", fmt.Sprint(len(done)))
-			fmt.Fprint(w, done)
-			_ = http.NewResponseController(w).Flush() // before the server is closed
-			select {
-			case back <- r.URL.Query():
-			default: // the page was reloaded
-			}
-		})}
+	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: callbackHandler(redirect, state, back)}
 	go func() { _ = server.Serve(l) }() // ends with Close
 	defer server.Close()
 	login, err := startLogin(ctx, s, redirect.String(), state)
@@ -177,5 +164,24 @@ func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerL
 		return nil, nil, errors.New("the login was not completed")
 	case query := <-back:
 		return login, query, nil
+	}
+}
+
+// callbackHandler receives the browser when it returns from the provider, and sends its query to back.
+// It ignores requests without this login's state, which any web page could have made.
+func callbackHandler(redirect *url.URL, state string, back chan<- url.Values) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != redirect.Path || r.URL.Query().Get("state") != state {
+			http.NotFound(w, r)
+			return
+		}
+		const done = "You can close this page and return to the terminal.\n"
+		w.Header().Set("Content-Length", fmt.Sprint(len(done)))
+		fmt.Fprint(w, done)
+		_ = http.NewResponseController(w).Flush() // before the server is closed
+		select {
+		case back <- r.URL.Query():
+		default: // the page was reloaded
+		}
 	}
 }

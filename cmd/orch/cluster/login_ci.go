@@ -30,7 +30,7 @@ func loginAsJob(
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, providerWithin)
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
 	r, err := clients.Call(ctx, cluster.Login, &api.LoginRequest{CiToken: token, CiRule: rule, Csr: csr})
 	if err != nil {
@@ -60,7 +60,7 @@ func jobToken(ctx context.Context, audience string) (string, error) {
 // requestActionsToken follows "Methods for requesting the OIDC token" in
 // https://docs.github.com/actions/reference/security/oidc.
 func requestActionsToken(ctx context.Context, address, secret, audience string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, providerWithin)
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"orch/engine/security/login"
 )
 
-// providerWithin is how long a provider may take to answer.
-const providerWithin = 30 * time.Second
+// providerTimeout is how long a provider may take to answer.
+const providerTimeout = 30 * time.Second
 
 // providerLogin is a login at a provider (OpenID Connect Core 1.0, authorization code flow, with PKCE). The nonce binds
 // the ID token to a new key.
@@ -31,7 +31,7 @@ type providerLogin struct {
 
 // startLogin starts a login after which the provider sends the browser to redirect, with state.
 func startLogin(ctx context.Context, s *api.LoginSettings, redirect, state string) (*providerLogin, error) {
-	ctx, cancel := context.WithTimeout(ctx, providerWithin)
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
 	provider, err := login.Discover(ctx, s.Issuer)
 	if err != nil {
@@ -56,11 +56,11 @@ func (l *providerLogin) finish(
 	if back.Get("code") == "" {
 		return nil, fmt.Errorf("the provider refused: %s %s", back.Get("error"), back.Get("error_description"))
 	}
-	ctx, cancel := context.WithTimeout(ctx, providerWithin)
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
 	t, err := l.config.Exchange(ctx, back.Get("code"), oauth2.VerifierOption(l.verifier))
 	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, fmt.Errorf("the provider did not respond within %s; try again", providerWithin)
+		return nil, fmt.Errorf("the provider did not respond within %s; try again", providerTimeout)
 	} else if err != nil {
 		return nil, fmt.Errorf("the provider refused: %w", err)
 	}

@@ -56,7 +56,8 @@ func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role 
 			// This host may have demoted itself.
 			return role != api.RoleEngine && apiconnect.ReasonOf(err) == api.ReasonWorker
 		}
-		if why = r.Header().Get(api.StaleHeader); why != "" { // a stale response may predate the change
+		why = r.Header().Get(api.StaleHeader)
+		if why != "" { // a stale response may predate the change
 			return false
 		}
 		state = ""

@@ -157,11 +157,14 @@ func quorumWarnings(n *api.Node, engines []*api.EngineStatus) []string {
 		if e.NodeId == n.Id || e.Name == "" || e.State == api.EngineJoining { // without a name, it is leaving
 			continue
 		}
-		if voters++; e.State != api.EngineUnreachable {
+		voters++
+		if e.State != api.EngineUnreachable {
 			working++
 		}
 	}
-	if n.Role != api.RoleEngine || working != voters/2+1 { // with fewer, the cluster refuses
+	// With more than a quorum, another engine may fail. With fewer, the cluster refuses the removal.
+	quorum := voters/2 + 1
+	if n.Role != api.RoleEngine || working != quorum {
 		return nil
 	}
 	return []string{fmt.Sprintf("without %s, no engine may fail, as the cluster has only %s left: "+
@@ -171,8 +174,8 @@ func quorumWarnings(n *api.Node, engines []*api.EngineStatus) []string {
 
 const (
 	// lookupTimeout is how long the lookups of all hostnames may take together.
-	lookupTimeout = 5 * time.Second
-	lookupsAtOnce = 16
+	lookupTimeout      = 5 * time.Second
+	maxParallelLookups = 16
 )
 
 // dnsWarnings warns of the routes' hostnames that resolve to a node, and of those that can't be looked up.
@@ -184,16 +187,11 @@ func dnsWarnings(
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	own, _ := lookup(ctx, n.Facts.GetAddress()) // it may advertise a name
-	if host := n.PublicAddress.GetHost(); host != "" {
-		public, _ := lookup(ctx, host)
-		own = slices.Concat(own, public)
-	}
-	own = slices.Concat(own, n.Facts.GetPlane().GetOwnAddresses(), []string{n.Facts.GetPlane().GetBehind()})
+	own := addressesOf(ctx, n, lookup)
 	routes = slices.CompactFunc(slices.Clone(routes), func(a, b *api.RouteStatus) bool { return a.Host == b.Host })
 	found, failed := make([][]string, len(routes)), make([]error, len(routes))
 	var work errgroup.Group
-	work.SetLimit(lookupsAtOnce)
+	work.SetLimit(maxParallelLookups)
 	for i, r := range routes {
 		work.Go(func() error {
 			found[i], failed[i] = lookup(ctx, strings.Replace(r.Host, "*", "orch-check", 1))
@@ -203,10 +201,9 @@ func dnsWarnings(
 	_ = work.Wait() // the errors are in failed
 	var pointing, unknown []string
 	for i, r := range routes {
-		missing := new(net.DNSError)
 		if slices.ContainsFunc(found[i], func(a string) bool { return slices.Contains(own, a) }) {
 			pointing = append(pointing, r.Host)
-		} else if failed[i] != nil && !(errors.As(failed[i], &missing) && missing.IsNotFound) {
+		} else if failed[i] != nil && !isUnknownHost(failed[i]) {
 			unknown = append(unknown, r.Host)
 		}
 	}
@@ -219,4 +216,20 @@ func dnsWarnings(
 			n.Name, strings.Join(unknown, ", ")))
 	}
 	return warnings
+}
+
+// addressesOf returns all addresses by which DNS could point at a node, including that of its NAT.
+func addressesOf(ctx context.Context, n *api.Node, lookup func(context.Context, string) ([]string, error)) []string {
+	own, _ := lookup(ctx, n.Facts.GetAddress()) // it may advertise a name
+	if host := n.PublicAddress.GetHost(); host != "" {
+		public, _ := lookup(ctx, host)
+		own = slices.Concat(own, public)
+	}
+	return slices.Concat(own, n.Facts.GetPlane().GetOwnAddresses(), []string{n.Facts.GetPlane().GetBehind()})
+}
+
+// isUnknownHost reports whether DNS has responded that a name doesn't exist.
+func isUnknownHost(err error) bool {
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	return ok && dnsErr.IsNotFound
 }

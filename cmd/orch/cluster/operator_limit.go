@@ -36,7 +36,8 @@ func (f *limitFlags) request(isSet func(flag string) bool) (*api.ChangeAllowance
 		return nil, cli.Exit(2, "orch: --hosts is empty: give hostnames, or any to remove the limit")
 	}
 	if slices.Contains(f.hosts, anyHost) {
-		if m.Hosts = nil; len(f.hosts) > 1 {
+		m.Hosts = nil
+		if len(f.hosts) > 1 {
 			return nil, cli.Exit(2, "orch: --hosts any removes the limit, so it can't be combined with hostnames")
 		}
 	}

@@ -52,7 +52,9 @@ type recovery struct {
 
 // run recovers the volumes, and waits for the stacks. Its errors are those that end it early; summary has the others.
 func (r *recovery) run(ctx context.Context, client clients.Cluster, record *datadir.Restored) error {
-	r.client, r.record, r.failures = client, record, map[string]string{}
+	r.client = client
+	r.record = record
+	r.failures = map[string]string{}
 	r.recoveries = map[string]*api.VolumeOperation{}
 	if out := r.cmd.OutOrStdout(); r.json {
 		r.cmd.SetOut(r.cmd.ErrOrStderr())
@@ -62,9 +64,11 @@ func (r *recovery) run(ctx context.Context, client clients.Cluster, record *data
 	for _, step := range []func(context.Context) error{
 		r.awaitNodes, r.recoverVolumes, r.removeLeftNodes, r.awaitStacks, r.spread, r.awaitVoters,
 	} {
-		if err := step(ctx); ctx.Err() != nil {
+		err := step(ctx)
+		if ctx.Err() != nil {
 			return cli.Exit(1, "orch: interrupted: run the same command again to continue the restore")
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("%s\nRun the same command again to continue the restore", clients.Explain(err))
 		}
 	}
@@ -75,8 +79,8 @@ func (r *recovery) say(format string, args ...any) {
 	fmt.Fprintln(r.cmd.OutOrStdout(), term.Line(fmt.Sprintf(format, args...)))
 }
 
-// look fetches the nodes, volumes and stacks.
-func (r *recovery) look(ctx context.Context) error {
+// refresh fetches the nodes, volumes and stacks.
+func (r *recovery) refresh(ctx context.Context) error {
 	nodes, err := clients.Call(ctx, r.client.ListNodes, &api.ListNodesRequest{})
 	if err != nil {
 		return err
@@ -100,12 +104,15 @@ func (r *recovery) look(ctx context.Context) error {
 	return nil
 }
 
-// await looks until is returns true or the time is up, which is no error: the summary says what is missing.
-func (r *recovery) await(ctx context.Context, timeout time.Duration, is func() bool) error {
+// await refreshes until isDone returns true or the time is up, which is no error: the summary says what is missing.
+func (r *recovery) await(ctx context.Context, timeout time.Duration, isDone func() bool) error {
 	wait, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var err error
-	_ = cli.WaitUntil(wait, 300*time.Millisecond, func() bool { err = r.look(ctx); return err == nil && is() })
+	_ = cli.WaitUntil(wait, 300*time.Millisecond, func() bool {
+		err = r.refresh(ctx)
+		return err == nil && isDone()
+	})
 	return err
 }
 
@@ -117,10 +124,18 @@ func (r *recovery) awaitNodes(ctx context.Context) error {
 			return false
 		}
 		needsRestic := slices.ContainsFunc(r.volumes, func(v *api.VolumeStatus) bool { return r.backedUp[v.Id] })
-		return !slices.ContainsFunc(r.nodes, func(n *api.Node) bool {
-			return r.record.Node(n.Id) == nil &&
-				(n.Status != api.NodeUp || len(n.Facts.GetRuntimes()) == 0 || needsRestic && n.Facts.GetRestic() == "")
-		})
+		for _, n := range r.nodes {
+			if r.record.Node(n.Id) != nil {
+				continue // a node from the backup, which may never return
+			}
+			if n.Status != api.NodeUp || len(n.Facts.GetRuntimes()) == 0 {
+				return false
+			}
+			if needsRestic && n.Facts.GetRestic() == "" {
+				return false
+			}
+		}
+		return true
 	})
 }
 
@@ -145,7 +160,11 @@ func (r *recovery) awaitVoters(ctx context.Context) error {
 // isGone reports whether this restore says that a node is gone for good.
 func (r *recovery) isGone(id string) bool {
 	former := r.record.Node(id)
-	return former != nil && (r.replacesAll || former.Name == r.host || len(r.record.Nodes) == 1)
+	if former == nil {
+		return false // it isn't in the backup
+	}
+	// A single host replaces the node with its name or, under any name, the backup's only node.
+	return r.replacesAll || former.Name == r.host || len(r.record.Nodes) == 1
 }
 
 // findBackups notes which volumes have a backup.
@@ -163,26 +182,25 @@ func (r *recovery) findBackups(ctx context.Context) error {
 
 // recoverVolumes starts to recover all volumes of nodes that are gone, and then follows each operation.
 func (r *recovery) recoverVolumes(ctx context.Context) error {
-	if err := cmp.Or(r.look(ctx), r.findBackups(ctx), r.findRefillable(ctx)); err != nil {
+	if err := cmp.Or(r.refresh(ctx), r.findBackups(ctx), r.findRefillable(ctx)); err != nil {
 		return err
 	}
-	tried, followed := map[string]bool{}, map[string]bool{} // by the key of a row, and by the id of an operation
-	isLost := func(v *api.VolumeStatus) bool {
-		return r.isLost(v) && r.backedUp[v.Id] && !tried[v.Row.Key()] && !v.Row.Busy() && !r.hasSurvivor(v)
-	}
-	isRestoring := func(v *api.VolumeStatus) bool { return r.isLost(v) && v.Row.Busy() }
-	isRecovering := func(v *api.VolumeStatus) bool {
+	tried := map[string]bool{}    // by the key of a row
+	followed := map[string]bool{} // by the id of an operation
+	shouldStart := func(v *api.VolumeStatus) bool { return !tried[v.Row.Key()] && r.needsRecovery(v) }
+	shouldFollow := func(v *api.VolumeStatus) bool {
 		return v.Row.Busy() && v.Row.Operation.Kind == api.OperationRecover && !followed[v.Row.Operation.Id]
 	}
+	// Each round takes one step and reads the rows again, as a recovery also covers the volumes that are tied to it.
 	for {
-		if err := r.look(ctx); err != nil {
+		if err := r.refresh(ctx); err != nil {
 			return err
 		}
 		if i := slices.IndexFunc(r.volumes, r.mayStartEmpty); i >= 0 {
 			r.startEmpty(ctx, r.volumes[i].Row)
 			continue
 		}
-		if i := slices.IndexFunc(r.volumes, isLost); i >= 0 {
+		if i := slices.IndexFunc(r.volumes, shouldStart); i >= 0 {
 			row := r.volumes[i].Row
 			tried[row.Key()] = true
 			if err := r.start(ctx, row); err != nil {
@@ -190,16 +208,12 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 			}
 			continue
 		}
-		if slices.ContainsFunc(r.volumes, r.isUnsavedReplica) && slices.ContainsFunc(r.volumes, isRestoring) {
-			// Following a recovery would wait until its task is ready, which may take the other replicas.
-			r.say("Waiting for the backups, before the other replicas start empty.")
-			isDue := func() bool {
-				return slices.ContainsFunc(r.volumes, r.mayStartEmpty) || !slices.ContainsFunc(r.volumes, isRestoring)
-			}
-			_ = r.await(ctx, convergeTimeout, isDue) // the next look returns an error that lasts
+		if slices.ContainsFunc(r.volumes, r.isUnsavedReplica) && slices.ContainsFunc(r.volumes, r.isRestoring) {
+			// Following a recovery would wait until its task is ready, for which it may need the other replicas.
+			r.awaitReplicaBackups(ctx)
 			continue
 		}
-		i := slices.IndexFunc(r.volumes, isRecovering)
+		i := slices.IndexFunc(r.volumes, shouldFollow)
 		if i < 0 {
 			return nil
 		}
@@ -216,6 +230,25 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// needsRecovery reports whether a lost volume has to come back from its backup, and nothing is at work on it yet.
+func (r *recovery) needsRecovery(v *api.VolumeStatus) bool {
+	if !r.isLost(v) || !r.backedUp[v.Id] {
+		return false
+	}
+	return !v.Row.Busy() && !r.hasSurvivor(v)
+}
+
+func (r *recovery) isRestoring(v *api.VolumeStatus) bool { return r.isLost(v) && v.Row.Busy() }
+
+// awaitReplicaBackups waits until a replica may start empty, or no more backups are being restored.
+func (r *recovery) awaitReplicaBackups(ctx context.Context) {
+	r.say("Waiting for the backups, before the other replicas start empty.")
+	isDone := func() bool {
+		return slices.ContainsFunc(r.volumes, r.mayStartEmpty) || !slices.ContainsFunc(r.volumes, r.isRestoring)
+	}
+	_ = r.await(ctx, convergeTimeout, isDone) // if the error lasts, the next refresh returns it
 }
 
 // start starts to recover a volume with all that is tied to it. The engine prefers the successor of its node.
@@ -254,7 +287,7 @@ func (r *recovery) awaitStacks(ctx context.Context) error {
 	return r.await(ctx, convergeTimeout, func() bool {
 		done := true
 		for _, s := range r.stacks {
-			svc := laggard(s)
+			svc := lateService(s)
 			if svc == nil || svc.Failed || r.lacksData(s.Stack) {
 				continue
 			}
@@ -268,8 +301,8 @@ func (r *recovery) awaitStacks(ctx context.Context) error {
 	})
 }
 
-// laggard returns a service that keeps a stack from being back, if possible one that may still get there, or nil.
-func laggard(s *api.StackStatus) (found *api.ServiceStatus) {
+// lateService returns a service that keeps a stack from being back, if possible one that may still get there, or nil.
+func lateService(s *api.StackStatus) (found *api.ServiceStatus) {
 	if s.Stopped || s.Removed {
 		return nil
 	}
@@ -294,7 +327,11 @@ func (r *recovery) spread(ctx context.Context) error {
 			return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool { return svc.OnlyNode != "" })
 		})
 	}
-	if !r.replacesAll || len(r.nodes) < 2 || !isCrowded() && time.Since(r.record.At) > time.Hour {
+	if !r.replacesAll || len(r.nodes) < 2 {
+		return nil
+	}
+	// If the command is repeated long after the restore, it only moves tasks while a service is still on one node.
+	if !isCrowded() && time.Since(r.record.At) > time.Hour {
 		return nil
 	}
 	moved, err := clients.Call(ctx, r.client.Rebalance, &api.RebalanceRequest{})

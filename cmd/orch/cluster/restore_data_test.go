@@ -62,9 +62,9 @@ func TestTheSummaryHasAVolumeThatWasBackedUpAfterItsRecovery(t *testing.T) {
 	c, taken := &slowNode{facts: make([]*api.NodeFacts, 2)}, timestamppb.Now()
 	r := &recovery{client: c, record: &datadir.Restored{}, recoveries: map[string]*api.VolumeOperation{}}
 	c.row.Operation = &api.VolumeOperation{Kind: api.OperationRecover, Target: "new", Generation: 1, TakenAt: taken}
-	require.NoError(t, r.look(t.Context()))
+	require.NoError(t, r.refresh(t.Context()))
 	c.row.NodeId, c.row.Generation, c.row.Operation = "new", 1, &api.VolumeOperation{Kind: api.OperationBackup}
-	require.NoError(t, r.look(t.Context()))
+	require.NoError(t, r.refresh(t.Context()))
 	require.Equal(t, []restoredVolume{{ID: "shop/data", TakenAt: taken.AsTime()}}, r.summarize("prod").Volumes)
 }
 

@@ -36,8 +36,11 @@ func sharesSlot(a, b *api.VolumeStatus) bool {
 // hasSurvivor reports whether a lost replica has a peer that isn't lost, and so has newer data than any backup.
 func (r *recovery) hasSurvivor(v *api.VolumeStatus) bool {
 	return v.Replica && slices.ContainsFunc(r.volumes, func(peer *api.VolumeStatus) bool {
-		return peer.Replica && peer.Row.Exists && !peer.Row.Missing && !r.isLost(peer) &&
-			sharesService(v, peer) && !sharesSlot(v, peer)
+		if !peer.Replica {
+			return false
+		}
+		hasData := peer.Row.Exists && !peer.Row.Missing && !r.isLost(peer)
+		return hasData && sharesService(v, peer) && !sharesSlot(v, peer)
 	})
 }
 
@@ -65,8 +68,13 @@ func (r *recovery) findRefillable(ctx context.Context) error {
 
 // isUnsavedReplica reports whether a volume is a lost replica without a backup of its own, which has to start empty.
 func (r *recovery) isUnsavedReplica(v *api.VolumeStatus) bool {
-	return v.Replica && r.isLost(v) && !r.backedUp[v.Id] && r.failures[v.Row.Key()] == "" &&
-		slices.ContainsFunc(servicesOf(v), func(id string) bool { return r.refillable[id] })
+	if !v.Replica || !r.isLost(v) || r.backedUp[v.Id] {
+		return false
+	}
+	if r.failures[v.Row.Key()] != "" {
+		return false // giving it up has failed, and recoverVolumes would otherwise try forever
+	}
+	return slices.ContainsFunc(servicesOf(v), func(id string) bool { return r.refillable[id] })
 }
 
 // mayStartEmpty reports whether a replica without a backup can be given up now. The backups of its service have to be

@@ -57,12 +57,13 @@ func (b *backupSource) clusterID() string {
 
 // load checks the flags, and reads the files that they name. flag is the one that names a target.
 func (b *backupSource) load(cmd *cobra.Command, flag string) error {
+	canSelectByID := b.id != "" && b.isTarget() && b.at.IsZero()
 	switch {
 	case b.from == "" && b.isTarget():
 		return cli.Exit(2, fmt.Sprintf("orch: --key needs %s TARGET", flag))
 	case b.from == "" && b.rehearse:
 		return cli.Exit(2, fmt.Sprintf("orch: --rehearse needs %s", flag))
-	case cmd.Flags().Changed("backup") && (b.id == "" || !b.isTarget() || !b.at.IsZero()):
+	case cmd.Flags().Changed("backup") && !canSelectByID:
 		return cli.Exit(2, fmt.Sprintf("orch: --backup needs an id and %s TARGET --key FILE, and excludes --at", flag))
 	case b.isTarget():
 		return b.loadKey(cmd)
@@ -86,7 +87,9 @@ func (b *backupSource) loadFile() error {
 	defer file.Close()
 	const start = `{"orch_backup":`
 	var content bytes.Buffer
-	if _, err = io.CopyN(&content, file, int64(len(start))); content.String() == start {
+	// Check the start first, so that a wrong file of any size isn't read into memory.
+	_, err = io.CopyN(&content, file, int64(len(start)))
+	if content.String() == start {
 		_, err = content.ReadFrom(file)
 	} else if err == nil || err == io.EOF {
 		return fmt.Errorf("%s: this is not an orch backup", b.from)
@@ -104,7 +107,7 @@ func (b *backupSource) loadKey(cmd *cobra.Command) (err error) {
 	}
 	saved := b.key
 	switch {
-	case strings.ContainsAny(b.from, ":/"):
+	case strings.ContainsAny(b.from, ":/"): // a URL or a folder, which overrides the one in the key file
 		b.key.URL = b.from
 	case b.key.URL == "":
 		return cli.Exit(2, fmt.Sprintf("orch: %s has no URL: give the target's URL instead of its name", b.keyPath))
@@ -139,7 +142,8 @@ func (b *backupSource) restorer(cmd *cobra.Command, o *hostOptions) func(*datadi
 // forBootstrap returns the same for the first host of an inventory.
 func (b *backupSource) forBootstrap() *bootstrap.Restore {
 	r := &bootstrap.Restore{From: b.from, Source: b.source, Args: []string{"--source", b.source}, Input: b.state}
-	if r.Rehearsal = b.rehearse; b.rehearse { // a flag, so that an orch which doesn't know it restores nothing
+	r.Rehearsal = b.rehearse
+	if b.rehearse { // a flag, so that an orch which doesn't know it restores nothing
 		r.Args = append(r.Args, "--rehearse")
 	}
 	if b.id != "" {
@@ -148,7 +152,10 @@ func (b *backupSource) forBootstrap() *bootstrap.Restore {
 	if !b.isTarget() {
 		return r
 	}
-	r.From, r.Input, r.Args, r.Programs = b.key.URL, b.key.Text(), append(r.Args, "--target"), []string{"restic"}
+	r.From = b.key.URL
+	r.Input = b.key.Text()
+	r.Args = append(r.Args, "--target")
+	r.Programs = []string{"restic"}
 	if b.location.Kind == restic.SFTP {
 		r.Programs = append(r.Programs, "ssh")
 	}

@@ -73,33 +73,13 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 		Seconds: int(time.Since(r.started).Seconds()), Rehearsal: r.record.Rehearsal,
 	}
 	for _, v := range r.volumes {
-		result, op := restoredVolume{ID: v.Id, Node: v.Node}, r.recoveries[v.Row.Key()]
-		isNew := !v.Row.Restored && v.Row.CreatedAt.AsTime().After(r.record.TakenAt)
-		switch {
-		case v.Problem == "" && op != nil && op.Generation == v.Row.Generation && op.Target == v.Row.NodeId:
-			result.TakenAt = op.TakenAt.AsTime()
-		case v.Problem == "" && (!v.Row.Exists || v.Unpinned || isNew):
-			continue // it had no data, or is younger than the restore
-		case v.Problem == "":
-		case r.isLost(v) && r.hasSurvivor(v):
-			result.Problem = "other replicas have newer data than a backup, so it waits for your choice: " + v.Advice
-		case r.isUnsavedReplica(v):
-			result.Problem = "it is a replica, and only starts empty once the backups of its service are restored"
-		case !r.backedUp[v.Id]:
-			result.Problem = "it has no backup, so its tasks wait: " + v.Advice
-		case r.failures[v.Row.Key()] != "":
-			result.Problem = r.failures[v.Row.Key()]
-		case op.GetReason() != "":
-			result.Problem = fmt.Sprintf("its recovery failed: %s; if that backup is at fault, `orch backup ls %s` "+
-				"lists older ones for `orch volume recover %[2]s --backup ID`", op.Reason, v.Id)
-		default:
-			result.Problem = fmt.Sprintf("%s; `orch volume recover %s` restores its backup", v.Problem, v.Id)
+		if result, isListed := r.summarizeVolume(v); isListed {
+			s.Volumes = append(s.Volumes, result)
 		}
-		s.Volumes = append(s.Volumes, result)
 	}
 	s.Notes = append(s.Notes, r.emptiedNotes()...)
 	for _, stack := range r.stacks {
-		if svc := laggard(stack); svc != nil {
+		if svc := lateService(stack); svc != nil {
 			s.Problems = append(s.Problems,
 				fmt.Sprintf("Service %s/%s is not back: %s", stack.Stack, svc.Name, whyLate(svc)))
 		} else if !stack.Stopped && !stack.Removed {
@@ -122,16 +102,55 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 	if s.Rehearsal {
 		s.Notes = append(s.Notes, rehearsalNote,
 			"To end it, run `orch bootstrap --reset` on these hosts, with --delete-data if they have Docker.")
-	} else if !slices.ContainsFunc(r.nodes, func(n *api.Node) bool {
-		return n.Role == api.RoleEngine && slices.ContainsFunc(r.record.Nodes, func(f datadir.FormerNode) bool {
-			return f.Address == api.OperatorEndpoint(n)
-		})
-	}) {
+	} else if !slices.ContainsFunc(r.nodes, r.isEngineAtFormerAddress) {
 		s.Notes = append(s.Notes, "All engines have new addresses, so other people's contexts can't find them: "+
 			"`orch operator rm NAME` and then `orch operator add NAME`, with the same rights, write a new one. "+
 			"Point the DNS records of routes at the new hosts.")
 	}
 	return s
+}
+
+// summarizeVolume returns what has become of a volume. The summary doesn't list those that had nothing to restore.
+func (r *recovery) summarizeVolume(v *api.VolumeStatus) (result restoredVolume, isListed bool) {
+	result = restoredVolume{ID: v.Id, Node: v.Node}
+	if v.Problem != "" {
+		result.Problem = r.whyNotBack(v)
+		return result, true
+	}
+	op := r.recoveries[v.Row.Key()]
+	isFromBackup := op != nil && op.Generation == v.Row.Generation && op.Target == v.Row.NodeId
+	if isFromBackup {
+		result.TakenAt = op.TakenAt.AsTime()
+		return result, true
+	}
+	hasData := v.Row.Exists && !v.Unpinned
+	isNew := !v.Row.Restored && v.Row.CreatedAt.AsTime().After(r.record.TakenAt)
+	return result, hasData && !isNew
+}
+
+// whyNotBack explains the problem of a volume, with what the operator can do about it.
+func (r *recovery) whyNotBack(v *api.VolumeStatus) string {
+	op := r.recoveries[v.Row.Key()]
+	switch {
+	case r.isLost(v) && r.hasSurvivor(v):
+		return "other replicas have newer data than a backup, so it waits for your choice: " + v.Advice
+	case r.isUnsavedReplica(v):
+		return "it is a replica, and only starts empty once the backups of its service are restored"
+	case !r.backedUp[v.Id]:
+		return "it has no backup, so its tasks wait: " + v.Advice
+	case r.failures[v.Row.Key()] != "":
+		return r.failures[v.Row.Key()]
+	case op.GetReason() != "":
+		return fmt.Sprintf("its recovery failed: %s; if that backup is at fault, `orch backup ls %s` "+
+			"lists older ones for `orch volume recover %[2]s --backup ID`", op.Reason, v.Id)
+	}
+	return fmt.Sprintf("%s; `orch volume recover %s` restores its backup", v.Problem, v.Id)
+}
+
+// isEngineAtFormerAddress reports whether a node is an engine at the address of one of the backup's nodes.
+func (r *recovery) isEngineAtFormerAddress(n *api.Node) bool {
+	hadAddress := func(f datadir.FormerNode) bool { return f.Address == api.OperatorEndpoint(n) }
+	return n.Role == api.RoleEngine && slices.ContainsFunc(r.record.Nodes, hadAddress)
 }
 
 func removedNote(n datadir.FormerNode, nodes []*api.Node) string {

@@ -19,7 +19,7 @@ import (
 	"orch/engine/state"
 )
 
-// uiStack is the stack that serves the page.
+// uiStack is the stack that serves the web UI.
 const uiStack = "orch-ui"
 
 const uiPlaybook = `"""The cluster's page, from "orch cluster ui on". It has no rights of its own."""
@@ -57,7 +57,8 @@ Run this again after the provider or the addresses of the engines have changed.`
 		Example: "  orch cluster ui on orch.example.com",
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		if route.Host = strings.ToLower(args[0]); route.Tls != api.TLSAcme && route.Tls != api.TLSInternal {
+		route.Host = strings.ToLower(args[0])
+		if route.Tls != api.TLSAcme && route.Tls != api.TLSInternal {
 			return cli.Exit(2, fmt.Sprintf("orch: --tls %s: want acme or internal", route.Tls))
 		}
 		if strings.ContainsAny(route.Host, ":/*") {
@@ -111,14 +112,17 @@ and the login lasts for 12 hours.`,
 	}
 }
 
-// uiAddress returns the URL of the page.
+// uiAddress returns the URL of the web UI.
 func uiAddress(cmd *cobra.Command, client clients.Cluster) (string, error) {
 	r, err := clients.Call(cmd.Context(), client.ListServices, &api.ListServicesRequest{})
 	if err != nil {
 		return "", err
 	}
 	for _, st := range r.Stacks {
-		if st.Stack == uiStack && !st.Removed && len(st.Services) > 0 && len(st.Services[0].Urls) > 0 {
+		if st.Stack != uiStack || st.Removed {
+			continue
+		}
+		if len(st.Services) > 0 && len(st.Services[0].Urls) > 0 {
 			return strings.TrimSuffix(st.Services[0].Urls[0], "/"), nil
 		}
 	}

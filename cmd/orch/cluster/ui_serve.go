@@ -37,7 +37,7 @@ func uiServe() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("cannot serve the web UI: %w; choose another --port", err)
 			}
-			p := pageLogins{cluster, info.Settings, args[1]}
+			p := uiLogins{cluster, info.Settings, args[1]}
 			logins := web.Logins{Link: p.byLink, LinkCommand: "orch cluster ui link", HTTPS: true, IsProxied: true}
 			if info.Settings != nil {
 				logins.Account = p.byAccount
@@ -56,14 +56,14 @@ func dropRoot() error {
 	return errors.Join(syscall.Setgroups(nil), syscall.Setgid(nobody), syscall.Setuid(nobody))
 }
 
-// pageLogins gets a certificate of its operator for each browser.
-type pageLogins struct {
+// uiLogins gets a certificate of its operator for each browser.
+type uiLogins struct {
 	cluster  clients.Cluster // without rights
 	settings *api.LoginSettings
-	address  string // of the page
+	address  string // of the web UI
 }
 
-func (p pageLogins) byLink(ctx context.Context, link string) (clients.Cluster, error) {
+func (p uiLogins) byLink(ctx context.Context, link string) (clients.Cluster, error) {
 	key, csr, err := clients.NewKey()
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (p pageLogins) byLink(ctx context.Context, link string) (clients.Cluster, e
 	return clients.LoggedIn(r, key)
 }
 
-func (p pageLogins) byAccount(ctx context.Context, state string) (string, web.Finish, error) {
+func (p uiLogins) byAccount(ctx context.Context, state string) (string, web.Finish, error) {
 	login, err := startLogin(ctx, p.settings, p.address+web.CallbackPath, state)
 	if err != nil {
 		return "", nil, err

@@ -62,7 +62,8 @@ Without --on, these events are sent:` + events,
 			}
 			if r.Url == "-" {
 				line, err := bufio.NewReader(sizelimit.Text.Reader("it", cmd.InOrStdin())).ReadString('\n')
-				if line == "" || err != nil && !errors.Is(err, io.EOF) {
+				hasFailed := err != nil && !errors.Is(err, io.EOF) // the line needn't end with a newline
+				if line == "" || hasFailed {
 					return fmt.Errorf("cannot read the URL from standard input: %w", err)
 				}
 				r.Url = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
