@@ -98,16 +98,9 @@ func backupStatusTable(all []*api.BackupStatus) *cli.Table {
 		"DATA", "TARGET", "STATE", "LAST", "SIZE", "VERIFIED", "RECOVERY", "WHY", "NODE", "BACKUPS", "NEXT", "AFTER",
 	}}
 	for _, s := range all {
-		why := strings.TrimSuffix(s.Problem+"; "+s.Advice, "; ")
-		if why == "" && s.WaitsFor != "" {
-			why = "waiting: " + s.WaitsFor
-		}
-		for _, run := range s.Runs {
-			if run.Open() && why == "" {
-				why = render.BackupActivity(run)
-			}
-		}
-		size, next, check := "", "", s.Verified.GetCheck()
+		why := backupWhy(s)
+		check := s.Verified.GetCheck()
+		var size, next string
 		if s.Last != nil {
 			size = bytesize.Short(s.Last.Size)
 		}
@@ -119,6 +112,20 @@ func backupStatusTable(all []*api.BackupStatus) *cli.Table {
 			s.Node, fmt.Sprint(s.Count), next, strings.Join(s.After, ","))
 	}
 	return t
+}
+
+// backupWhy returns the column WHY: a problem, or else what the backup waits for, or else what it is doing.
+func backupWhy(s *api.BackupStatus) string {
+	why := strings.TrimSuffix(s.Problem+"; "+s.Advice, "; ")
+	if why == "" && s.WaitsFor != "" {
+		why = "waiting: " + s.WaitsFor
+	}
+	for _, run := range s.Runs {
+		if run.Open() && why == "" {
+			why = render.BackupActivity(run)
+		}
+	}
+	return why
 }
 
 func backupTable(all []*api.Backup) *cli.Table {
@@ -241,8 +248,12 @@ deleted with its last backup. Asks for confirmation; without a terminal, it
 needs --yes.`,
 		Example: "  orch backup rm shop/data 3f2a91c0\n  orch backup rm old/data --all",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if err := subjectArg(cmd, args[:min(len(args), 1)]); err != nil || all == (len(args) == 1) {
+			if err := subjectArg(cmd, args[:min(len(args), 1)]); err != nil {
 				return err
+			}
+			hasIDs := len(args) > 1
+			if hasIDs != all {
+				return nil
 			}
 			return cli.Exit(2, "orch: give either the ids of backups or --all; `orch backup ls "+args[0]+"` lists them")
 		},

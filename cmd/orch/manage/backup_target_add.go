@@ -106,18 +106,8 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	if err != nil {
 		return err
 	}
-	if saved.Key != "" && saved.Key != file.Key && cmp.Or(saved.ClusterID, file.ClusterID) == file.ClusterID {
-		return fmt.Errorf("%s has the recovery key of another target, and is not overwritten: "+
-			"--save-key names another file, and `--key %s` uses that key again", path, shellwords.Quote(path))
-	}
-	if err := file.CheckPath(path); err != nil {
-		return fmt.Errorf("%w; --save-key names another file", err)
-	}
-	// The key is on the disk before any backup needs it.
-	if saved.Key == "" {
-		if err := file.Write(path); err != nil {
-			return fmt.Errorf("%w; --save-key names another file", err)
-		}
+	if err := prepareKeyFile(path, file, saved); err != nil {
+		return err
 	}
 
 	request := &api.PutBackupTargetRequest{
@@ -156,22 +146,45 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 		did, cli.Counted(len(r.Tested), "node"), path, keepTheKey)
 }
 
+// prepareKeyFile makes sure that the key is at path before any backup needs it. saved is what is there already.
+// An existing file isn't changed yet, as the new credentials may fail their test.
+func prepareKeyFile(path string, file, saved restic.KeyFile) error {
+	hasOtherKey := saved.Key != "" && saved.Key != file.Key
+	isOfOtherCluster := saved.ClusterID != "" && saved.ClusterID != file.ClusterID // CheckPath refuses that
+	if hasOtherKey && !isOfOtherCluster {
+		return fmt.Errorf("%s has the recovery key of another target, and is not overwritten: "+
+			"--save-key names another file, and `--key %s` uses that key again", path, shellwords.Quote(path))
+	}
+	if err := file.CheckPath(path); err != nil {
+		return fmt.Errorf("%w; --save-key names another file", err)
+	}
+	if saved.Key != "" {
+		return nil
+	}
+	if err := file.Write(path); err != nil {
+		return fmt.Errorf("%w; --save-key names another file", err)
+	}
+	return nil
+}
+
 // keyFile returns what the target is to have, and whether it is new. saved and given are the files at --save-key and
 // --key, if there are any.
 func (f targetFlags) keyFile(
 	ctx context.Context, client clients.Cluster, name string, l restic.Location, saved, given restic.KeyFile,
 ) (file restic.KeyFile, isNew bool, err error) {
 	file, err = storedKeyFile(ctx, client, name)
-	if isNew = connect.CodeOf(err) == connect.CodeNotFound; isNew {
+	isNew = connect.CodeOf(err) == connect.CodeNotFound
+	if isNew {
 		file, err = newKeyFile(ctx, client, name)
 	}
 	if err != nil {
 		return file, false, err
 	}
-	before := file
+	before := file // supplies the credentials that the operator leaves out
 	switch {
 	case f.key != "":
-		if file.Key = given.Key; isNew {
+		file.Key = given.Key
+		if isNew {
 			before = given
 		}
 	case isNew && saved.ClusterID == file.ClusterID && saved.URL == l.URL: // from an earlier attempt

@@ -81,9 +81,13 @@ func imageTable(r *api.ListImagesResponse) *cli.Table {
 		pulled[image.Key] = append(pulled[image.Key], image)
 	}
 	for _, key := range slices.Sorted(maps.Keys(pulled)) {
-		nodes, size, use := []string{}, uint64(0), "-"
+		var nodes []string
+		var size uint64
+		use := "-"
 		for _, image := range pulled[key] {
-			if nodes, size = append(nodes, image.Node), max(size, image.Size); image.Kept {
+			nodes = append(nodes, image.Node)
+			size = max(size, image.Size)
+			if image.Kept {
 				use = "in use"
 			}
 		}

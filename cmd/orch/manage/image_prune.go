@@ -59,7 +59,8 @@ func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error
 	for _, l := range listed {
 		switch {
 		case l.KeptFor == api.KeptForHistory && o.oldReleases:
-			plan.Stored, old = append(plan.Stored, l.Image), append(old, l)
+			plan.Stored = append(plan.Stored, l.Image)
+			old = append(old, l)
 		case l.KeptFor == api.KeptForPush && o.recent:
 			plan.Stored = append(plan.Stored, l.Image)
 		case l.KeptFor == "" && o.oldReleases:

@@ -100,7 +100,8 @@ the cause and what to do.`,
 		for _, f := range r.Findings {
 			mark := "ok"
 			if !f.Ok {
-				mark, wrong = "WRONG", wrong+1
+				mark = "WRONG"
+				wrong++
 			}
 			t.Add(f.Node, f.Peer, f.What, mark, f.Text)
 		}

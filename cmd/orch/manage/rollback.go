@@ -57,30 +57,7 @@ the stack has converged.`,
 				request.Release = n
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
-				preview, err := clients.Call(cmd.Context(), client.RollbackStack, request)
-				if err == nil {
-					err = flags.check(cmd, preview)
-				}
-				if err != nil {
-					return err
-				}
-				stack, target := preview.Stack, preview.Repeats
-				if err := confirmStackRollback(cmd, client, yes, data, preview); err != nil {
-					return err
-				}
-				request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data, Pace: pace}
-				r, err := clients.Call(cmd.Context(), client.RollbackStack, request)
-				if err != nil {
-					return err
-				}
-				if data && len(r.Snapshots) == 0 { // another engine has become the leader
-					return fmt.Errorf("only the code goes back, in release %d: %w", r.Release, errIgnoresData)
-				}
-				r.Source = nil // it was printed with the target
-				if err = follow(cmd, client, r, timeout); err != nil && !data {
-					mentionSnapshots(cmd.ErrOrStderr(), preview) // the old version may have refused the data
-				}
-				return err
+				return rollBackStack(cmd, client, request, flags, yes, timeout)
 			})(cmd, args)
 		},
 	}
@@ -89,6 +66,39 @@ the stack has converged.`,
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	return cmd
+}
+
+// rollBackStack previews a rollback with request, asks for confirmation, and then starts and follows it.
+func rollBackStack(
+	cmd *cobra.Command, client clients.Cluster, request *api.RollbackStackRequest, flags paceFlags, yes bool,
+	timeout time.Duration,
+) error {
+	data, pace := request.Data, request.Pace
+	preview, err := clients.Call(cmd.Context(), client.RollbackStack, request)
+	if err == nil {
+		err = flags.check(cmd, preview)
+	}
+	if err != nil {
+		return err
+	}
+	stack, target := preview.Stack, preview.Repeats
+	if err := confirmStackRollback(cmd, client, yes, data, preview); err != nil {
+		return err
+	}
+	// Name the release that was shown, as the default may have changed while the question was open.
+	request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data, Pace: pace}
+	r, err := clients.Call(cmd.Context(), client.RollbackStack, request)
+	if err != nil {
+		return err
+	}
+	if data && len(r.Snapshots) == 0 { // another engine has become the leader
+		return fmt.Errorf("only the code goes back, in release %d: %w", r.Release, errIgnoresData)
+	}
+	r.Source = nil // it was printed with the target
+	if err = follow(cmd, client, r, timeout); err != nil && !data {
+		mentionSnapshots(cmd.ErrOrStderr(), preview) // the old version may have refused the data
+	}
+	return err
 }
 
 func serviceRollback() *cobra.Command {
@@ -181,6 +191,7 @@ func printTarget(cmd *cobra.Command, client clients.Cluster, what string, previe
 	return nil
 }
 
+// askRollback asks on a terminal. If a service would start without its data, a script needs --yes, too.
 func askRollback(cmd *cobra.Command, yes bool, preview *api.ApplyResponse, question string) error {
 	if !yes && slices.ContainsFunc(preview.Detached, (*api.DetachedData).GetStartsEmpty) {
 		printChanges(cmd.ErrOrStderr(), preview)

@@ -17,10 +17,10 @@ func rollbackCommand() *cobra.Command {
 	cmd.Short = "Roll a stack or a service back to an earlier release"
 	cmd.Long += "\n\nThis is the same as `orch stack rollback` or, with STACK/SERVICE, as\n`orch service rollback`."
 	cmd.Example = "  orch rollback shop\n  orch rollback shop --now\n  orch rollback shop 3\n  orch rollback shop/web"
-	rollBackStack := cmd.RunE
+	runForStack := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !strings.Contains(args[0], "/") {
-			return rollBackStack(cmd, args)
+			return runForStack(cmd, args)
 		}
 		if err := cli.ServiceArg(cmd, args); err != nil {
 			return err
@@ -30,6 +30,7 @@ func rollbackCommand() *cobra.Command {
 			return cli.Exit(2, "orch: --data takes a whole stack back, as its services share the data: "+
 				"`orch rollback "+stack+" --data`")
 		}
+		// Only this command's flags were parsed, so the service's command needs a copy of their values.
 		var err error
 		service.Flags().VisitAll(func(f *pflag.Flag) {
 			err = errors.Join(err, f.Value.Set(cmd.Flag(f.Name).Value.String()))

@@ -35,12 +35,13 @@ func (f *paceFlags) pace() (string, error) {
 
 // check refuses or warns if the preview of a rollback shows that the cluster is too old for its pace.
 func (f *paceFlags) check(cmd *cobra.Command, preview *api.ApplyResponse) error {
-	switch {
-	case preview.Pace != "" || f.strategy:
-	case f.now:
-		return errors.New("the cluster is too old for --now: leave it out, or upgrade with `orch bootstrap`")
-	default:
-		cmd.PrintErrln("The cluster is too old to skip strategies in a rollback; `orch bootstrap` upgrades it.")
+	// An older cluster reports no pace, and always runs the strategy.
+	if preview.Pace != "" || f.strategy {
+		return nil
 	}
+	if f.now {
+		return errors.New("the cluster is too old for --now: leave it out, or upgrade with `orch bootstrap`")
+	}
+	cmd.PrintErrln("The cluster is too old to skip strategies in a rollback; `orch bootstrap` upgrades it.")
 	return nil
 }

@@ -73,10 +73,14 @@ func rolloutLs() *cobra.Command {
 			"SERVICE", "RELEASE", "FROM", "TO", "OUTCOME", "OPS", "AGE", "WHY", "FOR", "UNTIL", "STRATEGY",
 		}}
 		for _, r := range all {
-			why, since, until := r.Reason, r.EndedAt, (*timestamppb.Timestamp)(nil)
+			why := r.Reason
+			since := r.EndedAt
+			var until *timestamppb.Timestamp
 			if r.Outcome == "" {
 				s := services[r.ServiceId]
-				why, since, until = s.Reason, s.Since, s.Deadline
+				why = s.Reason
+				since = s.Since
+				until = s.Deadline
 			}
 			t.Add(r.ServiceId, strconv.FormatUint(r.Release, 10), cmp.Or(r.FromVersion, "-"), r.ToVersion,
 				render.RolloutState(r), strconv.Itoa(len(r.Journal)), cli.Ago(r.CreatedAt), why, cli.Ago(since),

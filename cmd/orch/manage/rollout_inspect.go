@@ -54,11 +54,16 @@ func printRollout(out io.Writer, s *api.RolloutStatus) error {
 		ops.Row(fmt.Sprint(op.Seq), render.OpMark(op), render.OpText(op), at, render.OpDuration(op),
 			render.OpResult(s.Rollout, op), by)
 		for i, x := range op.Samples {
-			what := fmt.Sprintf("  sample %d: %s", i+1, map[bool]string{true: "good", false: "bad"}[x.Ok])
+			verdict := "bad"
+			if x.Ok {
+				verdict = "good"
+			}
+			what := fmt.Sprintf("  sample %d: %s", i+1, verdict)
 			if op.Kind == api.OpWatch {
-				if what = "  counted at " + render.ClockTime(x.At); op.Reason == x.Reason {
-					break
+				if op.Reason == x.Reason {
+					break // the op's own row has this result
 				}
+				what = "  counted at " + render.ClockTime(x.At)
 			}
 			ops.Row("", "", what, "", "", render.ResultText(x.Reason), "")
 		}

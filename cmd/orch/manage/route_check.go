@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// answersWithin is how long an address may take to answer.
-	answersWithin = 5 * time.Second
-	// atOnce is how many host names are checked at once.
-	atOnce = 16
+	// responseTimeout is how long an address may take to answer.
+	responseTimeout = 5 * time.Second
+	// maxParallelSites is how many host names are checked at once.
+	maxParallelSites = 16
 )
 
 func routeCheck() *cobra.Command {
@@ -45,8 +45,8 @@ cause and what to do.`,
 		if err != nil {
 			return err
 		}
-		e.see(cmd.Context(), sites)
-		all := e.closed()
+		e.probeSites(cmd.Context(), sites)
+		all := e.closedPorts()
 		for _, s := range sites {
 			all = append(all, e.findings(s, time.Now())...)
 		}
@@ -114,7 +114,7 @@ func fetchEdge(ctx context.Context, client clients.Cluster) (edge, error) {
 	if err != nil {
 		return edge{}, err
 	}
-	lookup, cancel := context.WithTimeout(ctx, answersWithin)
+	lookup, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	public := map[string][]string{}
 	for _, n := range nodes.Nodes {
@@ -129,47 +129,48 @@ func fetchEdge(ctx context.Context, client clients.Cluster) (edge, error) {
 	}, nil
 }
 
-// see resolves the names of sites, and asks their addresses.
-func (e edge) see(ctx context.Context, sites []site) {
+// probeSites resolves the names of sites, and connects to their addresses.
+func (e edge) probeSites(ctx context.Context, sites []site) {
 	var work sync.WaitGroup
 	defer work.Wait()
-	places := make(chan struct{}, atOnce)
+	semaphore := make(chan struct{}, maxParallelSites)
 	for i := range sites {
-		places <- struct{}{}
+		semaphore <- struct{}{}
 		work.Go(func() {
-			defer func() { <-places }()
-			e.seeSite(ctx, &sites[i])
+			defer func() { <-semaphore }()
+			e.probeSite(ctx, &sites[i])
 		})
 	}
 }
 
-func (e edge) seeSite(ctx context.Context, s *site) {
-	lookup, cancel := context.WithTimeout(ctx, answersWithin)
+func (e edge) probeSite(ctx context.Context, s *site) {
+	lookup, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	addresses, err := net.DefaultResolver.LookupNetIP(lookup, "ip", s.probe())
+	addresses, err := net.DefaultResolver.LookupNetIP(lookup, "ip", s.probeName())
 	var unknown *net.DNSError
-	if s.lookup = err; errors.As(err, &unknown) && unknown.IsNotFound {
-		s.lookup = nil
+	s.lookup = err
+	if errors.As(err, &unknown) && unknown.IsNotFound {
+		s.lookup = nil // DNS has responded: the name has no address
 	}
 	s.addresses = make([]seenAddress, len(addresses))
 	var work sync.WaitGroup
 	defer work.Wait()
 	for i, a := range addresses {
 		seen := &s.addresses[i]
-		seen.address, seen.plain = a.Unmap().String(), s.plain()
+		seen.address, seen.plain = a.Unmap().String(), s.isPlainHTTP()
 		httpPort, httpsPort := e.ports(seen.address)
-		work.Go(func() { seen.askHTTP(ctx, s.probe(), httpPort) })
+		work.Go(func() { seen.probeHTTP(ctx, s.probeName(), httpPort) })
 		if !seen.plain {
-			work.Go(func() { seen.askHTTPS(ctx, s.probe(), httpsPort) })
+			work.Go(func() { seen.probeHTTPS(ctx, s.probeName(), httpsPort) })
 		}
 	}
 }
 
-// askHTTP sends a request for a host name to an address.
-func (s *seenAddress) askHTTP(ctx context.Context, host string, port uint32) {
-	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+// probeHTTP sends a request for a host name to an address.
+func (s *seenAddress) probeHTTP(ctx context.Context, host string, port uint32) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", at(s.address, port))
+	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", hostPort(s.address, port))
 	if err != nil {
 		s.http = err
 		return
@@ -194,13 +195,13 @@ func (s *seenAddress) askHTTP(ctx context.Context, host string, port uint32) {
 	_ = r.Body.Close() // the response to HEAD has none
 }
 
-// askHTTPS gets the certificates that an address presents for a host name.
-func (s *seenAddress) askHTTPS(ctx context.Context, host string, port uint32) {
-	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+// probeHTTPS gets the certificates that an address presents for a host name.
+func (s *seenAddress) probeHTTPS(ctx context.Context, host string, port uint32) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	// The certificate is compared with the cluster's afterwards: its CA need not be trusted here.
 	settings := &tls.Config{ServerName: host, InsecureSkipVerify: true}
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", at(s.address, port))
+	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", hostPort(s.address, port))
 	if err != nil {
 		s.https = err
 		return

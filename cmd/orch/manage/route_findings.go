@@ -19,7 +19,7 @@ import (
 	"orch/engine/state"
 )
 
-// How `orch route check` judges what it has seen. Nothing here asks anybody.
+// How `orch route check` judges what it has seen. Nothing in this file uses the network.
 
 // routeFinding is the result of one check.
 type routeFinding struct {
@@ -61,8 +61,8 @@ func (e edge) ports(address string) (http, https uint32) {
 	return e.http, e.https
 }
 
-// usable reports whether DNS may point to a node.
-func usable(n *api.Node) bool {
+// isUsable reports whether DNS may point to a node.
+func isUsable(n *api.Node) bool {
 	return n.Status == api.NodeUp && api.ServesRoutes(n.Labels) &&
 		state.AgentSet(n) >= state.RouteNeed(&api.RouteSpec{}).Set
 }
@@ -71,7 +71,7 @@ func usable(n *api.Node) bool {
 func (e edge) pointTo() string {
 	var all []string
 	for _, n := range e.nodes {
-		if usable(n) && len(all) < 3 {
+		if isUsable(n) && len(all) < 3 {
 			all = append(all, fmt.Sprintf("%s (%s)", n.Name,
 				cmp.Or(n.PublicAddress.GetHost(), n.Facts.GetPlane().GetBehind(), n.Facts.GetAddress())))
 		}
@@ -82,12 +82,13 @@ func (e edge) pointTo() string {
 	return strings.Join(all, " or ")
 }
 
-// closed returns a finding for each port of routes that a node can't listen on.
-func (e edge) closed() (all []routeFinding) {
+// closedPorts returns a finding for each port of routes that a node can't listen on.
+func (e edge) closedPorts() (all []routeFinding) {
 	for _, n := range e.nodes {
 		for _, c := range n.Facts.GetPlane().GetClosed() {
-			if usable(n) && (c.Port == e.http && c.Protocol == api.ProtocolHTTP ||
-				c.Port == e.https && c.Protocol == api.ProtocolHTTPS) {
+			isHTTP := c.Port == e.http && c.Protocol == api.ProtocolHTTP
+			isHTTPS := c.Port == e.https && c.Protocol == api.ProtocolHTTPS
+			if isUsable(n) && (isHTTP || isHTTPS) {
 				text := fmt.Sprintf("%s can't listen on it: %s; stop what uses it, or see --http-port and "+
 					"--https-port of `orch route settings`", n.Name, c.Why)
 				all = append(all, routeFinding{"", n.Name, api.PortText(c), false, text})
@@ -143,24 +144,15 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		http, https := e.ports(a.address)
 		problem := ""
 		if !a.plain && a.https == nil {
-			problem = s.wrong(a, now)
+			problem = s.certificateProblem(a, now)
 		}
-		switch n := e.owner(a.address); {
-		case n == nil && (a.plain && a.http == nil || !a.plain && a.https == nil && problem == ""):
-			add(a.address, "DNS", true, "no node has this address; it may be a load balancer's")
-		case n == nil:
-			add(a.address, "DNS", false, "no node has this address; point it to %s, or to what forwards to them",
-				e.pointTo())
-		case n.Status != api.NodeUp:
-			add(a.address, "DNS", false, "%s is %s; start it, or remove the address", n.Name, n.Status)
-		case !api.ServesRoutes(n.Labels):
-			add(a.address, "DNS", false,
-				"%s doesn't serve routes because it has the label edge=no; point it to %s", n.Name, e.pointTo())
-		case state.AgentSet(n) < need.Set:
-			add(a.address, "DNS", false, "%s has an older orch, without %s; run `orch upgrade`", n.Name, need.Feature)
-		default:
-			add(a.address, "DNS", true, "%s", n.Name)
+		servesSite := a.https == nil && problem == ""
+		if a.plain {
+			servesSite = a.http == nil
 		}
+		text, ok := e.judgeDNS(a.address, need, servesSite)
+		add(a.address, "DNS", ok, "%s", text)
+
 		what := fmt.Sprintf("port %d", http)
 		switch {
 		case a.http != nil:
@@ -171,9 +163,11 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 		default:
 			add(a.address, what, true, "answers with status %d", a.status)
 		}
+		if a.plain {
+			continue
+		}
 		what = fmt.Sprintf("port %d", https)
 		switch {
-		case a.plain:
 		case a.https != nil:
 			add(a.address, what, false, "%s", e.unanswered(a.address, https, a.https))
 		case problem != "":
@@ -185,6 +179,26 @@ func (e edge) findings(s site, now time.Time) (all []routeFinding) {
 	return all
 }
 
+// judgeDNS reports whether DNS should point to an address, and why. An address that no node has is acceptable if it
+// has been seen to serve the site.
+func (e edge) judgeDNS(address string, need state.Need, servesSite bool) (text string, ok bool) {
+	n := e.owner(address)
+	switch {
+	case n == nil && servesSite:
+		return "no node has this address; it may be a load balancer's", true
+	case n == nil:
+		return fmt.Sprintf("no node has this address; point it to %s, or to what forwards to them", e.pointTo()), false
+	case n.Status != api.NodeUp:
+		return fmt.Sprintf("%s is %s; start it, or remove the address", n.Name, n.Status), false
+	case !api.ServesRoutes(n.Labels):
+		return fmt.Sprintf("%s doesn't serve routes because it has the label edge=no; point it to %s",
+			n.Name, e.pointTo()), false
+	case state.AgentSet(n) < need.Set:
+		return fmt.Sprintf("%s has an older orch, without %s; run `orch upgrade`", n.Name, need.Feature), false
+	}
+	return n.Name, true
+}
+
 // unanswered returns why a port takes no connections, with the way out.
 func (e edge) unanswered(address string, port uint32, err error) string {
 	n := e.owner(address)
@@ -194,26 +208,28 @@ func (e edge) unanswered(address string, port uint32, err error) string {
 		}
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Sprintf("connection refused: nothing listens on %s, or a firewall refuses it", at(address, port))
+		return fmt.Sprintf("connection refused: nothing listens on %s, or a firewall refuses it",
+			hostPort(address, port))
 	}
 	if dial, ok := errors.AsType[*net.OpError](err); ok {
 		err = dial.Err // without the address, which follows
 	}
-	return fmt.Sprintf("no answer from here: %v; allow TCP to %s in the firewalls between them", err, at(address, port))
+	return fmt.Sprintf("no answer from here: %v; allow TCP to %s in the firewalls between them", err,
+		hostPort(address, port))
 }
 
-// at returns an address with a port.
-func at(address string, port uint32) string {
+// hostPort returns an address with a port.
+func hostPort(address string, port uint32) string {
 	return net.JoinHostPort(address, strconv.FormatUint(uint64(port), 10))
 }
 
-// wrong returns what is wrong with the certificate that an address presents for the host name, or "".
-func (s site) wrong(a seenAddress, now time.Time) string {
+// certificateProblem returns what is wrong with the certificate that an address presents for the host name, or "".
+func (s site) certificateProblem(a seenAddress, now time.Time) string {
 	status := s.certificate()
 	switch {
 	case status != nil && len(status.Digest) == 0:
 		return fmt.Sprintf("the cluster has no certificate for it yet, %s: %s", status.State, status.Reason)
-	case a.handshake != nil && s.passed():
+	case a.handshake != nil && s.isPassthrough():
 		return fmt.Sprintf(
 			"the service's tasks don't complete the TLS handshake: %v; `orch ps` shows whether they are ready",
 			a.handshake)
@@ -226,7 +242,7 @@ func (s site) wrong(a seenAddress, now time.Time) string {
 	case status != nil && !bytes.Equal(status.Digest, sum[:]):
 		return fmt.Sprintf("it presents a certificate that isn't the cluster's, for %s by %q; is it another server?",
 			strings.Join(leaf.DNSNames, ", "), leaf.Issuer.String())
-	case leaf.VerifyHostname(s.probe()) != nil:
+	case leaf.VerifyHostname(s.probeName()) != nil:
 		return fmt.Sprintf("it presents a certificate for other names: %s", strings.Join(leaf.DNSNames, ", "))
 	case !leaf.NotAfter.After(now):
 		return "its certificate expired on " + leaf.NotAfter.Local().Format(time.DateOnly)
@@ -244,18 +260,18 @@ func (s site) certificate() *api.CertificateStatus {
 	return nil
 }
 
-// plain reports whether the name has no HTTPS.
-func (s site) plain() bool {
+// isPlainHTTP reports whether the name has no HTTPS.
+func (s site) isPlainHTTP() bool {
 	return !slices.ContainsFunc(s.routes, func(r *api.RouteStatus) bool { return r.Spec.GetTls() != api.TLSOff })
 }
 
-// passed reports whether tasks terminate the TLS connections for the name.
-func (s site) passed() bool {
+// isPassthrough reports whether tasks terminate the TLS connections for the name.
+func (s site) isPassthrough() bool {
 	return slices.ContainsFunc(s.routes, func(r *api.RouteStatus) bool { return r.Spec.GetTls() == api.TLSPassthrough })
 }
 
-// probe returns a host name that the routes take: for a wildcard, one that it covers.
-func (s site) probe() string {
+// probeName returns a host name that the routes take: for a wildcard, one that it covers.
+func (s site) probeName() string {
 	if domain, wildcard := strings.CutPrefix(s.host, "*."); wildcard {
 		return "orch-check." + domain
 	}

@@ -128,7 +128,7 @@ func TestRouteFindings(t *testing.T) {
 	}
 	want := "n4 port 443 WRONG n4 can't listen on it: in use by nginx; stop what uses it, or see --http-port and " +
 		"--https-port of `orch route settings`"
-	if got := text(e.closed()); got != want {
+	if got := text(e.closedPorts()); got != want {
 		t.Errorf("closed ports:\n%s\nwant\n%s", got, want)
 	}
 }

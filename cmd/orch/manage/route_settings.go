@@ -17,12 +17,12 @@ import (
 
 // routeFlags are the flags of `orch route settings`.
 type routeFlags struct {
-	httpPort, httpsPort             uint32
-	publicHTTP, publicHTTPS         uint32
-	cas, proxies                    []string
-	roots, keyID, macFile, email, o string
-	dns                             dnsFlags
-	tracing                         api.Tracing
+	httpPort, httpsPort                  uint32
+	publicHTTP, publicHTTPS              uint32
+	cas, proxies                         []string
+	roots, keyID, macFile, email, output string
+	dns                                  dnsFlags
+	tracing                              api.Tracing
 }
 
 func routeSettings() *cobra.Command {
@@ -60,12 +60,11 @@ the same method for other names. The command runs on an engine as
 				if r, err = clients.Call(cmd.Context(), client.SetRouteSettings, request); err != nil {
 					return err
 				}
-				if s := r.Settings; f.publicHTTP > 0 && s.PublicHttpPort == 0 ||
-					f.publicHTTPS > 0 && s.PublicHttpsPort == 0 {
+				if f.isPublicPortIgnored(r.Settings) {
 					return errors.New("the cluster's engines are too old for public ports: run `orch upgrade`")
 				}
 			}
-			if f.o == "json" {
+			if f.output == "json" {
 				return cli.PrintMessage(cmd, r)
 			}
 			return printRouteSettings(cmd, r)
@@ -90,14 +89,22 @@ the same method for other names. The command runs on an engine as
 		"`URL` of an OpenTelemetry collector that receives request spans over OTLP/HTTP; \"\" for none")
 	flags.Uint32Var(&f.tracing.Percent, "traces-percent", 1, "`percentage` of the requests that start a trace")
 	f.dns.add(cmd)
-	cli.OutputFlag(cmd, &f.o)
+	cli.OutputFlag(cmd, &f.output)
 	return cmd
+}
+
+// isPublicPortIgnored reports whether the stored settings lack a public port that was given. Older engines drop them.
+func (f *routeFlags) isPublicPortIgnored(stored *api.RouteSettings) bool {
+	lacksHTTP := f.publicHTTP > 0 && stored.PublicHttpPort == 0
+	lacksHTTPS := f.publicHTTPS > 0 && stored.PublicHttpsPort == 0
+	return lacksHTTP || lacksHTTPS
 }
 
 // request returns the change that the flags ask for, or nil without any.
 func (f *routeFlags) request(cmd *cobra.Command) (*api.SetRouteSettingsRequest, error) {
 	r := &api.SetRouteSettingsRequest{}
 	changed := false
+	// set reports whether a flag was given, and notes in changed that there is something to send.
 	set := func(name string) bool {
 		changed = changed || cmd.Flags().Changed(name)
 		return cmd.Flags().Changed(name)
@@ -117,7 +124,8 @@ func (f *routeFlags) request(cmd *cobra.Command) (*api.SetRouteSettingsRequest, 
 	if set("email") {
 		r.Email = &f.email
 	}
-	if r.SetTrustedProxies = set("trusted-proxy"); r.SetTrustedProxies {
+	if set("trusted-proxy") {
+		r.SetTrustedProxies = true
 		for _, p := range f.proxies {
 			if p != "" {
 				r.TrustedProxies = append(r.TrustedProxies, p)
@@ -129,9 +137,10 @@ func (f *routeFlags) request(cmd *cobra.Command) (*api.SetRouteSettingsRequest, 
 	} else if set("traces-percent") {
 		return nil, cli.Exit(2, "orch: --traces-percent needs --traces URL")
 	}
-	set("ca")
-	for _, url := range f.cas {
-		r.Directories = append(r.Directories, &api.AcmeDirectory{Url: url})
+	if set("ca") {
+		for _, url := range f.cas {
+			r.Directories = append(r.Directories, &api.AcmeDirectory{Url: url})
+		}
 	}
 	if set("ca-roots") || set("eab-key-id") || set("eab-hmac-key-file") {
 		if (f.keyID == "") != (f.macFile == "") {
@@ -197,8 +206,10 @@ func printRouteSettings(cmd *cobra.Command, m *api.RouteSettingsStatus) error {
 	for _, d := range s.Directories {
 		notes := []string{"no account yet"}
 		for _, i := range m.Issuers {
+			if i.Id != d.Url {
+				continue
+			}
 			switch {
-			case i.Id != d.Url:
 			case i.Account != "":
 				notes[0] = "account " + i.Account
 			case i.Failure != nil:

@@ -160,9 +160,13 @@ func secretInspect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			found := slices.DeleteFunc(r.Secrets, func(s *api.SecretValue) bool {
-				return (s.Name != args[0] || s.Stack != "") && s.Stack+"/"+s.Name != args[0]
-			})
+			var found []*api.SecretValue
+			for _, s := range r.Secrets {
+				isClusterSecret := s.Stack == "" && s.Name == args[0]
+				if isClusterSecret || s.Stack+"/"+s.Name == args[0] {
+					found = append(found, s)
+				}
+			}
 			if len(found) == 0 {
 				return fmt.Errorf("there is no secret %q; `orch secret ls` lists them", args[0])
 			}

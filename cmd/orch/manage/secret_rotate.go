@@ -84,7 +84,8 @@ func noteSkipped(cmd *cobra.Command, client clients.Cluster, name string) {
 func printRotation(cmd *cobra.Command, name string, plan *api.RotateSecretResponse) {
 	out, changes := cmd.OutOrStdout(), 0
 	for _, r := range plan.Releases {
-		if changes += len(r.Changes); len(r.Changes) > 0 {
+		changes += len(r.Changes)
+		if len(r.Changes) > 0 {
 			fmt.Fprintf(out, "Stack %s, release %d -> %d:\n", r.Stack, r.Release, r.Release+1)
 			render.PrintChanges(out, r.Changes)
 		}
@@ -126,7 +127,8 @@ func rotateInOne(
 	cmd *cobra.Command, client clients.Cluster, request *api.RotateSecretRequest, plan *api.RotateSecretResponse,
 	timeout time.Duration,
 ) error {
-	if request.Confirm = false; len(plan.Releases) > 0 {
+	request.Confirm = false // with it, the request is a dry run
+	if len(plan.Releases) > 0 {
 		request.Stack = plan.Releases[0].Stack
 	}
 	out, err := clients.Call(cmd.Context(), client.RotateSecret, request)

@@ -99,8 +99,11 @@ func (f *rotationFollower) followStep(i int) error {
 	if err := f.await(deadline, failure, hasEnded); err != nil {
 		return err
 	}
-	switch step = f.status.Rotation.Steps[i]; {
-	case step.Outcome == api.OutcomeSucceeded:
+	step = f.status.Rotation.Steps[i]
+	if step.Outcome == api.OutcomeSucceeded {
+		return nil
+	}
+	switch {
 	case step.Outcome == api.OutcomeSuperseded:
 		fmt.Fprintf(f.OutOrStdout(), "Stack %s was changed meanwhile; the rotation continues.\n", step.Stack)
 	case step.Phase == api.PhaseRollback:

@@ -98,7 +98,8 @@ func scaleStack(
 ) error {
 	counts := maps.Clone(request.Also)
 	counts[request.Service] = request.Replicas
-	before, err := autoscaledOf(cmd.Context(), client, slices.Sorted(maps.Keys(counts)), request.Auto)
+	// The request pins or unpins the services with autoscale, and scales the others in a release.
+	autoscaled, err := autoscaledOf(cmd.Context(), client, slices.Sorted(maps.Keys(counts)), request.Auto)
 	if err != nil {
 		return err
 	}
@@ -107,23 +108,25 @@ func scaleStack(
 		return err
 	}
 	out := cmd.OutOrStdout()
-	if len(before) == 0 {
+	if len(autoscaled) == 0 {
 		return follow(cmd, client, r, timeout)
 	}
-	pins, progress := &render.Pins{Stack: r.Stack, Services: before}, render.NewProgress(out, "text")
+	pins, progress := &render.Pins{Stack: r.Stack, Services: autoscaled}, render.NewProgress(out, "text")
 	progress.Place = cli.Place(cmd)
-	if len(before) < len(counts) {
+	if len(autoscaled) < len(counts) {
+		// The pins get lines of their own below, so they are left out of the release's changes.
 		r.Changes = slices.DeleteFunc(r.Changes, func(c *api.Change) bool {
-			return before[c.Name] != nil && c.Effect == api.EffectInPlace && c.Kind == api.KindService
+			return autoscaled[c.Name] != nil && c.Effect == api.EffectInPlace && c.Kind == api.KindService
 		})
-		r.Changed, pins.Release = len(r.Changes) > 0, r.Release
+		r.Changed = len(r.Changes) > 0
+		pins.Release = r.Release
 		progress.Release(r)
 	}
-	for _, name := range slices.Sorted(maps.Keys(before)) {
+	for _, name := range slices.Sorted(maps.Keys(autoscaled)) {
 		switch id := spec.ServiceID(r.Stack, name); {
 		case !request.Auto:
 			fmt.Fprintf(out, "Service %s is %s.\n", id, render.Pinned(id, counts[id]))
-		case before[name].Status.GetPinned():
+		case autoscaled[name].Status.GetPinned():
 			fmt.Fprintf(out, "Service %s is no longer pinned.\n", id)
 		default:
 			fmt.Fprintf(out, "Service %s was not pinned.\n", id)

@@ -43,10 +43,11 @@ func (f *tryFlags) check(cmd *cobra.Command) error {
 			return cli.Exit(2, fmt.Sprintf("orch: --%s only applies to a replay: add --try PLAYBOOK", name))
 		}
 	}
+	isValidCapacity := f.capacity > 0 && !math.IsInf(f.capacity, 0) // also false for NaN
 	switch {
 	case isSet("try") && f.playbook == "":
 		return cli.Exit(2, "orch: --try needs a playbook, such as shop.star")
-	case isSet("capacity") && (f.capacity <= 0 || math.IsNaN(f.capacity) || math.IsInf(f.capacity, 0)):
+	case isSet("capacity") && !isValidCapacity:
 		return cli.Exit(2, "orch: --capacity: write a number of requests per second above 0, such as 100")
 	case isSet("start") && f.start <= 0:
 		return cli.Exit(2, "orch: --start: write a duration above 0, such as 30s")

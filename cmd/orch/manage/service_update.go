@@ -153,8 +153,32 @@ restores what the playbook declares.`,
 }
 
 // changes returns the changes that the flags describe to a service.
-func (f *updateFlags) changes(cmd *cobra.Command, now *api.ServiceSpec) (all []*api.FieldChange, err error) {
+func (f *updateFlags) changes(cmd *cobra.Command, current *api.ServiceSpec) ([]*api.FieldChange, error) {
+	var all []*api.FieldChange
 	set := func(path, value string) { all = append(all, &api.FieldChange{Path: path, New: value}) }
+	if err := changeSingleValues(cmd, set); err != nil {
+		return nil, err
+	}
+	if err := changeMap("task.env", f.envAdd, f.envRm, set); err != nil {
+		return nil, err
+	}
+	if err := changeMap("labels", f.labelAdd, f.labelRm, set); err != nil {
+		return nil, err
+	}
+	f.changeConstraints(current.GetPlacement().GetConstraints(), set)
+	if err := f.changePorts(set); err != nil {
+		return nil, err
+	}
+	// The sort is stable, so that changes to the same field keep their order.
+	slices.SortStableFunc(all, func(a, b *api.FieldChange) int { return strings.Compare(a.Path, b.Path) })
+	return all, nil
+}
+
+// setField records a change to the field at a path, as for `orch service set`. An empty value removes the field.
+type setField func(path, value string)
+
+// changeSingleValues records the changes of the flags that can't be repeated.
+func changeSingleValues(cmd *cobra.Command, set setField) error {
 	for flag, path := range map[string]string{
 		"image": "task.image", "user": "task.user", "workdir": "task.workdir",
 		"update-parallelism": "update.parallelism", "update-delay": "update.delay", "replicas": "replicas",
@@ -172,7 +196,7 @@ func (f *updateFlags) changes(cmd *cobra.Command, now *api.ServiceSpec) (all []*
 		if cmd.Flags().Changed(flag) {
 			n, err := strconv.ParseFloat(cmd.Flag(flag).Value.String(), 64)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("--%s: write a number of CPUs, such as 0.5", flag)
+				return fmt.Errorf("--%s: write a number of CPUs, such as 0.5", flag)
 			}
 			set(path, strconv.Itoa(int(n*1000)))
 		}
@@ -183,40 +207,48 @@ func (f *updateFlags) changes(cmd *cobra.Command, now *api.ServiceSpec) (all []*
 		if cmd.Flags().Changed(flag) {
 			n, err := units.RAMInBytes(cmd.Flag(flag).Value.String())
 			if err != nil {
-				return nil, fmt.Errorf("--%s: write a number of bytes, such as 512M", flag)
+				return fmt.Errorf("--%s: write a number of bytes, such as 512M", flag)
 			}
 			set(path, strconv.FormatInt(n, 10))
 		}
 	}
-	for _, m := range []struct {
-		path    string
-		add, rm []string
-	}{{"task.env", f.envAdd, f.envRm}, {"labels", f.labelAdd, f.labelRm}} {
-		for _, text := range m.add {
-			name, value, ok := strings.Cut(text, "=")
-			if !ok || name == "" {
-				return nil, fmt.Errorf("%q: write NAME=VALUE", text)
-			}
-			set(fmt.Sprintf("%s[%s]", m.path, name), toJSON(value))
+	return nil
+}
+
+// changeMap adds entries of the form NAME=VALUE to the map at path, and removes names from it.
+func changeMap(path string, add, remove []string, set setField) error {
+	for _, text := range add {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return fmt.Errorf("%q: write NAME=VALUE", text)
 		}
-		for _, name := range m.rm {
-			set(fmt.Sprintf("%s[%s]", m.path, name), "")
-		}
+		set(fmt.Sprintf("%s[%s]", path, name), toJSON(value))
 	}
-	if len(f.constraintAdd)+len(f.constraintRm) > 0 {
-		left := slices.DeleteFunc(slices.Clone(now.GetPlacement().GetConstraints()), func(c string) bool {
-			return slices.Contains(f.constraintRm, c)
-		})
-		if left = append(left, f.constraintAdd...); len(left) > 0 {
-			set("placement.constraints", toJSON(left))
-		} else {
-			set("placement.constraints", "")
-		}
+	for _, name := range remove {
+		set(fmt.Sprintf("%s[%s]", path, name), "")
 	}
+	return nil
+}
+
+// changeConstraints replaces the whole list of constraints, if a flag changes it.
+func (f *updateFlags) changeConstraints(current []string, set setField) {
+	if len(f.constraintAdd)+len(f.constraintRm) == 0 {
+		return
+	}
+	next := slices.DeleteFunc(slices.Clone(current), func(c string) bool { return slices.Contains(f.constraintRm, c) })
+	next = append(next, f.constraintAdd...)
+	if len(next) > 0 {
+		set("placement.constraints", toJSON(next))
+	} else {
+		set("placement.constraints", "")
+	}
+}
+
+func (f *updateFlags) changePorts(set setField) error {
 	for _, text := range f.publishAdd {
 		publish, target, ok := strings.Cut(text, ":")
 		if _, err := strconv.ParseUint(target, 10, 16); !ok || err != nil {
-			return nil, fmt.Errorf("--publish-add %s: write PUBLISHED:TARGET, such as 8080:80", text)
+			return fmt.Errorf("--publish-add %s: write PUBLISHED:TARGET, such as 8080:80", text)
 		}
 		set(fmt.Sprintf("ports[%s]", target),
 			fmt.Sprintf(`{"target": %s, "publish": %s, "protocol": "tcp", "mode": "ingress"}`, target, publish))
@@ -224,8 +256,7 @@ func (f *updateFlags) changes(cmd *cobra.Command, now *api.ServiceSpec) (all []*
 	for _, target := range f.publishRm {
 		set(fmt.Sprintf("ports[%s]", target), "")
 	}
-	slices.SortStableFunc(all, func(a, b *api.FieldChange) int { return strings.Compare(a.Path, b.Path) })
-	return all, nil
+	return nil
 }
 
 func toJSON(v any) string {

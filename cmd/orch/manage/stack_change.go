@@ -115,7 +115,8 @@ func removalQuestion(ctx context.Context, client clients.Cluster, stack string) 
 	if len(releases.Releases) > 0 {
 		newest := releases.Releases[0].Spec
 		for _, v := range newest.GetVolumes() {
-			if v.OnRemove == api.OnRemoveDelete || newest.Ttl != nil && !v.External {
+			expiresWithStack := newest.Ttl != nil && !v.External
+			if v.OnRemove == api.OnRemoveDelete || expiresWithStack {
 				volumes = append(volumes, v.Name)
 			}
 		}

@@ -59,13 +59,14 @@ there.`,
 func sources(b *api.Bundle) map[string][]byte {
 	files := map[string][]byte{}
 	for _, f := range b.Files {
-		name, pkg, file := f.Path, "", ""
-		if rest, ok := strings.CutPrefix(name, "@"); ok {
-			pkg, file, _ = strings.Cut(rest, "//")
-			name = path.Join("vendor", pkg, file)
+		rest, isInPackage := strings.CutPrefix(f.Path, "@") // @PACKAGE//FILE
+		if !isInPackage {
+			files[f.Path] = f.Content
+			continue
 		}
+		pkg, file, _ := strings.Cut(rest, "//")
 		if pkg != "orch" {
-			files[name] = f.Content
+			files[path.Join("vendor", pkg, file)] = f.Content
 		}
 	}
 	return files

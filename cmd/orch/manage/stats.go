@@ -69,22 +69,24 @@ func statsRow(name string, h *api.UsageHistory, memory uint64) []string {
 	}
 }
 
-// curvePoints is the width of a curve: each point is the most of two and a half minutes.
+// curvePoints is the width of a curve: each point is the peak of two and a half minutes.
 const curvePoints = 24
 
 // curve draws the samples of up to an hour, which are 15 seconds apart, from 0 to their highest value.
 func curve[T float32 | uint64](samples []T) string {
-	const perPoint = 240 / curvePoints
-	most := float64(slices.Max(samples))
+	const samplesPerHour = 240
+	const perPoint = samplesPerHour / curvePoints
+	peak := float64(slices.Max(samples))
 	var out strings.Builder
-	for from := len(samples) % perPoint; from <= len(samples); from += perPoint {
-		part := samples[max(0, from-perPoint):from]
+	// The last point ends at the newest sample, so the first one may have fewer samples than the others.
+	for end := len(samples) % perPoint; end <= len(samples); end += perPoint {
+		part := samples[max(0, end-perPoint):end]
 		if len(part) == 0 {
 			continue
 		}
 		level := 0
-		if most > 0 {
-			level = int(7 * float64(slices.Max(part)) / most)
+		if peak > 0 {
+			level = int(7 * float64(slices.Max(part)) / peak)
 		}
 		out.WriteRune([]rune("▁▂▃▄▅▆▇█")[level])
 	}

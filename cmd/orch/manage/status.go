@@ -88,7 +88,8 @@ func nodeSummary(nodes []*api.Node) string {
 			others = append(others, n.Name+" (down)")
 			continue
 		}
-		if up++; n.Availability != api.NodeActive {
+		up++
+		if n.Availability != api.NodeActive {
 			others = append(others, n.Name+" ("+n.Availability+")")
 		}
 	}

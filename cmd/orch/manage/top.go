@@ -90,7 +90,8 @@ func (t *top) next(ctx context.Context) (*load.Load, error) {
 		return nil, err
 	}
 	last := t.last
-	if t.last = r; last == nil {
+	t.last = r
+	if last == nil {
 		return nil, nil
 	}
 	l := load.Between(last, r)

@@ -44,14 +44,19 @@ func (t *top) watch(ctx context.Context, wide bool) error {
 		case s := <-samples:
 			switch {
 			case s.err == nil:
-				v.load, v.asleep, v.notice = *s.load, s.asleep, ""
+				v.load = *s.load
+				v.asleep = s.asleep
+				v.notice = ""
 			case ctx.Err() == nil && connect.CodeOf(s.err) != connect.CodeUnavailable:
 				return s.err
 			default:
 				v.notice = "Retrying: " + clients.Explain(s.err)
 			}
 		case e, open := <-events:
-			if key, is := e.(*tcell.EventKey); !open || is && v.press(key) {
+			if !open {
+				return nil // ctx has ended
+			}
+			if key, isKey := e.(*tcell.EventKey); isKey && v.press(key) {
 				return nil
 			}
 		}
@@ -95,7 +100,8 @@ func (v *topView) press(e *tcell.EventKey) (quit bool) {
 	case key == tcell.KeyCtrlC:
 		return true
 	case key == tcell.KeyEscape:
-		v.filter, v.typing, v.scrolled = nil, false, 0
+		v.clearFilter()
+		v.typing = false
 	case key == tcell.KeyEnter:
 		v.typing = false
 	case v.typing && (key == tcell.KeyBackspace || key == tcell.KeyBackspace2):
@@ -106,7 +112,8 @@ func (v *topView) press(e *tcell.EventKey) (quit bool) {
 	case v.typing:
 		v.filter = append(v.filter, r)
 	case r == '/':
-		v.filter, v.typing, v.scrolled = nil, true, 0
+		v.clearFilter()
+		v.typing = true
 	default:
 		if i := slices.IndexFunc(topOrders, func(o string) bool { return rune(o[0]) == r }); i >= 0 {
 			v.order = topOrders[i]
@@ -116,9 +123,15 @@ func (v *topView) press(e *tcell.EventKey) (quit bool) {
 	return false
 }
 
+func (v *topView) clearFilter() {
+	v.filter = nil
+	v.scrolled = 0
+}
+
 // lines returns at most room lines of the tables.
 func (v *topView) lines(room int) []string {
-	l, hidden := v.load, func(names string) bool { return !strings.Contains(names, string(v.filter)) }
+	l := v.load
+	hidden := func(names string) bool { return !strings.Contains(names, string(v.filter)) }
 	l.Nodes = slices.DeleteFunc(slices.Clone(l.Nodes), func(n *load.Node) bool { return hidden(n.Node) })
 	l.Services = slices.DeleteFunc(slices.Clone(l.Services), func(s *load.Service) bool { return hidden(s.Service) })
 	l.Tasks = slices.DeleteFunc(slices.Clone(l.Tasks), func(t *load.Task) bool { return hidden(t.Task + " " + t.Node) })

@@ -39,46 +39,17 @@ func sortLoad(l *load.Load, order string) {
 
 // loadText returns the tables of nodes, services and tasks, shortened to room lines; 0: all. wide adds a column.
 func loadText(l *load.Load, room int, wide bool) string {
-	nodes := [][]string{{"NODE", "CPU %", "CPUS", "MEM", "MEM %", "DISK", "DISK %", "TASKS"}}
-	for _, n := range l.Nodes {
-		nodes = append(nodes, []string{
-			n.Node, decimal(n.CPU), fmt.Sprint(n.CPUs), bytesize.Short(n.Memory), share(n.Memory, n.MemoryTotal),
-			bytesize.Short(n.Disk), share(n.Disk, n.DiskTotal), fmt.Sprint(n.Tasks),
-		})
-	}
-	services := [][]string{{"SERVICE", "CPU %", "MEM", "REQUESTS/S", "ERRORS %", "P99"}}
-	for _, s := range l.Services {
-		row := []string{s.Service, decimal(s.CPU), bytesize.Short(s.Memory), decimal(s.Requests), "-", "-"}
-		if s.Requests > 0 {
-			row[4], row[5] = decimal(s.Errors), latency(s.P99)
-		}
-		services = append(services, row)
-	}
-	tasks := [][]string{{"TASK", "NODE", "CPU %", "MEM", "RECV/S", "SENT/S", "READ/S", "WRITE/S"}}
-	if wide {
-		tasks[0] = append(tasks[0], "PROCESSES")
-	}
-	for _, t := range l.Tasks {
-		row := []string{
-			t.Task, t.Node, decimal(t.CPU), bytesize.Short(t.Memory), "-", "-",
-			bytesize.Short(t.Read), bytesize.Short(t.Written),
-		}
-		if t.Network {
-			row[4], row[5] = bytesize.Short(t.Received), bytesize.Short(t.Sent)
-		}
-		if wide {
-			row = append(row, fmt.Sprint(t.Processes))
-		}
-		tasks = append(tasks, row)
-	}
 	var out strings.Builder
 	for _, node := range slices.Sorted(maps.Keys(l.Silent)) {
 		fmt.Fprintf(&out, "Node %s is not responding: %s\n", node, l.Silent[node])
 	}
-	tables := slices.DeleteFunc([][][]string{nodes, services, tasks}, func(t [][]string) bool { return len(t) == 1 })
+	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, wide)}
+	hasOnlyHeader := func(t [][]string) bool { return len(t) == 1 }
+	tables = slices.DeleteFunc(tables, hasOnlyHeader)
 	longest := math.MaxInt
 	if room > 0 {
-		longest = longestTable(tables, room-len(l.Silent)-(len(tables)-1))
+		blankLines := len(tables) - 1
+		longest = longestTable(tables, room-len(l.Silent)-blankLines)
 	}
 	for i, t := range tables {
 		if i > 0 {
@@ -99,6 +70,50 @@ func loadText(l *load.Load, room int, wide bool) string {
 		}
 	}
 	return out.String()
+}
+
+func nodeRows(l *load.Load) [][]string {
+	nodes := [][]string{{"NODE", "CPU %", "CPUS", "MEM", "MEM %", "DISK", "DISK %", "TASKS"}}
+	for _, n := range l.Nodes {
+		nodes = append(nodes, []string{
+			n.Node, decimal(n.CPU), fmt.Sprint(n.CPUs), bytesize.Short(n.Memory), share(n.Memory, n.MemoryTotal),
+			bytesize.Short(n.Disk), share(n.Disk, n.DiskTotal), fmt.Sprint(n.Tasks),
+		})
+	}
+	return nodes
+}
+
+func serviceRows(l *load.Load) [][]string {
+	services := [][]string{{"SERVICE", "CPU %", "MEM", "REQUESTS/S", "ERRORS %", "P99"}}
+	for _, s := range l.Services {
+		row := []string{s.Service, decimal(s.CPU), bytesize.Short(s.Memory), decimal(s.Requests), "-", "-"}
+		if s.Requests > 0 {
+			row[4], row[5] = decimal(s.Errors), latency(s.P99)
+		}
+		services = append(services, row)
+	}
+	return services
+}
+
+func taskRows(l *load.Load, wide bool) [][]string {
+	tasks := [][]string{{"TASK", "NODE", "CPU %", "MEM", "RECV/S", "SENT/S", "READ/S", "WRITE/S"}}
+	if wide {
+		tasks[0] = append(tasks[0], "PROCESSES")
+	}
+	for _, t := range l.Tasks {
+		row := []string{
+			t.Task, t.Node, decimal(t.CPU), bytesize.Short(t.Memory), "-", "-",
+			bytesize.Short(t.Read), bytesize.Short(t.Written),
+		}
+		if t.Network {
+			row[4], row[5] = bytesize.Short(t.Received), bytesize.Short(t.Sent)
+		}
+		if wide {
+			row = append(row, fmt.Sprint(t.Processes))
+		}
+		tasks = append(tasks, row)
+	}
+	return tasks
 }
 
 // longestTable returns how many lines a table may have so that all fit into room, but at least 3.

@@ -79,23 +79,23 @@ func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) err
 	if len(lost) == 0 {
 		return fmt.Errorf("node %q has no lost volume with replica = True; `orch volume ls` shows the volumes", node)
 	}
-	abandon := func(v *api.VolumeStatus, force, dryRun bool) error {
-		return abandonCopy(cmd.Context(), client, v.Row, force, dryRun)
-	}
+	ctx := cmd.Context()
 	var chosen []*api.VolumeStatus
 	var refusals []string
 	question, result := "", "Their services will fill empty volumes from their other replicas."
 	for _, v := range lost {
-		err := abandon(v, false, true)
+		// The first dry run has no force, so that the question only warns of --force if a replica needs it.
+		err := abandonCopy(ctx, client, v.Row, abandonOptions{dryRun: true})
 		if err != nil && isSet("force") {
-			err = abandon(v, true, true)
+			err = abandonCopy(ctx, client, v.Row, abandonOptions{force: true, dryRun: true})
 			result = "With --force, their tasks start on empty volumes even if no other replica can fill them."
 		}
 		if err != nil {
 			refusals = append(refusals, "orch: "+clients.Explain(err))
 			continue
 		}
-		chosen, question = append(chosen, v), question+"This gives up the data of "+describeCopy(v.Row, nil)+".\n"
+		chosen = append(chosen, v)
+		question += "This gives up the data of " + describeCopy(v.Row, nil) + ".\n"
 	}
 	if len(chosen) > 0 {
 		if err := cli.Confirm(cmd, isSet("yes"), question+result+" Abandon them?"); err != nil {
@@ -103,7 +103,7 @@ func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) err
 		}
 	}
 	for _, v := range chosen {
-		if err := abandon(v, isSet("force"), false); err != nil {
+		if err := abandonCopy(ctx, client, v.Row, abandonOptions{force: isSet("force")}); err != nil {
 			return err
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), abandonedResult(v.Row))
@@ -120,9 +120,11 @@ func isLostOn(v *api.VolumeStatus, node string) bool {
 		slices.Contains([]string{api.VolumeUnreachable, api.VolumeStranded, api.VolumeMissing}, v.Condition)
 }
 
-func abandonCopy(ctx context.Context, client clients.Cluster, row *api.Volume, force, dryRun bool) error {
+type abandonOptions struct{ force, dryRun bool }
+
+func abandonCopy(ctx context.Context, client clients.Cluster, row *api.Volume, o abandonOptions) error {
 	_, err := clients.Call(ctx, client.AbandonVolume, &api.VolumeRequest{
-		Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Force: force, DryRun: dryRun,
+		Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Force: o.force, DryRun: o.dryRun,
 	})
 	return err
 }

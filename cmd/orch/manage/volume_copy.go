@@ -41,7 +41,8 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 	var yes bool
 	cmd.Args = volumeArg
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		if request.Volume = args[0]; cmd.Flags().Changed("generation") {
+		request.Volume = args[0]
+		if cmd.Flags().Changed("generation") {
 			request.Generation = &generation
 		}
 		var shownWarning string
@@ -133,7 +134,8 @@ func warningLine(warning string) string {
 }
 
 func isSameCopy(a, b *api.Volume) bool {
-	return a.Key() == b.Key() && a.NodeId == b.NodeId && a.Generation == b.Generation && a.InTrash() == b.InTrash()
+	isSamePlace := a.Key() == b.Key() && a.NodeId == b.NodeId
+	return isSamePlace && a.Generation == b.Generation && a.InTrash() == b.InTrash()
 }
 
 // describeCopy returns what operators recognize a copy by: "shop/data on n1 (generation 2, 1.5 GiB, orch-2_shop_data)".
@@ -148,7 +150,8 @@ func describeCopy(row *api.Volume, known []*api.VolumeStatus) string {
 		}
 	}
 	text := row.Id + " on " + row.NodeName
-	if details = slices.DeleteFunc(details, func(s string) bool { return s == "" }); len(details) > 0 {
+	details = slices.DeleteFunc(details, func(s string) bool { return s == "" })
+	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}
 	return text

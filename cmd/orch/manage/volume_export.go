@@ -126,22 +126,30 @@ func writeArchive(file string, force bool, fill func(io.Writer) error) (size int
 		err := write(os.Stdout) // the command's own writer replaces control characters
 		return size, err
 	}
-	info, err := os.Stat(file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode().IsRegular() && force:
-		err = atomicfile.WriteOutput(file, 0o600, write)
-	case err != nil:
-	case info.IsDir():
-		err = fmt.Errorf("%s is a folder: name a file in it", file)
-	case info.Mode().IsRegular():
-		err = fmt.Errorf("%s exists: name another file, or replace it with --force", file)
-	default: // a pipe or a device
+	err = checkOutputFile(file, force)
+	if err == nil {
 		err = atomicfile.WriteOutput(file, 0o600, write)
 	}
 	if failed, ok := err.(*fs.PathError); ok { // it may name the temporary file
 		err = fmt.Errorf("cannot write %s: %w", file, failed.Err)
 	}
 	return size, err
+}
+
+// checkOutputFile accepts a new file, a pipe or a device. It only accepts an existing regular file with --force.
+func checkOutputFile(file string, force bool) error {
+	info, err := os.Stat(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case info.IsDir():
+		return fmt.Errorf("%s is a folder: name a file in it", file)
+	case info.Mode().IsRegular() && !force:
+		return fmt.Errorf("%s exists: name another file, or replace it with --force", file)
+	}
+	return nil
 }
 
 type countingWriter struct {

@@ -38,7 +38,8 @@ the trash. Asks for confirmation; without a terminal, it needs --yes.`,
   orch volume import shop/data data.tar --node n2`,
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		ctx, id, file := cmd.Context(), args[0], archiveFile(args)
+		ctx := cmd.Context()
+		id, file := args[0], archiveFile(args)
 		if err := render.RequireVolumeRows(ctx, client, "`orch volume import`"); err != nil {
 			return err
 		}
@@ -144,7 +145,9 @@ func runImport(
 		stop()
 	}
 	// After a complete upload, only the cluster knows the outcome, even if the node's result was lost.
-	if outcome := <-followed; complete && (outcome == nil || ctx.Err() == nil) {
+	outcome := <-followed
+	wasInterrupted := outcome != nil && ctx.Err() != nil
+	if complete && !wasInterrupted {
 		return outcome
 	}
 	// Without the end of the archive, the node fails the import by itself. Canceling frees the volume sooner.
@@ -183,7 +186,8 @@ func upload(
 	if errors.As(err, new(readError)) {
 		return false, err
 	}
-	if complete = err == nil; complete {
+	complete = err == nil
+	if complete {
 		_ = link.CloseWrite() // if this fails, Print returns the reason
 	}
 	<-done

@@ -131,8 +131,10 @@ func cancelOperation(cmd *cobra.Command, client clients.Cluster, request *api.Vo
 		return nil
 	}
 	for _, v := range r.Volumes {
+		if v.InTrash() {
+			continue
+		}
 		switch {
-		case v.InTrash():
 		case volumeop.Of(v.Operation).Restores: // the volume may be new, or on a node that is lost
 			fmt.Fprintf(cmd.OutOrStdout(), "Cancelled the %s of %s: no data was replaced.\n",
 				volumeop.Of(v.Operation).Noun, v.Id)

@@ -35,8 +35,10 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 	}
 	var lost []*api.VolumeStatus
 	for _, v := range list.Volumes {
+		if !isLostOn(v, o.from) || v.Unpinned {
+			continue
+		}
 		switch {
-		case !isLostOn(v, o.from) || v.Unpinned:
 		case v.Unused:
 			n.unused = append(n.unused, v.Id)
 		case v.Problem != "":
@@ -47,14 +49,17 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 		return n, fmt.Errorf("node %q has no lost volume that a service needs; `orch volume ls` shows the volumes",
 			o.from)
 	}
-	var planned []string // keys of rows
+	hasChoice := !o.at.IsZero() || o.node != "" // NotFound may then be about --at or --node
+	var planned []string                        // keys of rows; a plan also covers the volumes that are tied to its own
 	for _, v := range lost {
 		if slices.Contains(planned, v.Row.Key()) {
 			continue
 		}
+		// A replica's peers have newer data than its backup, so that is only used if the cluster refuses to abandon it.
 		var refusal error
 		if v.Replica {
-			if refusal = abandonCopy(ctx, client, v.Row, false, true); refusal == nil {
+			refusal = abandonCopy(ctx, client, v.Row, abandonOptions{dryRun: true})
+			if refusal == nil {
 				n.replicas = append(n.replicas, v.Row)
 				continue
 			}
@@ -62,11 +67,13 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 		request := &api.RestoreVolumeRequest{
 			Volume: v.Id, From: v.Node, At: o.at.Timestamp(), Node: o.node, Recover: true,
 		}
-		switch plan, err := clients.Call(ctx, client.PlanVolumeRestore, request); {
+		plan, err := clients.Call(ctx, client.PlanVolumeRestore, request)
+		switch {
 		case err == nil:
-			n.requests, n.plans = append(n.requests, request), append(n.plans, plan)
+			n.requests = append(n.requests, request)
+			n.plans = append(n.plans, plan)
 			planned = append(planned, plan.Move.Volumes[0].Row.Operation.Rows...)
-		case refusal == nil && connect.CodeOf(err) == connect.CodeNotFound && o.at.IsZero() && o.node == "":
+		case refusal == nil && connect.CodeOf(err) == connect.CodeNotFound && !hasChoice:
 			n.problems = append(n.problems, fmt.Sprintf("volume %q has no backup: %s", v.Id, v.Advice))
 		default:
 			n.problems = append(n.problems, clients.Explain(cmp.Or(refusal, err)))
@@ -95,37 +102,42 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 			return err
 		}
 	}
-	fail := func(err error) {
-		if exit, ok := errors.AsType[*cli.ExitError](err); ok {
-			n.problems = append(n.problems, strings.TrimPrefix(exit.Text, "orch: "))
-		} else if err != nil {
-			n.problems = append(n.problems, clients.Explain(err))
-		}
-	}
 	for _, row := range n.replicas {
-		fail(abandonCopy(ctx, client, row, false, false))
+		n.noteError(abandonCopy(ctx, client, row, abandonOptions{}))
 	}
 	var started []*api.VolumeRestore // all of them before any is followed: a task may need another one's data
 	for i, plan := range n.plans {
 		restore, err := startPlan(ctx, client, n.requests[i], plan)
-		if fail(err); err == nil {
-			started = append(started, restore)
+		if err != nil {
+			n.noteError(err)
+			continue
 		}
+		started = append(started, restore)
 	}
 	for _, restore := range started {
-		fail(o.follow(cmd, client, restore)) // after an interrupt, each says that it continues
+		n.noteError(o.follow(cmd, client, restore)) // after an interrupt, each says that it continues
 	}
 	if len(n.problems) > 0 {
 		return cli.Exit(1, "orch: "+strings.Join(n.problems, "\norch: "))
 	}
-	switch {
-	case o.detach:
-	case len(n.unused) > 0:
+	if o.detach {
+		return nil
+	}
+	if len(n.unused) > 0 {
 		fmt.Fprintf(out, "The volumes of %s are back, except for those that no service uses: %s. If its host is gone "+
 			"for good, `orch node rm %[1]s --abandon-volumes` gives them up.\n", o.from, strings.Join(n.unused, ", "))
-	default:
+	} else {
 		fmt.Fprintf(out, "The volumes of %s are back. If its host is gone for good, run `orch node rm %[1]s`.\n",
 			o.from)
 	}
 	return nil
+}
+
+// noteError adds an error to the problems, unless it is nil.
+func (n *nodeRecovery) noteError(err error) {
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
+		n.problems = append(n.problems, strings.TrimPrefix(exit.Text, "orch: "))
+	} else if err != nil {
+		n.problems = append(n.problems, clients.Explain(err))
+	}
 }

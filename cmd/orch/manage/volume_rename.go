@@ -59,7 +59,8 @@ confirmation; without a terminal, it needs --yes.`,
 			err = cli.Report(cmd, nil, "Volume %s is now named %s. Use that name in the playbook; the old one still "+
 				"refers to the same data.", args[0], name)
 			r.Changes, r.Volumes = withoutVolumes(r.Changes), nil
-			if err != nil || !replace && len(r.Changes) == 0 {
+			isOnlyRename := !replace && len(r.Changes) == 0 // there is no rollout to follow
+			if err != nil || isOnlyRename {
 				return err
 			}
 			return follow(cmd, client, r, timeout)

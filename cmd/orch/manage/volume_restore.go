@@ -95,16 +95,13 @@ func (o *restoreOptions) command(cmd *cobra.Command) *cobra.Command {
 
 // check is the cobra.PositionalArgs of the commands.
 func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
-	err := needValues(cmd, "backup", "as", "from", "node")
-	switch {
-	case !o.recovers:
-		err = cmp.Or(orStack(volumeArg)(cmd, args), err)
-	case len(args) > 0 || o.from == "" || o.backup != "" || o.cancel:
-		err = cmp.Or(volumeArg(cmd, args), err)
+	if err := o.checkSubject(cmd, args); err != nil {
+		return err
+	}
+	if err := needValues(cmd, "backup", "as", "from", "node"); err != nil {
+		return err
 	}
 	switch {
-	case err != nil:
-		return err
 	case o.backup != "" && !o.at.IsZero():
 		return cli.Exit(2, "orch: --at and --backup can't be combined")
 	case slices.Contains(args, o.as):
@@ -115,6 +112,19 @@ func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return cli.CheckOutput(o.output, "text", "json")
+}
+
+// checkSubject checks what is to come back: a volume, a stack for a restore, or a whole node for a recovery.
+func (o *restoreOptions) checkSubject(cmd *cobra.Command, args []string) error {
+	if !o.recovers {
+		return orStack(volumeArg)(cmd, args)
+	}
+	isWholeNode := len(args) == 0 && o.from != ""
+	needsVolume := o.backup != "" || o.cancel
+	if isWholeNode && !needsVolume {
+		return nil
+	}
+	return volumeArg(cmd, args)
 }
 
 func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []string) error {
@@ -135,9 +145,13 @@ func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []
 	if err != nil {
 		return err
 	}
-	if fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plan)); plan.Move.Operation == "" {
+	fmt.Fprint(o.planOutput(cmd), render.RestorePlan(plan))
+	if plan.Move.Operation == "" { // otherwise it is in progress, and the command only follows it
 		ids := cli.Texts(plan.Volumes, (*api.RestoredVolume).GetId)
-		verb := map[bool]string{false: "Restore ", true: "Recover "}[o.recovers]
+		verb := "Restore "
+		if o.recovers {
+			verb = "Recover "
+		}
 		if err := cli.Confirm(cmd, o.yes, verb+strings.Join(slices.Compact(ids), ", ")+"?"); err != nil {
 			return err
 		}
@@ -188,18 +202,32 @@ func (o *restoreOptions) follow(cmd *cobra.Command, client clients.Cluster, rest
 	if err := render.FollowVolumeOperation(cmd, client, restore.Move.Operation, o.output); err != nil {
 		return err
 	}
-	switch row := restore.Move.Volumes[0].Row; {
-	case isText && o.recovers: // with --yes, the plan has scrolled by unread
+	if isText {
+		o.printResult(out, restore)
+	}
+	return render.AwaitRestoredTasks(cmd.Context(), client, restore)
+}
+
+// printResult prints the warnings of a finished recovery, or how to undo a finished restore.
+func (o *restoreOptions) printResult(out io.Writer, restore *api.VolumeRestore) {
+	if o.recovers { // with --yes, the plan has scrolled by unread
 		for _, warning := range restore.Warnings {
 			fmt.Fprintln(out, "Warning: "+term.Line(warning))
 		}
-	case !isText || !row.Exists || row.Missing || row.Operation.Committed():
-	case row.Operation.GetOfStack():
+		return
+	}
+	row := restore.Move.Volumes[0].Row
+	if !row.Exists || row.Missing {
+		return // there was no old data
+	}
+	if row.Operation.Committed() {
+		return // this command has joined the restore late, when the row described the new data already
+	}
+	if row.Operation.GetOfStack() {
 		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s` brings all of it back.\n",
 			row.Stack())
-	default:
+	} else {
 		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s --node %s --generation %d` brings "+
 			"it back.\n", row.Id, row.NodeName, row.Generation)
 	}
-	return render.AwaitRestoredTasks(cmd.Context(), client, restore)
 }

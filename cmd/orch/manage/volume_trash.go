@@ -59,7 +59,8 @@ track of it.`,
 
 // printRemoved prints what has become of a removed volume on each of its nodes.
 func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.RemoveVolumeResponse) {
-	deleted, trashed := r.Deleted, slices.DeleteFunc(slices.Clone(r.Nodes), func(node string) bool {
+	deleted := r.Deleted
+	trashed := slices.DeleteFunc(slices.Clone(r.Nodes), func(node string) bool {
 		return slices.Contains(r.Deleted, node) || slices.Contains(r.Forgotten, node)
 	})
 	if r.Until == nil { // older engines delete at once, and only name the nodes
