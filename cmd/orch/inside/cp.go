@@ -13,7 +13,9 @@ import (
 )
 
 func copyCommand() *cobra.Command {
-	c, role, quiet := &copier{}, &roleFlag{}, false
+	c := &copier{}
+	role := &roleFlag{}
+	var quiet bool
 	cmd := &cobra.Command{
 		Use: "cp TASK|SERVICE[.SLOT]:PATH PATH | PATH TASK|SERVICE[.SLOT]:PATH", Short: "Copy files from or to a task",
 		Long: `Copy a file or a folder between this machine and a running task, on any node.
@@ -47,7 +49,7 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 				defer cmd.SetContext(cmd.Context())
 				cmd.SetContext(ctx)
 			}
-			task, err := role.pick(cmd.Context(), client, from+to)
+			task, err := role.pick(cmd.Context(), client, from+to) // one of the two is empty
 			if err != nil {
 				return err
 			}
@@ -77,7 +79,8 @@ func IsInTask(arg string) bool {
 // cutRemote splits TASK:PATH. Paths on this machine that look like that can be written with ./ in front.
 func cutRemote(arg string) (target, name string, ok bool) {
 	target, name, ok = strings.Cut(arg, ":")
-	if !ok || strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, ".") || cli.CheckServiceID(target) != nil {
+	isLocal := strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, ".")
+	if !ok || isLocal || cli.CheckServiceID(target) != nil {
 		return "", "", false
 	}
 	return target, name, true

@@ -31,7 +31,8 @@ func newProgress(out io.Writer, quiet bool) *progress {
 func (p *progress) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes += int64(len(b)); p.painter != nil && time.Since(p.shown) >= progressEvery {
+	p.bytes += int64(len(b))
+	if p.painter != nil && time.Since(p.shown) >= progressEvery {
 		p.painter.Block("Copying: " + bytesize.Format(p.bytes) + "\n")
 		p.shown = time.Now()
 	}

@@ -40,7 +40,8 @@ func (c *copier) download(task, path, to string) error {
 		if err != nil {
 			return err
 		}
-		if task = at.task; at.needsTar {
+		task = at.task // a service's name could select another task for the next step
+		if at.needsTar {
 			return errors.New("-L is not possible: " + usesTar)
 		}
 	}
@@ -114,7 +115,8 @@ func (c *copier) upload(from, task, path string) error {
 func decompress(w io.Writer, archive io.Reader) (err error) {
 	r := bufio.NewReader(archive)
 	start, _ := r.Peek(10) // io.Copy reports an error
-	switch archive = r; {
+	archive = r
+	switch {
 	case bytes.HasPrefix(start, []byte("\x1f\x8b\x08")):
 		if archive, err = gzip.NewReader(r); err != nil {
 			return err
@@ -133,8 +135,10 @@ type remoteTarget struct {
 	needsTar bool   // the agent runs the steps' command lines
 }
 
+// stat finds out what is at a path of a task. An agent that carries out the step itself responds with JSON at the first
+// attempt. Any other runs `test`, which takes one attempt for each kind of file.
 func (c *copier) stat(task, path string) (remoteTarget, error) {
-	at := remoteTarget{taskcopy.Target{Path: path, Kind: taskcopy.Missing}, task, true}
+	at := remoteTarget{Target: taskcopy.Target{Path: path, Kind: taskcopy.Missing}, task: task, needsTar: true}
 	for _, test := range []struct {
 		flag string
 		kind taskcopy.Kind
@@ -146,8 +150,9 @@ func (c *copier) stat(task, path string) (remoteTarget, error) {
 		var out bytes.Buffer
 		err = c.finish(l, &out)
 		l.Close()
-		switch at.task = l.Task.Id; {
-		case err == exitCode(1):
+		at.task = l.Task.Id
+		switch {
+		case err == exitCode(1): // the path is not of this kind
 			continue
 		case err != nil:
 			return at, err
@@ -174,7 +179,7 @@ func (c *copier) send(task, dir string, pack func(io.Writer) error) error {
 	go func() { // nobody waits for it, as it may read a terminal
 		if err := pack(io.MultiWriter(l, c.progress)); err != nil && !errors.Is(err, io.ErrClosedPipe) {
 			unreadable <- err
-			l.Cancel() // the task must not take what it got for all
+			l.Cancel() // the task must not mistake a partial archive for the whole
 			return
 		}
 		_ = l.CloseWrite() // the step may have ended

@@ -77,12 +77,16 @@ func (o *execOptions) command(argv []string) (*api.TunnelCommand, error) {
 		return nil, cli.Exit(2, fmt.Sprintf("orch: put %s before the task: what follows that is the command", argv[0]))
 	}
 	c := &api.TunnelCommand{Argv: argv, User: o.user, Workdir: o.workdir, Stdin: o.stdin}
-	input, output := term.IsTerminal(int(os.Stdin.Fd())), term.IsTerminal(int(os.Stdout.Fd()))
+	stdinIsTerminal := term.IsTerminal(int(os.Stdin.Fd()))
+	stdoutIsTerminal := term.IsTerminal(int(os.Stdout.Fd()))
 	terminal := o.terminal
 	if len(argv) == 0 || o.isConsole { // a shell needs an input
-		c.Stdin, terminal = true, terminal || input && output && !o.noTerminal
+		c.Stdin = true
+		if stdinIsTerminal && stdoutIsTerminal && !o.noTerminal {
+			terminal = true
+		}
 	}
-	if terminal && c.Stdin && !input {
+	if terminal && c.Stdin && !stdinIsTerminal {
 		return nil, cli.Exit(2, "orch: standard input is not a terminal: leave out -t")
 	}
 	for _, e := range o.env {
@@ -105,11 +109,11 @@ func (o *execOptions) command(argv []string) (*api.TunnelCommand, error) {
 // terminalType returns a value for TERM that images know. They lack the descriptions of newer terminals, and programs
 // refuse to start without one.
 func terminalType(own string) string {
-	name, _, _ := strings.Cut(own, "-")
-	switch {
-	case own == "linux", own == "dumb", own == "ansi", strings.HasPrefix(own, "vt"):
+	switch own {
+	case "linux", "dumb", "ansi", "xterm", "xterm-256color", "screen", "screen-256color", "tmux", "tmux-256color":
 		return own
-	case (name == "xterm" || name == "screen" || name == "tmux") && (own == name || own == name+"-256color"):
+	}
+	if strings.HasPrefix(own, "vt") {
 		return own
 	}
 	return "xterm-256color"

@@ -34,32 +34,20 @@ const consoleGrace = 10 * time.Second
 // run connects this process's streams with a command in a task, or with the task's own program, and returns the exit
 // code of that as an error.
 func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) error {
-	target, c := start.Target, cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
-	explain := explainWait
-	if start.GetConsole() != nil {
-		explain = explainConsoleWait
-	}
-	endWait := explain(cmd.ErrOrStderr(), target)
-	l, err := tunnels.Open(cmd.Context(), client, start)
-	endWait()
+	l, err := openTunnel(cmd, client, start)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
-	if !strings.Contains(target, "#") && !strings.HasPrefix(l.Task.Id, target+"#") {
-		fmt.Fprintf(cmd.ErrOrStderr(), "orch: in %s on node %s\n", l.Task.Id, l.Task.Node)
-	}
-	for _, note := range l.Task.Notes {
-		fmt.Fprintln(cmd.ErrOrStderr(), "orch:", term.Line(note))
-	}
-	attached := c == nil
+	c := cmp.Or(start.GetCommand(), start.GetConsole().GetCommand())
+	attached := c == nil // `orch attach` starts no command
 	if attached {
 		c = attachedStreams(cmd, l)
 	}
 	// This comes first: in raw mode, no signal may end orch.
 	interrupted, stop := passSignals(l, c.Terminal != nil || attached, start.GetConsole() != nil)
 	defer stop()
-	reset := func() {}
+	reset := func() {} // cleans up the screen if the program had no chance to
 	if c.Terminal != nil && c.Stdin {
 		fd := int(os.Stdin.Fd())
 		before, err := xterm.MakeRaw(fd)
@@ -115,6 +103,28 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 	return nil
 }
 
+// openTunnel opens a tunnel to a task. It names the task if the operator has left the choice to the cluster.
+func openTunnel(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) (*tunnels.Link, error) {
+	target := start.Target
+	explain := explainWait
+	if start.GetConsole() != nil {
+		explain = explainConsoleWait
+	}
+	endWait := explain(cmd.ErrOrStderr(), target)
+	l, err := tunnels.Open(cmd.Context(), client, start)
+	endWait()
+	if err != nil {
+		return nil, err
+	}
+	if !strings.Contains(target, "#") && !strings.HasPrefix(l.Task.Id, target+"#") {
+		fmt.Fprintf(cmd.ErrOrStderr(), "orch: in %s on node %s\n", l.Task.Id, l.Task.Node)
+	}
+	for _, note := range l.Task.Notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), "orch:", term.Line(note))
+	}
+	return l, nil
+}
+
 // leaveScreen undoes what a program that was killed may have set on a terminal: the alternate screen, a hidden cursor,
 // reports of the mouse and of pasted text, and colors.
 const leaveScreen = "\x1b[?1047l\x1b[?25h\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?2004l\x1b[0m\r\n"
@@ -129,6 +139,7 @@ var linuxSignals = map[os.Signal]int32{
 // input, and a signal is for orch itself: it closes interrupted.
 func passSignals(l *tunnels.Link, terminal, isConsole bool) (interrupted <-chan struct{}, stop func()) {
 	gaveUp := make(chan struct{})
+	// This comes before Notify, after which the signal doesn't count as ignored.
 	isUnderNohup := isConsole && !terminal && signal.Ignored(syscall.SIGHUP)
 	signal.Reset(os.Interrupt, syscall.SIGTERM) // main would end this process
 	signals, done := make(chan os.Signal, 16), make(chan struct{})
@@ -137,12 +148,12 @@ func passSignals(l *tunnels.Link, terminal, isConsole bool) (interrupted <-chan 
 	go func() {
 		defer close(done)
 		interrupts := 0
-		var late <-chan time.Time
+		var graceOver <-chan time.Time // nil until a console is asked to stop
 		for {
 			var s os.Signal
 			select {
 			case s = <-signals:
-			case <-late:
+			case <-graceOver:
 				close(gaveUp)
 				return
 			case <-ctx.Done():
@@ -155,14 +166,19 @@ func passSignals(l *tunnels.Link, terminal, isConsole bool) (interrupted <-chan 
 			switch {
 			case s == syscall.SIGWINCH && terminal:
 				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Size{Size: windowSize()}})
-			case s == syscall.SIGWINCH, s == syscall.SIGPIPE: // the write returns an error, too
+			case s == syscall.SIGWINCH:
+				continue // the command has no terminal to resize
+			case s == syscall.SIGPIPE:
+				continue // the write that has caused it returns an error, too
 			case s == syscall.SIGHUP && isUnderNohup:
+				continue // the operator wants the console to outlive the terminal
 			case terminal, interrupts > maxInterrupts:
 				close(gaveUp)
 				return
 			default:
-				if isConsole && late == nil && (s == syscall.SIGTERM || s == syscall.SIGHUP) {
-					late = time.After(consoleGrace)
+				isStopRequest := s == syscall.SIGTERM || s == syscall.SIGHUP
+				if isConsole && isStopRequest && graceOver == nil {
+					graceOver = time.After(consoleGrace)
 				}
 				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Signal{Signal: linuxSignals[s]}})
 			}
