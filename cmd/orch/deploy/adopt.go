@@ -22,8 +22,8 @@ func offerAdoption(cmd *cobra.Command, client clients.Cluster, v *api.Volume, ye
 	}
 	request := &api.VolumeRequest{Volume: v.Id, Node: v.NodeId, Generation: &v.Generation, DryRun: true}
 	r, err := clients.Call(cmd.Context(), client.AdoptVolume, request)
-	accepted := err == nil && len(r.Volumes) == 1 && len(r.Forgotten) == 0 &&
-		cli.Confirm(cmd, yes, question) == nil
+	replacesNothing := err == nil && len(r.Volumes) == 1 && len(r.Forgotten) == 0
+	accepted := replacesNothing && cli.Confirm(cmd, yes, question) == nil
 	if accepted {
 		request.DryRun = false
 		_, err = clients.Call(cmd.Context(), client.AdoptVolume, request)

@@ -83,9 +83,12 @@ func keptParams(releases []*api.Release, given string) (string, error) {
 // checkKeptBuilds returns an error if the parameters from a cluster change which files a build reads on this machine,
 // or which program it runs. Whoever may deploy a stack can set those parameters.
 func checkKeptBuilds(own, kept *api.StackSpec) error {
+	// access returns a build without the fields that those parameters are free to change.
 	access := func(b *api.BuildSpec) *api.BuildSpec {
 		b = proto.CloneOf(b)
-		b.Args, b.Target, b.Platforms = nil, "", nil
+		b.Args = nil
+		b.Target = ""
+		b.Platforms = nil
 		return b
 	}
 	allowed := map[string]bool{}

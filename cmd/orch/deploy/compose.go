@@ -65,7 +65,9 @@ func evaluateFor(
 	if err := chooseBuilds(cmd.Context(), client, &t, r, keep); err != nil {
 		return nil, err
 	}
-	if t.Local || t.OldEngines || t.Stack != nil || len(t.Secrets)+len(t.Volumes)+len(t.Builds) > 0 {
+	// The first evaluation knew nothing about the cluster. It stands unless there is something to know.
+	hasClusterState := t.Stack != nil || len(t.Secrets)+len(t.Volumes)+len(t.Builds) > 0
+	if t.Local || t.OldEngines || hasClusterState {
 		if r, err = in.EvaluateFor(cmd, path, r, t); err != nil {
 			return nil, err
 		}
@@ -85,20 +87,8 @@ func evaluateFor(
 // composeTarget asks a cluster for what the import of Compose projects needs to know.
 func composeTarget(ctx context.Context, client clients.Cluster, r *language.Evaluated) (compose.Target, error) {
 	var t compose.Target
-	for _, stack := range []string{r.Spec.Name, r.Projects.FormerName} {
-		if t.Stack != nil || stack == "" {
-			continue
-		}
-		list, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: stack})
-		if err == nil {
-			t.Stack = currentRelease(list.Releases).GetSpec()
-			if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
-				t.Stack = nil
-			}
-			t.FindEarlier(list.Releases)
-		} else if connect.CodeOf(err) != connect.CodeNotFound {
-			return t, err
-		}
+	if err := findDeployedStack(ctx, client, &t, r); err != nil {
+		return t, err
 	}
 	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	if err != nil {
@@ -111,9 +101,11 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 	} else if connect.CodeOf(err) != connect.CodeNotFound {
 		return t, err
 	}
-	if context, err := clients.CurrentContext(); err != nil {
+	contextName, err := clients.CurrentContext()
+	if err != nil {
 		return t, err
-	} else if context == "" {
+	}
+	if contextName == "" { // the cluster of this machine, which other hosts may have joined
 		nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
 		if err != nil {
 			return t, err
@@ -122,6 +114,28 @@ func composeTarget(ctx context.Context, client clients.Cluster, r *language.Eval
 	}
 	err = addSecrets(ctx, client, &t, cmp.Or(t.Stack.GetName(), r.Spec.Name), r.Projects.Secrets)
 	return t, err
+}
+
+// findDeployedStack tells a target how its stack is deployed, under its name or else under the project's former name.
+func findDeployedStack(ctx context.Context, client clients.Cluster, t *compose.Target, r *language.Evaluated) error {
+	for _, stack := range []string{r.Spec.Name, r.Projects.FormerName} {
+		if t.Stack != nil || stack == "" {
+			continue
+		}
+		list, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: stack})
+		if connect.CodeOf(err) == connect.CodeNotFound {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		t.Stack = currentRelease(list.Releases).GetSpec()
+		if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
+			t.Stack = nil
+		}
+		t.FindEarlier(list.Releases)
+	}
+	return nil
 }
 
 // addSecrets tells a target which external secrets its stack can use, and whether they have the project's values.
@@ -134,11 +148,17 @@ func addSecrets(
 		return err
 	}
 	for _, s := range secrets.Secrets {
+		if !s.Current {
+			continue
+		}
 		isOwn := func(service string) bool { return strings.HasPrefix(service, t.Stack.GetName()+"/") }
-		if s.Stack == "" && s.Current && (len(s.Services) == 0 || slices.ContainsFunc(s.Services, isOwn)) {
+		servesOnlyOthers := len(s.Services) > 0 && !slices.ContainsFunc(s.Services, isOwn)
+		// An entry says that the secret can be used. It becomes true below if the values are the same.
+		if s.Stack == "" && !servesOnlyOthers {
 			t.Secrets[s.Name] = false
-		} else if s.Stack == stack && s.Current && s.External {
-			t.Secrets[s.Name], t.OwnValues[s.Name] = false, stack+"/"+s.Name
+		} else if s.Stack == stack && s.External {
+			t.Secrets[s.Name] = false
+			t.OwnValues[s.Name] = stack + "/" + s.Name
 		}
 	}
 	for _, s := range project {
@@ -209,13 +229,13 @@ func createImported(ctx context.Context, cmd *cobra.Command, client clients.Clus
 			continue
 		}
 		_, err = clients.Call(ctx, client.PutSecret, &api.PutSecretRequest{Name: s.Name, Value: value})
-		switch {
-		case connect.CodeOf(err) == connect.CodeAlreadyExists:
-		case err != nil:
-			return fmt.Errorf("cannot create the secret %s of %s: %w", s.Name, s.Place, err)
-		default:
-			fmt.Fprintf(cmd.ErrOrStderr(), "Created the secret %s from %s.\n", s.Name, s.Place)
+		if connect.CodeOf(err) == connect.CodeAlreadyExists {
+			continue
 		}
+		if err != nil {
+			return fmt.Errorf("cannot create the secret %s of %s: %w", s.Name, s.Place, err)
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "Created the secret %s from %s.\n", s.Name, s.Place)
 	}
 	return nil
 }

@@ -29,52 +29,55 @@ confirmation on a terminal.
 
 To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `.`,
 		Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := cmd.Context()
-			name, err := clients.CurrentContext()
-			if err != nil {
-				return err
-			}
-			if name != "" {
-				return fmt.Errorf("`orch down` stops the cluster of this machine, and context %q is in use: "+
-					"run `orch context use local` first, or `orch stack stop` to stop a stack there", name)
-			}
-			client, host, err := clients.ConnectLocal(ctx)
-			if errors.Is(err, clients.ErrDaemonDied) {
-				return downKilled(cmd)
-			}
-			if errors.Is(err, clients.ErrNoCluster) {
-				return downStopped(cmd)
-			}
-			if err != nil {
-				return err
-			}
-			nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
-			if err != nil {
-				return err
-			}
-			if n := len(nodes.Nodes); n > 1 {
-				return fmt.Errorf("this cluster has %d nodes: `orch stack rm` removes a stack, "+
-					"`orch cluster leave` this host", n)
-			}
-			question := func() (string, error) { return stopQuestion(ctx, client) }
-			if err := cli.ConfirmInteractive(cmd, yes, question); err != nil {
-				return err
-			}
-			if err := clients.StopStacks(ctx, client); err != nil {
-				return err
-			}
-			if err := local.StopDaemon(ctx, int(host.Pid)); err != nil {
-				return err
-			}
-			if _, _, err := clients.ConnectLocal(ctx); errors.Is(err, clients.ErrDaemonDied) {
-				return downKilled(cmd) // it has exited before its tasks were cleaned up
-			}
-			return cli.Report(cmd, nil, stoppedText)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return down(cmd, yes) },
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd
+}
+
+// down stops all stacks of this machine's cluster, and then its daemon.
+func down(cmd *cobra.Command, yes bool) error {
+	ctx := cmd.Context()
+	name, err := clients.CurrentContext()
+	if err != nil {
+		return err
+	}
+	if name != "" {
+		return fmt.Errorf("`orch down` stops the cluster of this machine, and context %q is in use: "+
+			"run `orch context use local` first, or `orch stack stop` to stop a stack there", name)
+	}
+	client, host, err := clients.ConnectLocal(ctx)
+	if errors.Is(err, clients.ErrDaemonDied) {
+		return downKilled(cmd)
+	}
+	if errors.Is(err, clients.ErrNoCluster) {
+		return downStopped(cmd)
+	}
+	if err != nil {
+		return err
+	}
+	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
+	if err != nil {
+		return err
+	}
+	if n := len(nodes.Nodes); n > 1 {
+		return fmt.Errorf("this cluster has %d nodes: `orch stack rm` removes a stack, "+
+			"`orch cluster leave` this host", n)
+	}
+	question := func() (string, error) { return stopQuestion(ctx, client) }
+	if err := cli.ConfirmInteractive(cmd, yes, question); err != nil {
+		return err
+	}
+	if err := clients.StopStacks(ctx, client); err != nil {
+		return err
+	}
+	if err := local.StopDaemon(ctx, int(host.Pid)); err != nil {
+		return err
+	}
+	if _, _, err := clients.ConnectLocal(ctx); errors.Is(err, clients.ErrDaemonDied) {
+		return downKilled(cmd) // it has exited before its tasks were cleaned up
+	}
+	return cli.Report(cmd, nil, stoppedText)
 }
 
 const stoppedText = "The cluster on this machine is stopped; its releases, secrets and volumes are kept."

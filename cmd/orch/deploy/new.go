@@ -65,7 +65,8 @@ func writeStarter(cmd *cobra.Command, file string) error {
 		path += ".star"
 	}
 	name := strings.ToLower(strings.TrimSuffix(filepath.Base(path), ".star"))
-	if name = strings.Trim(notInNames.ReplaceAllString(name, "-"), "-"); name == "" {
+	name = strings.Trim(notInNames.ReplaceAllString(name, "-"), "-")
+	if name == "" {
 		return cli.Exit(2, fmt.Sprintf("orch: %q gives the stack no name: use letters or digits", file))
 	}
 	text, err := starterFor(filepath.Dir(path))

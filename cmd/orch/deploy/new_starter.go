@@ -34,7 +34,10 @@ func starterFor(dir string) (string, error) {
 	}
 	port := "" // the first one of the last stage
 	for _, m := range stageOrPort.FindAllStringSubmatch(string(dockerfile), -1) {
-		if m[1] == "" || port == "" {
+		startsStage := m[1] == ""
+		if startsStage {
+			port = ""
+		} else if port == "" {
 			port = m[1]
 		}
 	}

@@ -82,7 +82,8 @@ removed.`,
 				return err
 			}
 			prune = append(prune, deleted...)
-			plan, cluster, err := planFor(cmd, client, r, path, builds, prune, file == "")
+			dryRun := file == "" // a saved plan names its images, so they have to be built
+			plan, cluster, err := planFor(cmd, client, r, path, builds, prune, dryRun)
 			switch {
 			case err != nil:
 				return err
@@ -104,22 +105,7 @@ removed.`,
 			if err := printPlanAs(cmd, client, plan, output); err != nil {
 				return err
 			}
-			if len(plan.Broken) > 0 && output != "json" {
-				return cli.Exit(1, fmt.Sprintf("orch: `orch deploy` refuses this without --force: %s",
-					strings.Join(plan.Broken, "; ")))
-			} else if len(plan.Broken) > 0 {
-				return &cli.ExitError{Code: 1}
-			}
-			if r := failingRollout(plan); r != nil && output != "json" {
-				return cli.Exit(1, fmt.Sprintf("orch: in the simulation, the rollout of %s %s: %s",
-					r.Service, phrase.Outcome(r.Outcome), r.Reason))
-			} else if r != nil {
-				return &cli.ExitError{Code: 1}
-			}
-			if len(plan.Changes) > 0 {
-				return &cli.ExitError{Code: 3}
-			}
-			return nil
+			return planExit(plan, output)
 		},
 	}
 	in.Flags(cmd)
@@ -130,6 +116,32 @@ removed.`,
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, json or markdown")
 	cmd.Flags().StringVar(&file, "out", "", "save the plan to a `file`, for orch deploy --plan")
 	return cmd
+}
+
+// planExit returns how `orch plan` exits: with 1 if the deployment would fail, and with 3 if it would change something.
+func planExit(plan *api.Plan, output string) error {
+	if why := whyPlanFails(plan); why != "" {
+		if output == "json" {
+			return &cli.ExitError{Code: 1} // the reason is in the JSON
+		}
+		return cli.Exit(1, "orch: "+why)
+	}
+	if len(plan.Changes) > 0 {
+		return &cli.ExitError{Code: 3}
+	}
+	return nil
+}
+
+// whyPlanFails returns why deploying a plan would be refused or fail, or "".
+func whyPlanFails(plan *api.Plan) string {
+	if len(plan.Broken) > 0 {
+		return "`orch deploy` refuses this without --force: " + strings.Join(plan.Broken, "; ")
+	}
+	if r := failingRollout(plan); r != nil {
+		return fmt.Sprintf("in the simulation, the rollout of %s %s: %s",
+			r.Service, phrase.Outcome(r.Outcome), r.Reason)
+	}
+	return ""
 }
 
 // printPlanAs prints a plan in a format of --output. client is nil if no cluster runs here.
@@ -189,8 +201,9 @@ const noCluster = "No cluster runs here: everything is new."
 // connectIfAny returns a client of the cluster, or nil if none runs here.
 func connectIfAny(ctx context.Context) (clients.Cluster, error) {
 	client, err := clients.Connect(ctx)
-	if errors.Is(err, clients.ErrNoCluster) && !errors.Is(err, clients.ErrDaemonDied) ||
-		errors.Is(err, clients.ErrNeedsLinux) {
+	// A cluster whose daemon has died still has its stacks, so a plan must not show them as new.
+	hasNoCluster := errors.Is(err, clients.ErrNoCluster) && !errors.Is(err, clients.ErrDaemonDied)
+	if hasNoCluster || errors.Is(err, clients.ErrNeedsLinux) {
 		return nil, nil
 	}
 	return client, err

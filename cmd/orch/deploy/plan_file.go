@@ -146,18 +146,11 @@ func (o *runOptions) planRequest(
 		return nil, cli.Exit(1, fmt.Sprintf(
 			"orch: the plan in %s was made for another cluster; see `orch context ls`", o.plan))
 	}
-	switch {
-	case r == nil:
-	case spec.PlaybookHash(r.Bundle) != spec.PlaybookHash(b):
-		return nil, cli.Exit(1, fmt.Sprintf("orch: the playbook isn't the one that the plan in %s was made from; "+
-			"leave it out to run the plan, or plan again", o.plan))
-	case r.ParamsJSON != p.ParamsJson:
-		return nil, cli.Exit(1, fmt.Sprintf("orch: the plan in %s was made with different parameters: %s, not %s; "+
-			"leave the playbook out to run the plan, or plan again",
-			o.plan, render.OrNone(p.ParamsJson), render.OrNone(r.ParamsJSON)))
-	}
 	var projects *language.Projects
 	if r != nil {
+		if err := o.checkSamePlaybook(r, p, b); err != nil {
+			return nil, err
+		}
 		projects = &r.Projects
 	} else if projects, err = language.ReadProjects(cmd, f.Compose, p.ParamsJson); err != nil {
 		return nil, err
@@ -171,6 +164,20 @@ func (o *runOptions) planRequest(
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
 		Source: f.Source, Refresh: p.Refresh, Prune: f.Prune,
 	}, nil
+}
+
+// checkSamePlaybook refuses a playbook or parameters that differ from those of a saved plan and its bundle.
+func (o *runOptions) checkSamePlaybook(r *language.Evaluated, p *api.Plan, b *api.Bundle) error {
+	switch {
+	case spec.PlaybookHash(r.Bundle) != spec.PlaybookHash(b):
+		return cli.Exit(1, fmt.Sprintf("orch: the playbook isn't the one that the plan in %s was made from; "+
+			"leave it out to run the plan, or plan again", o.plan))
+	case r.ParamsJSON != p.ParamsJson:
+		return cli.Exit(1, fmt.Sprintf("orch: the plan in %s was made with different parameters: %s, not %s; "+
+			"leave the playbook out to run the plan, or plan again",
+			o.plan, render.OrNone(p.ParamsJson), render.OrNone(r.ParamsJSON)))
+	}
+	return nil
 }
 
 // plannedImages returns the table of images that a plan was made with.

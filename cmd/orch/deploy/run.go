@@ -25,19 +25,19 @@ import (
 type runOptions struct {
 	language.ParamFlags
 	buildFlags
-	detach  bool
-	timeout time.Duration
-	output  string
-	plan    string // file
-	force   bool
-	yes     bool
-	keep    bool
-	replace bool
-	noStart bool
-	message string
-	prune   []string
-	source  *api.Source       // of the playbook
-	made    *compose.Playbook // from flags instead of a file of the user; nil: none
+	detach    bool
+	timeout   time.Duration
+	output    string
+	plan      string // file
+	force     bool
+	yes       bool
+	keep      bool
+	replace   bool
+	noStart   bool
+	message   string
+	prune     []string
+	source    *api.Source       // of the playbook
+	generated *compose.Playbook // from flags instead of a file of the user; nil: none
 }
 
 func runCommand() *cobra.Command {
@@ -85,21 +85,10 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if err := cli.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
 	}
-	var result *language.Evaluated
-	if o.plan != "" && path == "" && o.Given() {
-		return cli.Exit(2, "orch: a plan includes its parameters: "+
-			"leave --set, --params, --env, --env-file and --profile out, or plan again with them")
+	if err := o.checkPlanFlags(path); err != nil {
+		return err
 	}
-	if o.plan != "" && o.prune != nil {
-		return cli.Exit(2, "orch: a plan includes the files that it deletes: leave --prune out, or plan again with it")
-	}
-	if o.plan != "" && o.noStart {
-		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
-	}
-	if o.plan != "" && (o.rebuild || o.builders != nil || o.imagesFrom != "" || o.refresh != nil) {
-		return cli.Exit(2, "orch: a plan includes its images: "+
-			"leave --rebuild, --refresh, --builder and --images-from out, or plan again with them")
-	}
+	var result *language.Evaluated // nil with --plan and no playbook
 	if path != "" {
 		var err error
 		if result, err = o.EvaluateFirst(cmd, path); err != nil {
@@ -107,7 +96,7 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 		}
 	}
 	ctx := cmd.Context()
-	var own *local.Host
+	var own *local.Host // the cluster that runs in this process, if there is no other
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) && o.plan == "" {
 		announceStart(cmd, err)
@@ -127,40 +116,82 @@ func (o *runOptions) run(cmd *cobra.Command, path string) error {
 	if err := o.checkNoStart(ctx, client); err != nil {
 		return err
 	}
-	var builds []*api.BuiltImages
-	if result != nil {
-		result, err = forCluster(cmd, client, &o.ParamFlags, path, result, o.keep)
-	}
-	if err == nil && o.plan == "" && o.made == nil { // before the builds, which may take long and write files
-		o.source = sourceOf(cmd, path, result)
-	}
-	if err == nil && o.plan == "" { // first, so that a failed build changes nothing
-		builds, err = o.buildAll(cmd, client, result.Result, path)
-	}
-	if err == nil && o.made != nil {
-		result.Projects.Secrets = o.made.Secrets
-		err = createImported(ctx, cmd, client, o.made)
-	}
-	if err == nil {
-		err = o.deploy(cmd, client, result, builds, filepath.Dir(path), own != nil)
-	}
+	ephemeral := own != nil
+	err = o.buildAndDeploy(cmd, client, result, path, ephemeral)
 	if own == nil {
 		return err
 	}
 	if err == nil {
 		err = own.WaitForInterrupt(ctx, cmd, o.output)
 	}
-	if stopErr := own.StopAll(cmd); stopErr != nil && (err == nil || ctx.Err() != nil) {
+	// A failure to clean up matters more than an interrupt, but must not hide why the deployment has failed.
+	stopErr := own.StopAll(cmd)
+	if stopErr != nil && (err == nil || ctx.Err() != nil) {
 		return stopErr
 	}
 	return err
+}
+
+// buildAndDeploy adapts a playbook to the cluster, builds its images and deploys it. A saved plan has its images and
+// its source already, and r may be nil then. ephemeral is as for deploy.
+func (o *runOptions) buildAndDeploy(
+	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, path string, ephemeral bool,
+) error {
+	var err error
+	if r != nil {
+		if r, err = forCluster(cmd, client, &o.ParamFlags, path, r, o.keep); err != nil {
+			return err
+		}
+	}
+	var builds []*api.BuiltImages
+	if o.plan == "" {
+		// The source is recorded before the builds, which may take long and write files.
+		if o.generated == nil {
+			o.source = sourceOf(cmd, path, r)
+		}
+		// The builds come before the secrets and the release, so that a failed build changes nothing.
+		if builds, err = o.buildAll(cmd, client, r.Result, path); err != nil {
+			return err
+		}
+	}
+	if o.generated != nil {
+		r.Projects.Secrets = o.generated.Secrets
+		if err := createImported(cmd.Context(), cmd, client, o.generated); err != nil {
+			return err
+		}
+	}
+	return o.deploy(cmd, client, r, builds, filepath.Dir(path), ephemeral)
+}
+
+// checkPlanFlags refuses the flags that would change what a saved plan has already decided.
+func (o *runOptions) checkPlanFlags(path string) error {
+	if o.plan == "" {
+		return nil
+	}
+	if path == "" && o.Given() {
+		return cli.Exit(2, "orch: a plan includes its parameters: "+
+			"leave --set, --params, --env, --env-file and --profile out, or plan again with them")
+	}
+	if o.prune != nil {
+		return cli.Exit(2, "orch: a plan includes the files that it deletes: leave --prune out, or plan again with it")
+	}
+	if o.noStart {
+		return cli.Exit(2, "orch: a plan starts its stack: leave out --no-start or --plan")
+	}
+	hasBuildFlag := o.rebuild || o.builders != nil || o.imagesFrom != "" || o.refresh != nil
+	if hasBuildFlag {
+		return cli.Exit(2, "orch: a plan includes its images: "+
+			"leave --rebuild, --refresh, --builder and --images-from out, or plan again with them")
+	}
+	return nil
 }
 
 // buildAll returns the images of the playbook at path, and builds those that the cluster lacks.
 func (o *runOptions) buildAll(
 	cmd *cobra.Command, client clients.Cluster, r *eval.Result, path string,
 ) ([]*api.BuiltImages, error) {
-	stack, err := r.Spec, error(nil)
+	var err error
+	stack := r.Spec
 	if o.keep {
 		stack, err = withKeptParams(cmd.Context(), client, r)
 	}
@@ -225,20 +256,14 @@ func (o *runOptions) deploy(
 	if err != nil {
 		return err
 	}
-	request.Force, request.Keep, request.Replace, request.NoStart = o.force, o.keep, o.replace, o.noStart
+	request.Force = o.force
+	request.Keep = o.keep
+	request.Replace = o.replace
+	request.NoStart = o.noStart
 	request.Source = withMessage(request.Source, o.message)
-	request.Confirm, request.GuardData = !o.yes && o.plan == "", !o.yes
-	applied, err := apply(ctx, client, request)
-	if err == nil && applied.Unconfirmed {
-		if err := o.confirm(cmd, applied); err != nil {
-			return err
-		}
-		request.Confirm, request.GuardData = false, false
-		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash
-		applied, err = apply(ctx, client, request)
-	}
+	applied, err := o.applyConfirmed(cmd, client, request)
 	if err != nil {
-		return applyError(ctx, client, err)
+		return err
 	}
 	progress := render.NewProgress(cmd.OutOrStdout(), o.output)
 	progress.Ephemeral, progress.Place = ephemeral, cli.Place(cmd)
@@ -263,17 +288,40 @@ func (o *runOptions) deploy(
 	return err
 }
 
-// answerTimeout is how long an interrupted command still waits for the response to a release that it has sent.
-const answerTimeout = 2 * time.Second
+// applyConfirmed sends a release. If the cluster holds it back for a confirmation, it asks and sends it again.
+func (o *runOptions) applyConfirmed(
+	cmd *cobra.Command, client clients.Cluster, request *api.ApplyRequest,
+) (*api.ApplyResponse, error) {
+	ctx := cmd.Context()
+	request.Confirm = !o.yes && o.plan == "" // the operator has seen the changes of a saved plan
+	request.GuardData = !o.yes
+	applied, err := apply(ctx, client, request)
+	if err == nil && applied.Unconfirmed {
+		if err := o.confirm(cmd, applied); err != nil {
+			return nil, err
+		}
+		request.Confirm, request.GuardData = false, false
+		// The answer only covers what was shown, and someone may have deployed while the question was open.
+		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash
+		applied, err = apply(ctx, client, request)
+	}
+	if err != nil {
+		return nil, applyError(ctx, client, err)
+	}
+	return applied, nil
+}
 
-// apply sends a release. An interrupt cancels the request only after answerTimeout, so that its result is known.
+// responseTimeout is how long an interrupted command still waits for the response to a release that it has sent.
+const responseTimeout = 2 * time.Second
+
+// apply sends a release. An interrupt cancels the request only after responseTimeout, so that its result is known.
 func apply(ctx context.Context, client clients.Cluster, request *api.ApplyRequest) (*api.ApplyResponse, error) {
 	if ctx.Err() != nil {
 		return nil, errNotDeployed
 	}
 	delayed, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(answerTimeout, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(responseTimeout, cancel) })()
 	r, err := clients.Call(delayed, client.Apply, request)
 	if err != nil && delayed.Err() != nil {
 		return nil, cli.Exit(1, "orch: interrupted before the cluster answered: "+

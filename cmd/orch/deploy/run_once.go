@@ -159,12 +159,12 @@ func followFirst(cmd *cobra.Command, client clients.Cluster, job string) (*api.J
 	return render.FollowJob(cmd, client, job, 1)
 }
 
-// removeWithin is how long the task of `orch run-once` may take to stop.
-const removeWithin = time.Minute
+// removeTimeout is how long the task of `orch run-once` may take to stop.
+const removeTimeout = time.Minute
 
 // removeStack removes a stack, also after an interrupt.
 func removeStack(ctx context.Context, client clients.Cluster, stack string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 	request := &api.SetStackRequest{Name: stack, Action: api.StackRemove}
 	_, err := clients.Call(ctx, client.SetStack, request)

@@ -89,11 +89,11 @@ with ` + "`orch deploy`" + `.`,
 			_, err := cmd.OutOrStdout().Write(p.Text)
 			return err
 		}
-		if err := unusedStack(cmd.Context(), p.Name, service); err != nil {
+		if err := checkStackIsNew(cmd.Context(), p.Name, service); err != nil {
 			return err
 		}
 		return withFiles(p, func(path string) error {
-			o.made = p
+			o.generated = p
 			return o.run(cmd, path)
 		})
 	}
@@ -145,8 +145,8 @@ func imageName(image string) string {
 	return image
 }
 
-// unusedStack returns an error if a stack exists already: a playbook with one service would replace it.
-func unusedStack(ctx context.Context, stack, service string) error {
+// checkStackIsNew returns an error if a stack exists already: a playbook with one service would replace it.
+func checkStackIsNew(ctx context.Context, stack, service string) error {
 	client, err := clients.Connect(ctx)
 	if errors.Is(err, clients.ErrNoCluster) {
 		return nil
@@ -193,6 +193,6 @@ func withFiles(p *compose.Playbook, do func(path string) error) error {
 // Generated deploys the text of a playbook for a stack, and waits until that runs.
 func Generated(cmd *cobra.Command, stack, text string) error {
 	p := &compose.Playbook{Name: stack, Text: []byte(text)}
-	o := &runOptions{detach: true, output: "text", timeout: 10 * time.Minute, made: p}
+	o := &runOptions{detach: true, output: "text", timeout: 10 * time.Minute, generated: p}
 	return withFiles(p, func(path string) error { return o.run(cmd, path) })
 }

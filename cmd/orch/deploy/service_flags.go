@@ -58,6 +58,30 @@ type object = map[string]any
 
 // project returns a Compose project with one service. deploy is what Compose has under that key.
 func (f *serviceFlags) project(stack, service string, command []string, deploy object) (*compose.Project, error) {
+	s, err := f.service(command, deploy)
+	if err != nil {
+		return nil, err
+	}
+	configs := configFiles{declared: object{}, contents: map[string][]byte{}}
+	if s["configs"], err = each(f.configs, configs.add); err != nil {
+		return nil, err
+	}
+	model := object{
+		"services": object{service: s}, "networks": external(f.networks), "secrets": external(f.secrets),
+		"volumes": namedVolumes(s["volumes"].([]any)), "configs": configs.declared,
+	}
+	dir, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	return &compose.Project{
+		Name: stack, Dir: dir, Files: []string{"the command line"}, Model: model, Swarm: true,
+		Open: func(file string) *compose.Found { return openFile(file, configs.contents) },
+	}, nil
+}
+
+// service returns the project's service, without its configs. command starts with the image.
+func (f *serviceFlags) service(command []string, deploy object) (object, error) {
 	s := object{"image": command[0], "deploy": deploy}
 	list := func(key string, all []string) {
 		if len(all) > 0 {
@@ -103,41 +127,34 @@ func (f *serviceFlags) project(stack, service string, command []string, deploy o
 		return nil, err
 	}
 	s["volumes"] = append(mounts, short...)
-	model := object{
-		"services": object{service: s}, "networks": external(f.networks), "secrets": external(f.secrets),
-		"volumes": namedVolumes(s["volumes"].([]any)), "configs": object{},
-	}
 	list("networks", f.networks)
 	list("secrets", f.secrets)
-	contents := map[string][]byte{}
-	s["configs"], err = each(f.configs, func(text string) (object, error) {
-		c, err := pairs(text)
-		if err != nil {
-			return nil, err
-		}
-		file, _ := c["source"].(string)
-		name := path.Base(filepath.ToSlash(file))
-		if file == "" || c["target"] == nil {
-			return nil, fmt.Errorf("--config %s: write source=FILE,target=/path/in/the/container", text)
-		}
-		if contents[file], err = configLimit.ReadFile(file); err != nil {
-			return nil, fmt.Errorf("--config %s: %w", text, err)
-		}
-		model["configs"].(object)[name] = object{"file": file}
-		c["source"] = name
-		return c, nil
-	})
+	return s, nil
+}
+
+// configFiles collects the files that --config names.
+type configFiles struct {
+	declared object            // the project's top-level configs
+	contents map[string][]byte // by path
+}
+
+// add reads and declares the file of one --config, and returns the service's reference to it.
+func (f configFiles) add(text string) (object, error) {
+	c, err := pairs(text)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.Getwd()
-	if err != nil {
-		return nil, err
+	file, _ := c["source"].(string)
+	name := path.Base(filepath.ToSlash(file))
+	if file == "" || c["target"] == nil {
+		return nil, fmt.Errorf("--config %s: write source=FILE,target=/path/in/the/container", text)
 	}
-	return &compose.Project{
-		Name: stack, Dir: dir, Files: []string{"the command line"}, Model: model, Swarm: true,
-		Open: func(file string) *compose.Found { return openFile(file, contents) },
-	}, nil
+	if f.contents[file], err = configLimit.ReadFile(file); err != nil {
+		return nil, fmt.Errorf("--config %s: %w", text, err)
+	}
+	f.declared[name] = object{"file": file}
+	c["source"] = name
+	return c, nil
 }
 
 // environment returns the variables of the flags, NAME=VALUE; later ones win.
@@ -149,7 +166,8 @@ func (f *serviceFlags) environment() (all []string, err error) {
 			return nil, fmt.Errorf("cannot read the variables: %w", err)
 		}
 		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			line = strings.TrimSpace(line)
+			if line != "" && !strings.HasPrefix(line, "#") {
 				lines = append(lines, line)
 			}
 		}
@@ -231,14 +249,15 @@ func mount(text string) (object, error) {
 // volume reads data:/data[:ro].
 func volume(text string) (object, error) {
 	parts := strings.Split(text, ":")
-	if len(parts) < 2 || len(parts) > 3 || len(parts) == 3 && parts[2] != "ro" && parts[2] != "rw" {
+	hasMode := len(parts) == 3 && (parts[2] == "ro" || parts[2] == "rw")
+	if len(parts) != 2 && !hasMode {
 		return nil, fmt.Errorf("--volume %s: write VOLUME:/path or /folder:/path, and :ro to mount it read-only", text)
 	}
 	out := object{"type": "volume", "source": parts[0], "target": parts[1]}
 	if strings.ContainsAny(parts[0], "/.~") {
 		out["type"] = "bind"
 	}
-	if len(parts) == 3 && parts[2] == "ro" {
+	if hasMode && parts[2] == "ro" {
 		out["read_only"] = true
 	}
 	return out, nil
@@ -254,8 +273,7 @@ func pairs(text string) (object, error) {
 			return nil, fmt.Errorf("%q: write NAME=VALUE,NAME=VALUE", text)
 		case !ok || value == "true":
 			out[name] = true
-		case value == "false":
-		default:
+		case value != "false": // an option that is off is left out
 			out[name] = value
 		}
 	}

@@ -31,7 +31,8 @@ func sourceOf(cmd *cobra.Command, path string, r *language.Evaluated) *api.Sourc
 // says nothing.
 func withMessage(s *api.Source, message string) *api.Source {
 	s = cmp.Or(s, &api.Source{})
-	if s.Message = cmp.Or(spec.SourceLine(message), s.Message); proto.Size(s) == 0 {
+	s.Message = cmp.Or(spec.SourceLine(message), s.Message)
+	if proto.Size(s) == 0 {
 		return nil
 	}
 	return s

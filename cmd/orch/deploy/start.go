@@ -12,8 +12,11 @@ import (
 // announceStart says that a command starts a cluster on this machine, so that the log of a CI runner without a context
 // shows where the release went. why is the error of clients.Connect.
 func announceStart(cmd *cobra.Command, why error) {
-	switch out, host := cmd.ErrOrStderr(), clients.Hostname(); {
-	case errors.Is(why, clients.ErrNeedsLinux): // the start fails with that reason
+	if errors.Is(why, clients.ErrNeedsLinux) {
+		return // the start fails with that reason
+	}
+	out, host := cmd.ErrOrStderr(), clients.Hostname()
+	switch {
 	case errors.Is(why, clients.ErrDaemonDied):
 		fmt.Fprintf(out, "Restarting the local cluster on this machine (%s).\n", host)
 	default:
