@@ -243,6 +243,9 @@ func mount(text string) (object, error) {
 	if out["target"] == nil {
 		return nil, fmt.Errorf("--mount %s: target is missing: the path in the container", text)
 	}
+	if out["type"] == "volume" && out["source"] == true { // pairs has read it as an option without a value
+		return nil, fmt.Errorf("--mount %s: source needs the name of a volume, such as source=data", text)
+	}
 	return out, nil
 }
 
