@@ -33,25 +33,25 @@ const (
 
 // backend is the tasks that one kind of traffic goes to. Its mutex guards the fields below it.
 type backend struct {
-	name     string                // unique in this process
-	counters *counters             // nil: nothing is counted
-	share    atomic.Pointer[share] // of the requests, which is copied; nil: none
-	logs     atomic.Bool           // the access log has requests to it
-	logged   atomic.Uint64         // counts the requests that may be logged
-	timeout  atomic.Int64          // of its rule, in nanoseconds; 0: none
-	dial     func(context.Context, *api.Target) (net.Conn, error)
-	pump     *pump.Pump
-	sources  *transparent.Sources
-	limits   Limits
-	ended    func()
+	name        string                      // unique in this process
+	counters    *counters                   // nil: nothing is counted
+	mirrorShare atomic.Pointer[mirrorShare] // of the requests, which is copied; nil: none
+	logs        atomic.Bool                 // the access log has requests to it
+	logged      atomic.Uint64               // counts the requests that may be logged
+	timeout     atomic.Int64                // of its rule, in nanoseconds; 0: none
+	dial        func(context.Context, *api.Target) (net.Conn, error)
+	pump        *pump.Pump
+	sources     *transparent.Sources
+	limits      Limits
+	ended       func() // see Publisher.Ended
 
 	awaitAnswers func() // of the publisher; nil unless the traffic is datagrams
 	protocols    protocols
 
 	affinity atomic.Pointer[affinity] // nil: clients don't stay with a task
-	secure   atomic.Pointer[taskTLS]  // nil: tasks are reached without TLS
+	taskTLS  atomic.Pointer[taskTLS]  // nil: tasks are reached without TLS
 	meter    atomic.Pointer[meter]    // nil: the load isn't counted
-	forRole  atomic.Bool              // see api.Route
+	forRole  atomic.Bool              // the port has a role, see role.go
 	gauges   *gauges                  // of the publisher
 
 	mu                sync.Mutex
@@ -64,8 +64,8 @@ type backend struct {
 	usesProxyProtocol bool              // tasks get the client's address by the PROXY protocol
 	steered           bool              // fresh targets get newPercent of the traffic
 	newPercent        int
-	flows             flows // udp
-	waiting           int
+	flows             flows         // udp
+	waiting           int           // how many connections and requests are held
 	isUnpublished     bool          // the port is no longer published: connections don't wait
 	targetsChanged    chan struct{} // closed when targets change
 }
@@ -79,13 +79,13 @@ func (b *backend) set(r *api.Route) {
 	b.usesProxyProtocol = r.ProxyProtocol
 	b.steered = r.Steered
 	b.newPercent = int(r.NewPercent)
-	b.share.Store(shareOf(r))
+	b.mirrorShare.Store(mirrorShareOf(r))
 	b.logs.Store(r.Rule.GetAccessLog() > 0 || r.Rule.GetTracing() != nil)
 	b.affinity.Store(affinityOf(r))
 	b.meter.Store(b.gauges.meterOf(r))
-	b.secure.Store(taskTLSOf(r.Rule, b.secure.Load(), b.limits.Handshake))
+	b.taskTLS.Store(taskTLSOf(r.Rule, b.taskTLS.Load(), b.limits.Handshake))
 	if r.Autoscaled != nil && len(b.targets) == 0 {
-		b.wokeAt = time.Now()
+		b.wokeAt = time.Now() // the last update that gets here is the one that brings the first target
 	}
 	b.setTenures(r)
 	b.setTargets(r.Targets)
@@ -105,7 +105,7 @@ func (b *backend) setTargets(targets []*api.Target) {
 	}
 	b.targets = targets
 	if b.awaitAnswers != nil {
-		b.awaitAnswers() // of the removed targets
+		b.awaitAnswers() // a removed task may stop once its datagrams have timed out, which nothing else reports
 	}
 	b.wakeWaiters()
 }

@@ -10,9 +10,15 @@ import (
 
 // This file chooses among a backend's targets, and waits for one while there is none.
 
-// tries holds the targets that a connection, or request, was sent to. The value is true if the
-// target may have seen it, and false if it couldn't be reached.
-type tries map[string]bool
+// tries holds the outcomes of the failed attempts for one connection or request, by task.
+type tries map[string]tryOutcome
+
+type tryOutcome uint8
+
+const (
+	notReached tryOutcome = iota // the task has seen nothing, so it may be tried again after a pause
+	reached                      // the task may have seen the request
+)
 
 func (t tries) has(target *api.Target) bool {
 	_, ok := t[target.TaskId]
@@ -21,8 +27,8 @@ func (t tries) has(target *api.Target) bool {
 
 // hasUnreached reports whether some target couldn't be reached.
 func (t tries) hasUnreached() bool {
-	for _, wasReached := range t {
-		if !wasReached {
+	for _, outcome := range t {
+		if outcome == notReached {
 			return true
 		}
 	}
@@ -31,8 +37,8 @@ func (t tries) hasUnreached() bool {
 
 // forgetUnreached lets the targets that couldn't be reached be picked again.
 func (t tries) forgetUnreached() {
-	for task, wasReached := range t {
-		if !wasReached {
+	for task, outcome := range t {
+		if outcome == notReached {
 			delete(t, task)
 		}
 	}
@@ -48,10 +54,10 @@ func (b *backend) pick(tried tries) (best *api.Target) {
 		b.turn++ // a retry takes no turn, which would distort the shares of the versions
 	}
 	// Of 100 consecutive turns, newPercent go to the new version, evenly spread.
-	fresh := b.turn*b.newPercent%100 < b.newPercent
+	prefersFresh := b.turn*b.newPercent%100 < b.newPercent
 	for i := range b.targets {
 		t := b.targets[(b.turn+i)%len(b.targets)]
-		if !tried.has(t) && (best == nil || b.isBetter(t, best, fresh)) {
+		if !tried.has(t) && (best == nil || b.isBetter(t, best, prefersFresh)) {
 			best = t
 		}
 	}
@@ -62,10 +68,10 @@ func (b *backend) pick(tried tries) (best *api.Target) {
 }
 
 // isBetter reports whether to prefer t to another target.
-func (b *backend) isBetter(t, than *api.Target, fresh bool) bool {
+func (b *backend) isBetter(t, than *api.Target, prefersFresh bool) bool {
 	switch {
 	case b.steered && t.Fresh != than.Fresh:
-		return t.Fresh == fresh
+		return t.Fresh == prefersFresh
 	case t.Suspect != than.Suspect:
 		return than.Suspect
 	}
@@ -109,7 +115,8 @@ func (b *backend) pickOrWait(ctx context.Context, tried tries) *api.Target {
 	}
 }
 
-// retryPause returns the pause before a target that couldn't be reached is retried; b.mu is held.
+// retryPause returns the pause before a target that couldn't be reached is retried; b.mu is held. The pause is as
+// long as the service has been awake, so it doubles with each retry. Without autoscale, it is always the maximum.
 func (b *backend) retryPause(now time.Time) time.Duration {
 	return min(max(now.Sub(b.wokeAt), minRetryPause), maxRetryPause)
 }

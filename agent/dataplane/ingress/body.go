@@ -28,9 +28,12 @@ const (
 	byClose                 // with the connection
 )
 
-func (f framing) empty() bool { return f == framing{} }
+func (f framing) isEmpty() bool { return f == framing{} }
 
 const maxTrailers = 64 << 10 // bytes
+
+// maxOutBuffer is how many bytes are collected for one write, and the largest such buffer that is reused.
+const maxOutBuffer = 2 * smallHead
 
 // errMalformed means that a body has invalid chunks.
 var errMalformed = errors.New("invalid chunked body")
@@ -45,7 +48,7 @@ type bodyCopier struct {
 	in           *bufio.Reader // of from
 	to           io.Writer
 	out          []byte       // to be written before the next wait
-	wrote        bool         // something was written
+	hasWritten   bool         // something was written
 	stripsChunks bool         // write the content of chunks only, for an HTTP/1.0 client
 	onAllRead    func()       // if set, called when everything was read, before the last part is written
 	requiresCRLF bool         // require CRLF: another proxy before this one may not take a bare LF for an end
@@ -68,6 +71,11 @@ func (p *bodyCopier) copy(body framing) error {
 		}
 		return err
 	}
+	return p.copyUntilClose()
+}
+
+// copyUntilClose copies a body that ends with its connection, which only a response can have.
+func (p *bodyCopier) copyUntilClose() error {
 	if err := p.flush(); err != nil {
 		return err
 	}
@@ -86,7 +94,7 @@ func (p *bodyCopier) flush() error {
 	if len(p.out) == 0 {
 		return nil
 	}
-	p.wrote = true
+	p.hasWritten = true
 	_, err := p.to.Write(p.out)
 	p.out = p.out[:0]
 	if err != nil {
@@ -100,7 +108,7 @@ func (p *bodyCopier) flush() error {
 func (p *bodyCopier) copyBytes(n int64, endsBody bool) error {
 	for n > 0 && p.in.Buffered() > 0 {
 		b, _ := p.in.Peek(int(min(int64(p.in.Buffered()), n)))
-		if len(p.out)+len(b) > 2*smallHead {
+		if len(p.out)+len(b) > maxOutBuffer {
 			if err := p.flush(); err != nil {
 				return err
 			}
@@ -126,6 +134,7 @@ func (p *bodyCopier) copyBytes(n int64, endsBody bool) error {
 }
 
 // splice copies n bytes to a client without TLS. The kernel moves them itself if the sender is a plain socket, too.
+// Only responses get here, so there is no onAllRead to call.
 func (p *bodyCopier) splice(to *pump.Conn, n int64) error {
 	copied, err := to.ReadFrom(io.LimitReader(p.from, n))
 	p.count.add(int(copied))

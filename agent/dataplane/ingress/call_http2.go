@@ -15,76 +15,91 @@ import (
 // call is a request of an HTTP/2 client.
 type call struct {
 	*http2
-	to       *backend
+	backend  *backend
 	request  *http.Request
 	response *http.Response
 	cancel   context.CancelFunc
 	copy     *duplicate // nil: the new version gets no copy of the request
 
-	late      *stallTimer // as in route, like lateAfter
-	lateAfter time.Duration
+	responseTimer  *stallTimer   // enforces the rule's timeout
+	attemptTimeout time.Duration // that timeout, if each attempt has to start it; see route
 }
 
-func (c *call) gone() bool { return c.request.Context().Err() != nil }
+func (c *call) hasClientGone() bool { return c.request.Context().Err() != nil }
 
-func (c *call) duplicated() bool { return c.copy.exists() }
+func (c *call) isMirrored() bool { return c.copy.exists() }
 
-func (c *call) safe() bool {
+func (c *call) isSafe() bool {
 	return isSafeMethod(c.request.Method) && (c.request.Body == nil || c.request.Body == http.NoBody)
 }
 
-func (c *call) retriesLater() bool { return c.response.Header.Get("Retry-After") != "" }
+func (c *call) hasRetryAfter() bool { return c.response.Header.Get("Retry-After") != "" }
 
 // send implements attempt.
 func (c *call) send(_ context.Context, target *api.Target) (int, error) {
-	if c.lateAfter == 0 {
+	if c.attemptTimeout == 0 {
 		return c.roundTripTo(target)
 	}
-	c.late.begin(c.lateAfter)
+	c.responseTimer.begin(c.attemptTimeout)
 	status, err := c.roundTripTo(target)
+	// After a failure the request may be held again, which doesn't count. The translator sends it at once instead.
 	if err != nil && !errors.Is(err, errOnlyHTTP1) {
-		c.late.end() // the request may be held again
+		c.responseTimer.end()
 	}
 	return status, err
 }
 
 // roundTripTo sends the request to a target, and waits for the response's head.
 func (c *call) roundTripTo(target *api.Target) (int, error) {
-	r, transport := c.request, &c.untimed
-	if !isGRPC(r) {
-		if c.to.timeout.Load() == 0 { // otherwise the rule's own limit applies
-			transport = &c.tasks
-		}
-		hasHTTP2, err := c.to.supportsHTTP2(r.Context(), target, r.RequestURI)
-		if err != nil {
-			return 0, err
-		}
-		if !hasHTTP2 {
-			return 0, errOnlyHTTP1
-		}
+	transport, err := c.transportFor(target)
+	if err != nil {
+		return 0, err
 	}
-	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), targetKey{}, target))
-	a, err := transport.RoundTrip(c.to.addressed(ctx, c.copied(r), target))
-	if err == nil {
-		c.response, c.cancel = a, cancel
-		return a.StatusCode, nil
+	ctx, cancel := context.WithCancel(context.WithValue(c.request.Context(), targetKey{}, target))
+	response, err := transport.RoundTrip(c.backend.requestFor(ctx, c.startCopy(c.request), target))
+	if err != nil {
+		cancel()
+		return 0, c.classifyError(target, err)
 	}
-	cancel()
-	var no dialError
+	c.response, c.cancel = response, cancel
+	return response.StatusCode, nil
+}
+
+// transportFor returns the transport that takes the request to a target, or errOnlyHTTP1 if it has to be translated.
+func (c *call) transportFor(target *api.Target) (*http.Transport, error) {
+	if isGRPC(c.request) {
+		return &c.untimed, nil // gRPC can't be translated, and has its own deadlines
+	}
+	hasOwnTimeout := c.backend.timeout.Load() != 0
+	hasHTTP2, err := c.backend.supportsHTTP2(c.request.Context(), target, c.request.RequestURI)
+	switch {
+	case err != nil:
+		return nil, err
+	case !hasHTTP2:
+		return nil, errOnlyHTTP1
+	case hasOwnTimeout:
+		return &c.untimed, nil // the rule may allow more than Limits.Silence
+	}
+	return &c.tasks, nil
+}
+
+// classifyError turns a transport's error into a *failure if it is the task's fault, and otherwise into the client's.
+func (c *call) classifyError(target *api.Target, err error) error {
+	var dial dialError
 	var large *http.MaxBytesError
 	var slow interface{ Timeout() bool }
 	switch {
-	case c.gone():
-		return 0, errGone
+	case c.hasClientGone():
+		return errGone
 	case errors.As(err, &large):
-		return 0, errBodySize
-	case errors.As(err, &no):
-		return 0, unreachable(target, no.error)
+		return errBodySize
+	case errors.As(err, &dial):
+		return unreachable(target, dial.error)
 	case errors.As(err, &slow) && slow.Timeout():
-		return 0, overdue(target.TaskId)
+		return overdue(target.TaskId)
 	}
 	c.front.logger.Debug("a task did not answer by HTTP/2", "task", target.TaskId, "error", err)
-	return 0, unanswered(target.TaskId, "closed the stream without a response")
+	return unanswered(target.TaskId, "closed the stream without a response")
 }
 
 // withHost returns a copy of a request for a host, under whose name the transport keeps connections.
@@ -104,21 +119,21 @@ func withHost(r *http.Request, ctx context.Context, host string) *http.Request {
 type responseBody struct {
 	io.ReadCloser
 	*call
-	target *api.Target
-	broke  bool
-	once   sync.Once
+	target              *api.Target
+	isCountedIncomplete bool
+	once                sync.Once
 }
 
 // Read implements io.Reader. A gRPC response that the task doesn't complete ends with trailers
 // that report the failure.
 func (a *responseBody) Read(b []byte) (int, error) {
 	n, err := a.ReadCloser.Read(b)
-	if err == nil || errors.Is(err, io.EOF) || a.gone() {
+	if err == nil || errors.Is(err, io.EOF) || a.hasClientGone() {
 		return n, err
 	}
-	if !a.broke {
-		a.broke = true
-		a.to.countIncomplete(a.target, a.duplicated())
+	if !a.isCountedIncomplete {
+		a.isCountedIncomplete = true
+		a.backend.countIncomplete(a.target, a.isMirrored())
 	}
 	early := broken(a.target.TaskId, "closed the stream before the end of its response")
 	routeOf(a.request.Context()).record.noteFailure(early)
@@ -133,6 +148,6 @@ func (a *responseBody) Read(b []byte) (int, error) {
 func (a *responseBody) Close() error {
 	a.cancel() // first, or net/http would wait for the rest of the request's body
 	err := a.ReadCloser.Close()
-	a.once.Do(func() { a.to.release(a.target) })
+	a.once.Do(func() { a.backend.release(a.target) })
 	return err
 }

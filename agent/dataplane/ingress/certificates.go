@@ -49,7 +49,7 @@ func (c *certificates) set(all []*api.NameCertificate) error {
 			authorizations[from.Token] = from.Authorization
 		}
 		if had := before[from.Name]; had != nil && had.from == from {
-			names[from.Name] = had
+			names[from.Name] = had // package proxy keeps the pointer of an unchanged certificate
 			continue
 		}
 		pair, err := keyPairOf(from)

@@ -26,7 +26,7 @@ type clientConn struct {
 	client  socket
 	raw     syscall.RawConn
 	secured *secured // client, if that uses TLS
-	fixed   *backend // that all requests go to; nil: the frontend's rules decide
+	fixed   *backend // only for the translator: all requests go there, whatever the frontend's rules say
 	address string   // of the client, or of a load balancer that sends requests of several; empty: the translator's
 
 	waiting atomic.Bool // for a request, whether parked or not
@@ -52,31 +52,33 @@ func (c *clientConn) run(read []byte) {
 	defer x.recycle()
 	for {
 		switch x.serveRequests(c.conns) {
+		case closes:
+			c.finish()
+			return
+		case speaksHTTP2:
+			c.waiting.Store(false)
+			c.handoff.give(c.client, c.address, append([]byte(nil), x.in...)) // x.in returns to the pool
+			c.remove(c)
+			return
 		case staysIdle:
 			deadline := time.Now().Add(c.front.limits.Idle - parkAfter)
 			if err := c.parked.Wait(c.raw, deadline, c.resume); err == nil {
-				return
+				return // resume continues in another goroutine
 			}
 			// If the host lacks the resources for parking, this goroutine goes on waiting. If the connection is
 			// closed instead, the next read fails, too.
 			x.unparked += parkAfter
-			if x.unparked < c.front.limits.Idle {
-				continue
+			if x.unparked >= c.front.limits.Idle {
+				c.finish()
+				return
 			}
-		case speaksHTTP2:
-			c.waiting.Store(false)
-			c.handoff.give(c.client, c.address, append([]byte(nil), x.in...))
-			c.remove(c)
-			return
 		}
-		c.finish()
-		return
 	}
 }
 
 // resume continues with a parked connection.
-func (c *clientConn) resume(late bool) {
-	if late {
+func (c *clientConn) resume(hasTimedOut bool) {
+	if hasTimedOut {
 		c.finish()
 		return
 	}

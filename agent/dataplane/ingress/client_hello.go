@@ -12,13 +12,13 @@ import (
 // hello is the start of a TLS connection on a port where the host name decides how it continues: a task may terminate
 // it, or the client may be asked for a certificate.
 type hello struct {
-	address  string          // of the client
-	read     []byte          // from the client, until the host name is known
-	known    bool            // the ClientHello has arrived, with the host name
-	postgres bool            // the client has asked for TLS as PostgreSQL's do
-	silent   bool            // the client gets nothing from this process's TLS
-	to       *backend        // whose tasks terminate the connection; nil: this process does
-	question *rules.Question // nil: the client isn't asked for a certificate
+	address     string                    // of the client
+	read        []byte                    // from the client, until the host name is known
+	hasName     bool                      // the ClientHello has arrived, with the host name
+	postgres    bool                      // the client has asked for TLS as PostgreSQL's do
+	isMuted     bool                      // the client gets nothing from this process's TLS
+	backend     *backend                  // whose tasks terminate the connection; nil: this process does
+	certRequest *rules.CertificateRequest // nil: the client isn't asked for a certificate
 }
 
 var (
@@ -30,43 +30,52 @@ var (
 // accessDenied is a record with the alert of that name (RFC 8446, section 6).
 var accessDenied = []byte{21, 3, 3, 0, 2, 2, 49}
 
-// forHello implements tls.Config.GetConfigForClient by the rules for the host name.
+// forHello implements tls.Config.GetConfigForClient by the rules for the host name. Without a result or an error, the
+// handshake continues with the port's usual settings.
 func (f *frontend) forHello(info *tls.ClientHelloInfo) (*tls.Config, error) {
 	w, all := info.Conn.(*wire), f.routing.Load()
 	h := w.hello
 	if h == nil || all == nil {
 		return nil, nil
 	}
-	h.known = true
+	h.hasName = true
 	if rule := all.rules.Passthrough(info.ServerName); rule != nil {
-		switch {
-		case !rule.Admits(h.address):
-			_, _ = w.Write(accessDenied)
-			h.silent = true
-			return nil, errDenied
-		case rule.Closed:
-			return nil, errStopped // the client gets the alert internal_error
-		}
-		// An error is the only way to stop crypto/tls. Its alert must not reach the client, whose handshake goes on.
-		h.silent, h.to = true, all.to[rule.Index]
-		return nil, errPassthrough
+		return nil, w.stopForPassthrough(rule, all.backends[rule.Index])
 	}
-	h.read = nil
+	h.read = nil // no task needs a replay
 	if h.postgres {
 		return nil, errDenied // this process would go on with HTTP, which a PostgreSQL client doesn't speak
 	}
 	if slices.Equal(info.SupportedProtos, []string{alpnChallenge}) {
 		return nil, nil // a CA that checks the host name has no client certificate
 	}
-	h.question = all.rules.Question(info.ServerName)
-	if h.question == nil {
+	h.certRequest = all.rules.CertificateRequest(info.ServerName)
+	if h.certRequest == nil {
 		return nil, nil
 	}
 	c := f.tls.Clone()
-	c.ClientAuth, c.ClientCAs = tls.RequestClientCert, h.question.CAs // rules.Rule.Answer refuses requests without one
+	c.ClientAuth = tls.RequestClientCert // rules.Rule.Answer refuses requests without one
+	c.ClientCAs = h.certRequest.CAs
 	// A resumed session isn't asked, and may be that of another host name.
 	c.SessionTicketsDisabled = true
 	return c, nil
+}
+
+// stopForPassthrough returns the error that stops crypto/tls for a host name whose tasks terminate TLS.
+func (w *wire) stopForPassthrough(rule *rules.Rule, to *backend) error {
+	h := w.hello
+	if !rule.Admits(h.address) {
+		_, _ = w.Write(accessDenied)
+		h.isMuted = true // or crypto/tls would add its own alert, which is always internal_error
+		return errDenied
+	}
+	if rule.Closed {
+		return errStopped // the client gets the alert internal_error
+	}
+	// An error is the only way to stop crypto/tls. Its alert must not reach the client, whose handshake goes on.
+	h.isMuted = true
+	h.backend = to
+	return errPassthrough
 }
 
 // replay sends a task everything that the client has sent so far.

@@ -120,6 +120,7 @@ func (n *negotiation) apply(status int, response fieldSet) *encoder {
 	if status == http.StatusNotModified {
 		// A cache updates its copy with these fields, so they must be those that it got (RFC 9110, section 15.4.5).
 		compressed := retagAsCached(response, n.cached)
+		// The task's own Vary would replace the stored one, and Accept-Encoding would be lost.
 		if compressed || len(response.Values("Vary")) > 0 {
 			vary(response)
 		}

@@ -20,22 +20,31 @@ func retag(response fieldSet) {
 }
 
 // retagAsCached gives a response with status 304 the tag of the client's copy, if that was compressed, and reports
-// whether it was. Copies from earlier versions have no mark.
+// whether it was. cached is the value of If-None-Match.
 func retagAsCached(response fieldSet, cached string) bool {
 	own := response.Get("Etag")
 	for tag := range strings.SplitSeq(cached, ",") {
 		tag = strings.TrimSpace(tag)
-		rest, isWeak := strings.CutPrefix(tag, "W/")
-		end, isSame := strings.CutPrefix(rest, strings.TrimSuffix(own, `"`))
-		isMarked, isUnmarked := end == tagMark, rest == own
-		isCompressedCopy := isWeak && (isMarked || isUnmarked)
-		if isSame && isCompressedCopy {
+		if isCompressedTag(tag, own) {
 			response.Del("Etag")
 			response.Add("Etag", tag)
 			return true
 		}
 	}
 	return false
+}
+
+// isCompressedTag reports whether a node has made a tag from the task's own.
+func isCompressedTag(tag, own string) bool {
+	quoted, isWeak := strings.CutPrefix(tag, "W/")
+	if !isWeak {
+		return false
+	}
+	if quoted == own {
+		return true // earlier versions only made "v1" weak, and added no mark
+	}
+	start, isMarked := strings.CutSuffix(quoted, tagMark)
+	return isMarked && start == strings.TrimSuffix(own, `"`)
 }
 
 // restoreTags undoes retag in the conditions of a request, including WebDAV's If (RFC 4918, section 10.4). If-Range

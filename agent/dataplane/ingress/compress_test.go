@@ -246,8 +246,8 @@ func TestEncodersAreBounded(t *testing.T) {
 	_, _ = c.Write(page[:1000])
 	c.flush()
 	_, _ = c.Write(page[1000:])
-	if err := c.finish(func(b []byte) { sent.Write(b) }); err != nil || e.home != nil || sent.Len() > len(page)/2 {
-		t.Fatal(err, e.home, sent.Len())
+	if err := c.finish(func(b []byte) { sent.Write(b) }); err != nil || e.pool != nil || sent.Len() > len(page)/2 {
+		t.Fatal(err, e.pool, sent.Len())
 	}
 	if got, err := io.ReadAll(decoded(t, e.encoding, &sent)); err != nil || !bytes.Equal(got, page) {
 		t.Error(len(got), err)

@@ -18,7 +18,7 @@ import (
 const (
 	chunk      = 32 << 10 // bytes per read
 	smallChunk = 2 << 10  // the same for connections that can't be waited on without a buffer
-	// bulkAfter is from how many chunks on a body is spliced.
+	// bulkAfter is the size in chunks above which a body is spliced.
 	bulkAfter = 8
 )
 
@@ -30,6 +30,7 @@ func copyBothWays(client, server net.Conn, toClient, toServer *byteCounter) {
 	var both sync.WaitGroup
 	oneWay := func(to, from net.Conn, count *byteCounter) {
 		if err := copyConn(to, from, count); err != nil {
+			// If the task's node has gone, the client must not take that for the task's own end of the stream.
 			if relayed, ok := server.(interface{ IsLost() bool }); ok && relayed.IsLost() {
 				resetOnClose(client)
 			}

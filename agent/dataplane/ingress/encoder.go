@@ -29,7 +29,7 @@ type encoder struct {
 	codec
 	encoding string
 	out      bytes.Buffer
-	home     *sync.Pool // nil: it has no history, and isn't counted
+	pool     *sync.Pool // nil: it has no history, and isn't counted
 }
 
 type codec interface {
@@ -61,7 +61,7 @@ func takeEncoder(accepted []string) *encoder {
 	home := idleEncoders[accepted[0]]
 	if busyEncoders.Add(1) <= maxEncoders {
 		e := home.Get().(*encoder)
-		e.encoding, e.home = accepted[0], home
+		e.encoding, e.pool = accepted[0], home
 		e.Reset(&e.out)
 		return e
 	}
@@ -75,9 +75,9 @@ func takeEncoder(accepted []string) *encoder {
 }
 
 func (e *encoder) release() {
-	if e.home != nil {
+	if e.pool != nil {
 		e.out.Reset()
-		e.home.Put(e)
+		e.pool.Put(e)
 		busyEncoders.Add(-1)
 	}
 }
@@ -88,15 +88,15 @@ type compressor struct {
 	mu      sync.Mutex
 	encoder *encoder // nil: the body has ended
 	// send passes on compressed data, which may be empty, at once. It must not keep it.
-	send  func([]byte) error
-	timer *time.Timer
-	due   bool // the timer runs
-	fed   bool // the encoder has got data since its last flush
-	err   error
+	send         func([]byte) error
+	timer        *time.Timer
+	isTimerSet   bool // the timer runs
+	hasUnflushed bool // the encoder has got data since its last flush
+	err          error
 }
 
 func newCompressor(e *encoder, send func([]byte) error) *compressor {
-	c := &compressor{encoder: e, send: send, due: true}
+	c := &compressor{encoder: e, send: send, isTimerSet: true}
 	c.timer = time.AfterFunc(flushAfter, c.flush) // the response's head is waiting, too
 	return c
 }
@@ -108,13 +108,13 @@ func (c *compressor) Write(b []byte) (int, error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	c.fed = true
+	c.hasUnflushed = true
 	_, c.err = c.encoder.Write(b)
 	if c.encoder.out.Len() >= chunk {
 		c.drain()
 	}
-	if !c.due {
-		c.due = true
+	if !c.isTimerSet {
+		c.isTimerSet = true
 		c.timer.Reset(flushAfter)
 	}
 	return len(b), c.err
@@ -133,10 +133,10 @@ func (c *compressor) flush() {
 	if c.encoder == nil || c.err != nil {
 		return
 	}
-	if c.fed {
+	if c.hasUnflushed {
 		c.err = c.encoder.Flush()
 	}
-	c.due, c.fed = false, false
+	c.isTimerSet, c.hasUnflushed = false, false
 	c.drain()
 }
 

@@ -24,8 +24,8 @@ func (x *exchange) serve(ctx context.Context) (reusable bool) {
 		return x.respondWithError(refused)
 	}
 	defer x.visit.end()
-	target, err := x.to.forward(ctx, x)
-	x.visit.answered()
+	target, err := x.backend.forward(ctx, x)
+	x.visit.dequeue()
 	if err == nil {
 		err = x.respond(target)
 	}
@@ -52,8 +52,8 @@ func (x *exchange) serve(ctx context.Context) (reusable bool) {
 
 // send implements attempt.
 func (x *exchange) send(ctx context.Context, target *api.Target) (status int, err error) {
-	secure := x.to.secure.Load()
-	u := x.pool.candidate(portOf(target, secure), x.request.safe())
+	secure := x.backend.taskTLS.Load()
+	u := x.pool.candidate(portOf(target, secure), x.request.isSafe())
 	for {
 		isReused := u != nil
 		if u == nil {
@@ -71,21 +71,21 @@ func (x *exchange) send(ctx context.Context, target *api.Target) (status int, er
 			return 0, why // the watch has closed the connection, and the failure only follows from that
 		}
 		if failed == staleConn { // nothing was sent, so even a request that isn't safe can use the next connection
-			u = x.pool.candidate(portOf(target, secure), x.request.safe())
+			u = x.pool.candidate(portOf(target, secure), x.request.isSafe())
 			continue
 		}
-		if !isReused || failed.answered || !x.request.safe() {
+		if !isReused || failed.kind == badResponse || !x.request.isSafe() {
 			return 0, failed
 		}
 		u = nil // the task may have closed an idle connection at that moment: try a new one
 	}
 }
 
-func (x *exchange) safe() bool       { return x.request.safe() }
-func (x *exchange) gone() bool       { return hasHungUp(x.client) }
-func (x *exchange) duplicated() bool { return x.copy.exists() }
+func (x *exchange) isSafe() bool        { return x.request.isSafe() }
+func (x *exchange) hasClientGone() bool { return hasHungUp(x.client) }
+func (x *exchange) isMirrored() bool    { return x.copy.exists() }
 
-func (x *exchange) retriesLater() bool { return x.response.Get("Retry-After") != "" }
+func (x *exchange) hasRetryAfter() bool { return x.response.Get("Retry-After") != "" }
 
 // staleConn means that a request wasn't sent, as the task has closed a kept connection or sent something on it.
 var staleConn = new(failure)
@@ -100,7 +100,7 @@ func (x *exchange) roundTrip(u *upstream, isReused bool) *failure {
 	x.watch.begin(u)
 	// Most requests take a shortcut that checks the connection, writes and waits in one step, which saves a system
 	// call. As it waits for the response, it can't be used if an upload or a mirrored copy has to follow the write.
-	endsWithWrite := x.hasWholeBody && x.to.share.Load() == nil
+	endsWithWrite := x.hasWholeBody && x.backend.mirrorShare.Load() == nil
 	if isReused && u.direct != nil && endsWithWrite {
 		x.watch.expect(x.limits.Silence)
 		if !u.direct.request(x.out) {
@@ -144,16 +144,11 @@ func (x *exchange) readResponseHeads(u *upstream) *failure {
 			r.hideFields()
 		}
 		if r.status < 200 && !switches {
-			x.out = append(r.write(x.out[:0]), crlf...)
-			_, _ = u.in.Discard(len(b))
-			if !x.request.isHTTP10 { // HTTP/1.0 has no informational responses
-				_, _ = x.client.Write(x.out) // watch notices if the client has left
-			}
-			x.watch.expect(x.limits.Silence)
+			x.forwardInformational(u, len(b))
 			continue
 		}
 		x.record.noteResponse(r.status, u.task)
-		x.to.stick(x, &r.headers, u.task, x.from.scheme)
+		x.backend.stick(x, &r.headers, u.task, x.from.scheme)
 		if x.reportsOutcome() {
 			r.lines = append(r.lines, []byte(outcomeField+": task "+u.task))
 		}
@@ -163,11 +158,22 @@ func (x *exchange) readResponseHeads(u *upstream) *failure {
 	}
 }
 
+// forwardInformational passes on a response such as "100 Continue", whose head takes size bytes of the task's buffer.
+func (x *exchange) forwardInformational(u *upstream, size int) {
+	x.out = append(x.response.write(x.out[:0]), crlf...)
+	_, _ = u.in.Discard(size)
+	if !x.request.isHTTP10 { // HTTP/1.0 has no informational responses
+		_, _ = x.client.Write(x.out) // watch notices if the client has left
+	}
+	x.watch.expect(x.limits.Silence) // the task gets its full time again for the next response
+}
+
 // peekHead returns a complete head, which stays in the connection's buffer. If it arrives in parts, it calls
 // started after the first one.
 func (u *upstream) peekHead(started func()) ([]byte, *failure) {
-	for seen := 0; ; {
-		_, err := u.in.Peek(seen + 1)
+	seen := 0 // how many bytes were searched for the end of the head
+	for {
+		_, err := u.in.Peek(seen + 1) // waits for more
 		b, _ := u.in.Peek(u.in.Buffered())
 		const begin = "HTTP/1."
 		// Another protocol may never send an empty line, so it is recognized by its first bytes.

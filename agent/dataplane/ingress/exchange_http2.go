@@ -40,8 +40,8 @@ func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel(nil)
 	s := newStream(w, &two.front.limits, cancel)
 	defer s.end()
-	to.late = &stallTimer{onTimeout: func() { s.abort(errLate) }}
-	defer to.late.close()
+	to.responseTimer = &stallTimer{onTimeout: func() { s.abort(errLate) }}
+	defer to.responseTimer.close()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: s.inform})
 	r = r.WithContext(context.WithValue(ctx, routeKey{}, &to))
 	r.RequestURI = string(q.target)
@@ -54,7 +54,7 @@ func (two *http2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer a.Body.Close()
-	to.late.close()
+	to.responseTimer.close() // the rule's timeout only applies until the response starts
 	if to.respondHTTP2(s, a) != nil {
 		panic(http.ErrAbortHandler) // resets the stream, so the client notices that the response is incomplete
 	}
@@ -71,7 +71,7 @@ func incomingHTTP2(r *http.Request) incoming {
 		peer:           peerOf(r.Context()),
 	}
 	q.address, _, _ = net.SplitHostPort(r.RemoteAddr)
-	q.hasClaims = keepForwarded(r.Header, false)
+	q.hasClaims = keepForwarded(r.Header, inRequest)
 	return q
 }
 
@@ -105,13 +105,14 @@ func suppressDefaults(h http.Header, names ...string) {
 // limit applies the limits on a request's size and time.
 func (to *route) limit(s *stream, r *http.Request) {
 	var timeout time.Duration
-	if to.rule != nil && !isGRPC(r) {
+	if to.rule != nil && !isGRPC(r) { // gRPC has its own deadlines
 		timeout = to.rule.Timeout.AsDuration()
 	}
-	if to.to.meter.Load() != nil {
-		to.lateAfter = timeout // call.send starts it, so that waking the service doesn't count
+	hasAutoscale := to.backend.meter.Load() != nil
+	if hasAutoscale {
+		to.attemptTimeout = timeout // call.send starts it, so that waking the service doesn't count
 	} else if timeout > 0 {
-		to.late.begin(timeout)
+		to.responseTimer.begin(timeout)
 	}
 	if r.ContentLength == 0 {
 		r.Body = nil
@@ -122,7 +123,7 @@ func (to *route) limit(s *stream, r *http.Request) {
 		r.Body = http.MaxBytesReader(s, r.Body, to.rule.MaxBody)
 	}
 	if timeout > 0 {
-		r.Body = &taskTimedBody{ReadCloser: r.Body, late: to.late, timeout: timeout}
+		r.Body = &taskTimedBody{ReadCloser: r.Body, responseTimer: to.responseTimer, timeout: timeout}
 	}
 	if !isGRPC(r) {
 		r.Body = s.upload(r.Body) // a gRPC stream may pause for any time
@@ -132,7 +133,7 @@ func (to *route) limit(s *stream, r *http.Request) {
 // respondHTTP2 forwards a task's final response.
 func (to *route) respondHTTP2(s *stream, a *http.Response) error {
 	revealFields(a.Header)
-	keepForwarded(a.Header, true)
+	keepForwarded(a.Header, inResponse)
 	if len(a.Trailer) > 0 { // net/http has moved the announcement there
 		a.Header.Set("Trailer", strings.Join(slices.Sorted(maps.Keys(a.Trailer)), ", "))
 	}

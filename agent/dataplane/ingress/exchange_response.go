@@ -52,7 +52,7 @@ func (x *exchange) mustCloseAfterResponse() bool {
 	if x.body != nil && !x.body.ended.Load() {
 		return true // the task responds early, and the rest of the upload would be taken for the next request
 	}
-	return x.isTranslator && x.response.body.empty() // see translator
+	return x.isTranslator && x.response.body.isEmpty() // see translator
 }
 
 // respond forwards the response, whose head is in x.out, and releases the task as soon as it has
@@ -60,7 +60,7 @@ func (x *exchange) mustCloseAfterResponse() bool {
 func (x *exchange) respond(target *api.Target) error {
 	u := x.upstream
 	if x.response.status == http.StatusSwitchingProtocols {
-		defer x.to.release(target)
+		defer x.backend.release(target)
 		x.watch.end()
 		x.tunnel(u)
 		x.record.end()
@@ -79,27 +79,27 @@ func (x *exchange) respond(target *api.Target) error {
 		u.Close()
 	}
 	if err == nil {
-		x.to.release(target)
+		x.backend.release(target)
 		if x.flush() != nil {
 			return errGone
 		}
 		return nil
 	}
-	defer x.to.release(target)
+	defer x.backend.release(target)
 	return x.handleIncompleteBody(target, err, why)
 }
 
 // handleIncompleteBody decides whose fault it is that a response's body wasn't copied. abortReason is why the watch has
 // closed the task's connection, if it has. The result is errGone unless the client can still get an error response.
 func (x *exchange) handleIncompleteBody(target *api.Target, err, abortReason error) error {
-	isClientsFault := abortReason != nil || errors.As(err, new(writeError)) || x.gone()
+	isClientsFault := abortReason != nil || errors.As(err, new(writeError)) || x.hasClientGone()
 	if isClientsFault {
 		x.record.noteFailure(abortReason)
 		return errGone
 	}
-	x.to.countIncomplete(target, x.duplicated())
+	x.backend.countIncomplete(target, x.isMirrored())
 	failed := broken(x.upstream.task, "sent an invalid response body")
-	if x.download.wrote {
+	if x.download.hasWritten {
 		x.record.noteFailure(failed)
 		return errGone // the client notices that the response is incomplete
 	}
@@ -111,13 +111,14 @@ func (x *exchange) flush() error {
 	d := x.direct
 	if x.secured != nil {
 		d = x.secured.wire.direct
-	} else if x.download.to == x.client {
+	} else {
 		x.download.to = d // a cheaper way to the same socket, which TLS uses anyway
 	}
-	if !x.request.isLast || !x.hasWholeBody {
+	closesAtOnce := x.request.isLast && x.hasWholeBody // after an upload, the connection has to linger instead
+	if !closesAtOnce {
 		return x.download.flush()
 	}
-	d.more.Store(true)
+	d.isCorked.Store(true)
 	err := x.download.flush()
 	_ = x.client.CloseWrite() // Close would drop what was held back if the client has sent more
 	return err
@@ -138,17 +139,14 @@ func (x *exchange) finishUpload(u *upstream) bool {
 		u.Close()
 		<-x.body.done
 	}
-	x.in = x.body.left()
+	x.in = x.body.leftover()
 	return !x.body.sink.closed
 }
 
 // respondWithError responds with an error. It reports whether the connection can take another request.
 func (x *exchange) respondWithError(err error) (reusable bool) {
-	var refused *refusal
-	invalid := errors.As(err, &refused) && !refused.valid
-	isEndUnknown := invalid || !x.hasWholeBody                 // so the start of the next request can't be found
-	last := isEndUnknown || x.request.isLast || x.isTranslator // see translator
-	r := x.reply(err, true)
+	last := x.mustCloseAfterError(err)
+	r := x.reply(err, withErrorPages)
 	out := r.head(nil)
 	if x.fixed != nil { // the HTTP/2 side makes its own response from this, see failureIn
 		out = fmt.Appendf(out, "%s: error %s\r\n", outcomeField, err)
@@ -176,12 +174,24 @@ func (x *exchange) respondWithError(err error) (reusable bool) {
 	return true
 }
 
-// linger closes a connection whose client may still be sending.
+// mustCloseAfterError is mustCloseAfterResponse for a response that the node makes itself.
+func (x *exchange) mustCloseAfterError(err error) bool {
+	if refused, ok := errors.AsType[*refusal](err); ok && !refused.keepsConn {
+		return true
+	}
+	if !x.hasWholeBody {
+		return true // the rest of the upload would be taken for the next request
+	}
+	return x.request.isLast || x.isTranslator // see translator
+}
+
+// linger discards what a client still sends, for up to lingerTimeout. Closing a socket with unread data resets the
+// connection, and the client could lose the response.
 func (x *exchange) linger() {
 	_ = x.client.CloseWrite()
 	defer time.AfterFunc(lingerTimeout, func() { x.client.Close() }).Stop()
 	if x.body != nil {
-		<-x.body.done
+		<-x.body.done // the upload reads from the same connection
 	}
 	_ = x.client.SetReadDeadline(time.Time{})
 	_, _ = io.Copy(io.Discard, x.client)

@@ -12,20 +12,35 @@ import (
 
 // failure is the reason why a task gave no usable response.
 type failure struct {
-	task      string
-	problem   string // what the task did, to follow its name in a message
-	status    int    // for the client
-	unreached bool   // the task hasn't seen the request
-	lasting   bool   // with unreached: trying the task again would not help
-	answered  bool   // part of a response was read
+	task    string
+	problem string // what the task did, to follow its name in a message
+	status  int    // for the client
+	kind    failureKind
 }
+
+// failureKind says how far an attempt got, which decides whether there can be another one.
+type failureKind uint8
+
+const (
+	// noResponse: the task may have seen the request, but has closed the connection. Only a safe one is retried.
+	noResponse failureKind = iota
+	// noConnection: the task has seen nothing, and may be about to listen. Any request is retried, and may be held.
+	noConnection
+	// noHandshake: the task has seen nothing. Any request goes to another one, but waiting wouldn't help.
+	noHandshake
+	// badResponse: the response is invalid, incomplete or overdue. No request is retried.
+	badResponse
+)
+
+// wasReached reports whether the task may have seen the request.
+func (f *failure) wasReached() bool { return f.kind != noConnection && f.kind != noHandshake }
 
 // Error implements error.
 func (f *failure) Error() string { return fmt.Sprintf("task %q %s", f.task, f.problem) }
 
 // broken returns the failure of a task whose response isn't valid HTTP.
 func broken(task, problem string) *failure {
-	return &failure{task: task, problem: problem, status: http.StatusBadGateway, answered: true}
+	return &failure{task: task, problem: problem, status: http.StatusBadGateway, kind: badResponse}
 }
 
 // unreachable returns the failure of a task that can't be connected to.
@@ -42,18 +57,18 @@ func unreachable(target *api.Target, err error) *failure {
 		why = "connection timed out"
 	}
 	return &failure{
-		task: target.TaskId, problem: "cannot be reached: " + why, status: http.StatusBadGateway, unreached: true,
+		task: target.TaskId, problem: "cannot be reached: " + why, status: http.StatusBadGateway, kind: noConnection,
 	}
 }
 
 // unanswered returns the failure of a task that may have seen the request, but sent nothing.
 func unanswered(task, problem string) *failure {
-	return &failure{task: task, problem: problem, status: http.StatusBadGateway}
+	return &failure{task: task, problem: problem, status: http.StatusBadGateway, kind: noResponse}
 }
 
 // overdue returns the failure of a task that exceeded a limit.
 func overdue(task string) *failure {
-	return &failure{task: task, problem: "did not answer in time", status: http.StatusGatewayTimeout, answered: true}
+	return &failure{task: task, problem: "did not answer in time", status: http.StatusGatewayTimeout, kind: badResponse}
 }
 
 // statusOf returns the status code for a client whose request failed.

@@ -111,9 +111,9 @@ func changeFields(f fieldSet, changes rules.Fields) {
 }
 
 // keepForwarded removes the fields of an HTTP/2 message that headers.read leaves out for HTTP/1.
-func keepForwarded(h http.Header, isResponse bool) (hasClaims bool) {
+func keepForwarded(h http.Header, in messageKind) (hasClaims bool) {
 	for name := range h {
-		f := fieldIn([]byte(name), isResponse)
+		f := fieldIn([]byte(name), in)
 		hasClaims = hasClaims || f == claimField
 		if !f.isForwarded() {
 			delete(h, name)

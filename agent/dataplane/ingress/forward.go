@@ -18,14 +18,14 @@ type attempt interface {
 	// send sends the request to a target and waits for the response's head. An error other than
 	// *failure isn't the task's.
 	send(context.Context, *api.Target) (status int, err error)
-	// safe reports whether two tasks may see the request.
-	safe() bool
-	// gone reports whether the client has left.
-	gone() bool
-	// duplicated reports whether the new version gets a copy of the request.
-	duplicated() bool
-	// retriesLater reports whether the response has a Retry-After field.
-	retriesLater() bool
+	// isSafe reports whether two tasks may see the request.
+	isSafe() bool
+	// hasClientGone reports whether the client has left.
+	hasClientGone() bool
+	// isMirrored reports whether the new version gets a copy of the request.
+	isMirrored() bool
+	// hasRetryAfter reports whether the response has a Retry-After field.
+	hasRetryAfter() bool
 }
 
 var (
@@ -67,12 +67,12 @@ func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
 			}
 			return nil, err
 		}
-		b.count(target, start, true, a.duplicated())
+		b.count(target, start, true, a.isMirrored())
 		state.addFailure(target, failed)
-		if failed.unreached {
+		if !failed.wasReached() {
 			continue // the task has seen nothing, so any request can go to another one
 		}
-		if failed.answered || !a.safe() || state.seenBy == maxSeenBy {
+		if failed.kind == badResponse || !a.isSafe() || state.seenBy == maxSeenBy {
 			b.countClientFailure(target, failed)
 			return nil, failed
 		}
@@ -96,14 +96,15 @@ func (s *retryState) addFailure(target *api.Target, failed *failure) {
 	if s.tried == nil {
 		s.tried = tries{}
 	}
-	wasReached := !failed.unreached
-	s.tried[target.TaskId] = wasReached
 	s.lastTarget, s.lastFailure = target, failed
-	if wasReached {
+	if failed.wasReached() {
+		s.tried[target.TaskId] = reached
 		s.seenBy++
+	} else {
+		s.tried[target.TaskId] = notReached
 	}
 	// Waiting helps with a task that doesn't listen yet, but not with one that drops requests or fails TLS handshakes.
-	if wasReached || failed.lasting {
+	if failed.kind != noConnection {
 		s.finalFailure = failed
 	}
 }
@@ -144,9 +145,9 @@ func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryStat
 // countResponse counts a request to which a task has responded.
 func (b *backend) countResponse(a attempt, target *api.Target, start time.Time, status int) {
 	isServerError := status >= http.StatusInternalServerError
-	b.count(target, start, isServerError, a.duplicated())
+	b.count(target, start, isServerError, a.isMirrored())
 	// Status 503 with Retry-After is how programs announce their maintenance (RFC 9110, 15.6.4).
-	isMaintenance := status == http.StatusServiceUnavailable && a.retriesLater()
+	isMaintenance := status == http.StatusServiceUnavailable && a.hasRetryAfter()
 	if isServerError && !isMaintenance {
 		b.countClientFailure(target, broken(target.TaskId, "responded with status "+strconv.Itoa(status)))
 	}
@@ -169,7 +170,8 @@ func (b *backend) holdFor(usual time.Duration) time.Duration {
 // holdRequest waits for a target as long as the client stays connected, but no longer than until.
 func (b *backend) holdRequest(ctx context.Context, a attempt, tried tries, until time.Time) (*api.Target, error) {
 	for {
-		if a.safe() && b.meter.Load().staysAsleep() { // it has gone to sleep since this ignored request arrived
+		// A monitor's request doesn't wake the service. If that has just gone to sleep, no task would ever come.
+		if a.isSafe() && b.meter.Load().staysAsleep() {
 			return nil, errAsleep
 		}
 		// Nothing signals that an HTTP/1 client has left, so the wait is interrupted now and then to check.
@@ -184,7 +186,7 @@ func (b *backend) holdRequest(ctx context.Context, a attempt, tried tries, until
 		switch {
 		case target != nil:
 			return target, nil
-		case a.gone() || ctx.Err() != nil:
+		case a.hasClientGone() || ctx.Err() != nil:
 			return nil, errGone
 		case full:
 			return nil, errNoTask

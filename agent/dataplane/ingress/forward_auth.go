@@ -37,7 +37,8 @@ func newAuthClient(own *certificates) *authClient {
 		t.DisableCompression, t.MaxResponseHeaderBytes = true, maxResponseHead
 	}
 	c.tasks.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, err := ctx.Value(authDialKey{}).(func(context.Context) (net.Conn, error))(ctx)
+		dial := ctx.Value(authDialKey{}).(func(context.Context) (net.Conn, error))
+		conn, err := dial(ctx)
 		if err != nil {
 			return nil, dialError{err}
 		}
@@ -69,9 +70,9 @@ func (f *frontend) check(
 		return nil, nil, refusalOf(loop)
 	}
 	c := &authCall{
-		client: f.auth, to: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h),
+		client: f.auth, backend: to.auth, path: rule.ForwardAuth.Path, header: rule.AuthHeader(q, method, h),
 		hasClientLeft: gone,
-		timeout:       rule.ForwardAuth.Timeout.AsDuration(), site: to.to.affinity.Load(),
+		timeout:       rule.ForwardAuth.Timeout.AsDuration(), site: to.backend.affinity.Load(),
 	}
 	if to.authURL != nil {
 		refused = f.checkAtURL(ctx, c, to.authURL, q)
@@ -91,7 +92,7 @@ func (f *frontend) check(
 // authCall is one request to an authentication service. Its tasks are chosen, retried and drained like any others.
 type authCall struct {
 	client        *authClient
-	to            *backend // nil: the service is outside the cluster, or stopped
+	backend       *backend // nil: the service is outside the cluster, or stopped
 	outside       *url.URL // nil: the service is in the cluster
 	host          string   // for tasks; empty: the one that the client has asked for
 	path          string
@@ -111,17 +112,21 @@ type authCall struct {
 func (c *authCall) run(ctx context.Context) *refusal {
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	err := errNoTask
+	var err error
 	switch {
 	case c.outside != nil:
 		err = c.fetch(limited, &c.client.outside, c.outside, "")
-	case c.to != nil:
-		v := c.to.meter.Load().arrive()
+	case c.backend != nil:
+		v := c.backend.meter.Load().arrive()
 		defer v.end()
-		if v.gauge != nil { // waking the service doesn't count toward the timeout
-			limited, c.taskTimeout = ctx, c.timeout
+		hasAutoscale := v.gauge != nil
+		if hasAutoscale { // waking the service doesn't count, so the timeout starts with each attempt instead
+			limited = ctx
+			c.taskTimeout = c.timeout
 		}
 		err = c.sendToTasks(limited)
+	default:
+		err = errNoTask // the service is stopped
 	}
 	if err != nil {
 		return authRefusal(ctx, limited, err)
@@ -131,18 +136,18 @@ func (c *authCall) run(ctx context.Context) *refusal {
 
 // sendToTasks sends the request to a service in the cluster.
 func (c *authCall) sendToTasks(ctx context.Context) error {
-	target, err := c.to.forward(ctx, c)
+	target, err := c.backend.forward(ctx, c)
 	if err != nil {
 		return err
 	}
-	c.to.release(target) // send has read the whole response
-	sticky := c.to.affinity.Load()
+	c.backend.release(target) // send has read the whole response
+	sticky := c.backend.affinity.Load()
 	if sticky == nil {
 		return nil
 	}
 	overwritesSiteCookie := c.site != nil && c.site.cookie == sticky.cookie
 	if !overwritesSiteCookie {
-		c.to.stick(c, c.responseHeader, target.TaskId, c.header.Get("X-Forwarded-Proto"))
+		c.backend.stick(c, c.responseHeader, target.TaskId, c.header.Get("X-Forwarded-Proto"))
 	}
 	return nil
 }
@@ -151,19 +156,21 @@ func (c *authCall) sendToTasks(ctx context.Context) error {
 // adds the check's timeout to it.
 func authRefusal(ctx, limited context.Context, err error) *refusal {
 	status := statusOf(err)
+	// A held request also ends with errGone when its time is up, although the client is still there.
+	hasClientLeft := ctx.Err() != nil || (errors.Is(err, errGone) && limited.Err() == nil)
 	switch {
-	case ctx.Err() != nil, errors.Is(err, errGone) && limited.Err() == nil:
+	case hasClientLeft:
 		return &refusal{status: statusGone, text: errGone.Error()}
 	case errors.Is(err, errGone), errors.Is(err, errNoTask): // it was held until its time was up
 		const text = "the authentication service is not available"
-		return &refusal{status: http.StatusServiceUnavailable, text: text, valid: true}
+		return &refusal{status: http.StatusServiceUnavailable, text: text, keepsConn: true}
 	case limited.Err() != nil:
 		status = http.StatusGatewayTimeout
 	}
-	return &refusal{status: status, text: "forward_auth: " + err.Error(), valid: true} // see publicText
+	return &refusal{status: status, text: "forward_auth: " + err.Error(), keepsConn: true} // see publicText
 }
 
-func (c *authCall) retriesLater() bool { return false }
+func (c *authCall) hasRetryAfter() bool { return false }
 
 // send implements attempt.
 func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
@@ -172,9 +179,9 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 		ctx, cancel = context.WithTimeout(ctx, c.taskTimeout)
 		defer cancel()
 	}
-	secure := c.to.secure.Load()
+	secure := c.backend.taskTLS.Load()
 	dial := func(ctx context.Context) (net.Conn, error) {
-		conn, err := c.to.reach(ctx, target)
+		conn, err := c.backend.reach(ctx, target)
 		if err != nil || secure == nil {
 			return conn, err
 		}
@@ -197,7 +204,7 @@ func (c *authCall) send(ctx context.Context, target *api.Target) (int, error) {
 		return 0, overdue(target.TaskId)
 	case errors.As(err, &no):
 		return 0, unreachable(target, no.error)
-	case c.status != 0:
+	case c.status != 0: // a head has arrived; no retry follows that, so the status is from this attempt
 		return 0, broken(target.TaskId, "sent an unusable response: "+err.Error())
 	}
 	return 0, unanswered(target.TaskId, "sent no valid response")
@@ -219,10 +226,10 @@ func taskURL(target *api.Target, secure *taskTLS, path string) (*url.URL, error)
 	return url.Parse(string(b))
 }
 
-func (c *authCall) cookies() []string { return c.header["Cookie"] }
-func (c *authCall) safe() bool        { return true }
-func (c *authCall) gone() bool        { return c.hasClientLeft() }
-func (c *authCall) duplicated() bool  { return false }
+func (c *authCall) cookies() []string   { return c.header["Cookie"] }
+func (c *authCall) isSafe() bool        { return true }
+func (c *authCall) hasClientGone() bool { return c.hasClientLeft() }
+func (c *authCall) isMirrored() bool    { return false }
 
 // fetch sends the request to a URL, and reads the response. It follows no redirects. An empty host means the one
 // in the URL.

@@ -73,8 +73,8 @@ func (f *frontend) refer(q *rules.Request, portal string) *refusal {
 		if strings.Contains(q.Cluster, digest) {
 			return &refusal{
 				status: http.StatusForbidden, text: "nodes send the checks of forward_auth directly to the service",
-				fields: []string{referralField + ": " + string(q.Target) + " " + portal, "Cache-Control: no-store"},
-				valid:  true,
+				fields:    []string{referralField + ": " + string(q.Target) + " " + portal, "Cache-Control: no-store"},
+				keepsConn: true,
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (u *authURL) mayReach(f *frontend) bool {
 func (p *portals) find(u *authURL, referred string) (portal route, ok bool) {
 	for _, f := range *p.fronts.Load() {
 		if referred == f.address && f.published.Load() && u.mayReach(f) {
-			return route{to: f.backend}, true
+			return route{backend: f.backend}, true
 		}
 		all := f.routing.Load()
 		if all == nil {
@@ -164,15 +164,27 @@ func (p *portals) cached(u *authURL, client string) (route, bool) {
 	return portal, ok
 }
 
+// acceptReferral returns the portal that a value of referralField names, and remembers it for later checks.
+func (p *portals) acceptReferral(u *authURL, value string) (route, bool) {
+	// If a proxy has rewritten the path, the URL's own may be a page that admits everybody.
+	referred, isSamePath := strings.CutPrefix(value, u.path+" ")
+	portal, ok := p.find(u, referred)
+	if !ok || !isSamePath {
+		return route{}, false
+	}
+	u.referral.Store(&referral{referred, time.Now().Add(referralTTL)})
+	return portal, true
+}
+
 var errPortal = &refusal{
-	status: http.StatusBadGateway, valid: true,
+	status: http.StatusBadGateway, keepsConn: true,
 	text: "forward_auth: the url leads back to the cluster, where this node can't follow it; pass the service instead",
 }
 
 // checkAtURL is authCall.run for a forward_auth with a URL.
 func (f *frontend) checkAtURL(ctx context.Context, c *authCall, u *authURL, q *rules.Request) *refusal {
 	portal, ok := f.portals.cached(u, q.Client)
-	if !ok {
+	if !ok { // only a request to the URL shows whether it leads back to the cluster
 		c.outside = u.URL
 		c.header.Set(clusterField, f.portals.cluster())
 		if refused := c.run(ctx); refused != nil {
@@ -183,21 +195,18 @@ func (f *frontend) checkAtURL(ctx context.Context, c *authCall, u *authURL, q *r
 		}
 		c.header = c.header.Clone() // net/http may still be reading it
 		c.header.Del(clusterField)
-		// If a proxy has rewritten the path, the URL's own may be a page that admits everybody.
-		referred, isSamePath := strings.CutPrefix(c.responseHeader.Get(referralField), u.path+" ")
-		portal, ok = f.portals.find(u, referred)
-		if !ok || !isSamePath {
+		portal, ok = f.portals.acceptReferral(u, c.responseHeader.Get(referralField))
+		if !ok {
 			return errPortal
 		}
-		u.referral.Store(&referral{referred, time.Now().Add(referralTTL)})
 	}
 	// The same call goes to the portal's tasks. The status of a referral must not pass for theirs.
 	c.outside = nil
 	c.status = 0
-	c.to = portal.to
+	c.backend = portal.backend
 	c.host, c.path = u.Host, u.path
 	if portal.rule == nil {
-		return c.run(ctx)
+		return c.run(ctx) // a published port has no guards
 	}
 	return f.checkAtRoute(ctx, c, &portal, rules.Request{
 		Client: q.Client, Secure: true, Host: u.host, Target: u.target, Authorization: q.Authorization,
@@ -212,17 +221,18 @@ var checkedFields = [...]string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwar
 func (f *frontend) checkAtRoute(ctx context.Context, c *authCall, portal *route, q rules.Request) *refusal {
 	r := portal.rule
 	target, ok := r.Strip(q.Target)
-	if !ok || r.Certified {
+	if !ok || r.Certified { // a node has no client certificate for the portal
 		return errPortal
 	}
 	if answer := r.AnswerAllowed(&q); answer != nil {
 		return refusalOf(answer)
 	}
+	// The fields are saved here and restored below, as the route's options may replace any of them.
 	var checked [len(checkedFields)][]string
 	for i, name := range checkedFields {
 		checked[i] = c.header[name]
 	}
-	if r.ForwardAuth != nil {
+	if r.ForwardAuth != nil { // the portal is itself protected
 		request, _, refused := f.check(ctx, portal, &q, http.MethodGet, c.header, c.hasClientLeft)
 		if refused != nil {
 			return refused

@@ -30,12 +30,12 @@ type frontend struct {
 	port     uint32
 	address  string // hostIP:port
 	protocol string
-	inside   bool // the host may not have the address yet
+	inside   bool // the port is for tasks of this node, on an address that the host may not have yet
 	logger   *slog.Logger
 	sockets  *sockets.Set
-	cancel   context.CancelFunc
-	tried    chan struct{} // closed once it listens, or has failed to
-	retired  atomic.Bool   // another process has taken over listening; open connections continue
+	cancel   context.CancelFunc // stops listening; nil until Publisher.open
+	tried    chan struct{}      // closed once it listens, or has failed to
+	retired  atomic.Bool        // another process has taken over listening; open connections continue
 
 	isGateway func(netip.Addr) bool // of the publisher; nil unless the DNS server may use the port
 

@@ -65,7 +65,7 @@ func (p *Publisher) Load(services []string) (loads []*api.ServiceLoad) {
 	defer all.mu.Unlock()
 	for _, service := range services {
 		if g := all.byService[service]; g != nil && g.arrivals.Load() > 0 {
-			inFlight := g.inFlight.Load()
+			inFlight := g.inFlight.Load() // the counters aren't read together, so queue is capped at this
 			loads = append(loads, &api.ServiceLoad{
 				Service: service, Proxy: all.process, Arrivals: g.arrivals.Load(),
 				InFlight: uint32(inFlight), Queue: uint32(min(g.queue.Load(), inFlight)),

@@ -46,7 +46,7 @@ func (h *handoffListener) Close() error {
 func (h *handoffListener) give(c net.Conn, address string, read []byte) {
 	_ = c.SetReadDeadline(time.Time{})
 	h.open.Add(1)
-	r := &resumed{Conn: c, client: address, read: read, closed: sync.OnceFunc(h.open.Done)}
+	r := &prefixedConn{Conn: c, client: address, read: read, closed: sync.OnceFunc(h.open.Done)}
 	select {
 	case h.conns <- &maskingConn{Conn: r, left: prefaceSize}:
 	case <-h.done:
@@ -54,8 +54,8 @@ func (h *handoffListener) give(c net.Conn, address string, read []byte) {
 	}
 }
 
-// resumed is a connection from which some bytes were already read.
-type resumed struct {
+// prefixedConn is a connection from which some bytes were already read.
+type prefixedConn struct {
 	net.Conn
 	client string // its address, if that isn't the connection's; empty: it is
 	read   []byte
@@ -63,7 +63,7 @@ type resumed struct {
 }
 
 // RemoteAddr implements net.Conn.
-func (r *resumed) RemoteAddr() net.Addr {
+func (r *prefixedConn) RemoteAddr() net.Addr {
 	if ip := net.ParseIP(r.client); ip != nil {
 		return &net.TCPAddr{IP: ip}
 	}
@@ -71,14 +71,14 @@ func (r *resumed) RemoteAddr() net.Addr {
 }
 
 // Close implements net.Conn.
-func (r *resumed) Close() error {
+func (r *prefixedConn) Close() error {
 	if r.closed != nil {
 		defer r.closed()
 	}
 	return r.Conn.Close()
 }
 
-func (r *resumed) Read(b []byte) (int, error) {
+func (r *prefixedConn) Read(b []byte) (int, error) {
 	if len(r.read) > 0 {
 		n := copy(b, r.read)
 		r.read = r.read[n:]

@@ -9,23 +9,31 @@ import (
 // implementations may interpret differently is refused (RFC 9112). Lines may end in a bare LF;
 // they are written with CRLF.
 
+// messageKind says whether fields are in a request or in a response.
+type messageKind uint8
+
+const (
+	inRequest messageKind = iota
+	inResponse
+)
+
 // headers are the header fields of a request or a response.
 type headers struct {
-	response   bool
+	kind       messageKind
 	isPrepared bool     // the request is from the translator, so the rules for its fields were applied
 	lines      [][]byte // the fields to forward, without line ends
 
 	host    []byte
-	hosts   int // number of Host fields
-	length  int64
-	lengths int // number of Content-Length fields
-	codings int // number of Transfer-Encoding fields
+	hosts   int   // number of Host fields
+	length  int64 // the value of Content-Length; -1 without one
+	lengths int   // number of Content-Length fields
+	codings int   // number of Transfer-Encoding fields
 	chunked bool
 
 	options          [][]byte // other names in Connection, which are for the next hop only
 	close, keepAlive bool
-	upgrade          bool // Connection has "upgrade"
-	protocol         []byte
+	upgrade          bool   // Connection has "upgrade"
+	protocol         []byte // the value of Upgrade
 	trailers         bool   // TE has "trailers"
 	keepAliveFor     []byte // the value of Keep-Alive
 	forwardedFor     []byte // the value of X-Forwarded-For
@@ -84,7 +92,7 @@ func fieldOf(name []byte) (kind field, exact bool) {
 	if len(name) < len(fields) {
 		for _, f := range fields[len(name)] {
 			if name[0]|lowerCaseBit != f.name[0] {
-				continue
+				continue // this rules out most fields without a call
 			}
 			if same, exact := compareName(name, f.name); same {
 				return f.kind, exact
@@ -100,7 +108,8 @@ func fieldOf(name []byte) (kind field, exact bool) {
 }
 
 // fieldIn returns how a field with this name is treated in the head of a request or a response.
-func fieldIn(name []byte, isResponse bool) field {
+func fieldIn(name []byte, in messageKind) field {
+	isResponse := in == inResponse
 	f, exact := fieldOf(name)
 	switch {
 	case isResponse && (!exact || f == forwardedField):
@@ -144,7 +153,7 @@ func compareName(name []byte, lower string) (same, exact bool) {
 
 // read parses all fields of a head; b ends with the last line's end. It reports whether they are valid.
 func (h *headers) read(b []byte) bool {
-	*h = headers{response: h.response, isPrepared: h.isPrepared, lines: h.lines[:0], options: h.options[:0], length: -1}
+	*h = headers{kind: h.kind, isPrepared: h.isPrepared, lines: h.lines[:0], options: h.options[:0], length: -1}
 	for len(b) > 0 {
 		var line []byte
 		line, b = cutLine(b)
@@ -153,7 +162,7 @@ func (h *headers) read(b []byte) bool {
 			return false
 		}
 	}
-	if len(h.options) > 0 {
+	if len(h.options) > 0 { // only at the end, as Connection may follow the fields that it names
 		h.drop(func(name []byte) bool {
 			return slices.ContainsFunc(h.options, func(o []byte) bool { return bytes.EqualFold(name, o) })
 		})
@@ -161,8 +170,8 @@ func (h *headers) read(b []byte) bool {
 	return true
 }
 
-// forget returns empty headers that reuse the slices, but reference nothing that was read.
-func (h *headers) forget() headers {
+// emptied returns empty headers that reuse the slices, but reference nothing that was read.
+func (h *headers) emptied() headers {
 	clear(h.lines)
 	clear(h.options)
 	return headers{lines: h.lines[:0], options: h.options[:0]}
@@ -170,7 +179,7 @@ func (h *headers) forget() headers {
 
 // add handles one field, and reports whether it is valid.
 func (h *headers) add(line, name, value []byte) bool {
-	f := fieldIn(name, h.response)
+	f := fieldIn(name, h.kind)
 	switch f {
 	case hostField:
 		h.host = value
@@ -185,7 +194,7 @@ func (h *headers) add(line, name, value []byte) bool {
 		h.lengths++
 		if h.lengths > 1 {
 			// A task may repeat the same length (RFC 9110, section 8.6), which is forwarded once. A client may not.
-			return h.response && n == h.length
+			return h.kind == inResponse && n == h.length
 		}
 		h.length = n
 	case codingField:
@@ -234,7 +243,7 @@ func (h *headers) connection(value []byte) {
 		case equalFold(t, "upgrade"):
 			h.upgrade = true
 		default:
-			if f, _ := fieldOf(t); f == otherField || f == claimField { // the others are handled anyway
+			if f, _ := fieldOf(t); f == otherField || f == claimField { // it must not remove Content-Length
 				h.options = append(h.options, t)
 			}
 		}

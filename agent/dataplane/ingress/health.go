@@ -15,15 +15,15 @@ import (
 const healthPath = "/.well-known/orch/health"
 
 var (
-	healthy  = &refusal{status: http.StatusOK, text: "ok", fields: []string{"Cache-Control: no-store"}, valid: true}
+	healthy  = &refusal{status: http.StatusOK, text: "ok", fields: []string{"Cache-Control: no-store"}, keepsConn: true}
 	draining = &refusal{
 		status: http.StatusServiceUnavailable, text: "draining", fields: []string{"Cache-Control: no-store"},
-		valid: true,
+		keepsConn: true,
 	}
 )
 
 // Drain sets whether the health path fails. Requests are served either way.
-func (p *Publisher) Drain(so bool) { p.draining.Store(so) }
+func (p *Publisher) Drain(isDraining bool) { p.draining.Store(isDraining) }
 
 // health returns the response to a request for the health path, or nil for another target.
 func (f *frontend) health(target []byte) *refusal {

@@ -9,7 +9,7 @@ import (
 // With protocol "http", requests are balanced instead of connections: a client's connection
 // outlives any task, and a request that no task has seen goes to another one. Our own code
 // serves HTTP/1 (http1.go), so that bytes are forwarded unchanged and requests are cheap;
-// net/http serves HTTP/2 without TLS (http2.go). Both use forward.go to choose a task. Tasks
+// net/http serves HTTP/2 (http2.go). Both use forward.go to choose a task. Tasks
 // that only speak HTTP/1 are always reached by http1.go, also for clients that speak HTTP/2.
 
 const (
@@ -30,6 +30,7 @@ func (f *frontend) serveHTTP(ctx, conns context.Context, l net.Listener) {
 	one.serve(conns, l) // until ctx ends, or the listener fails
 	stop()
 	l.Close()
+	// HTTP/1 ends first, as it may still hand connections over to HTTP/2. Both use the mirror and the pool.
 	one.end() // returns with the last request, or with conns
 	two.end(conns)
 	copies.close()

@@ -46,7 +46,9 @@ func (h *http1) serve(ctx context.Context, l net.Listener) {
 // taken over listening, connections instead end with their next response: a request may be on
 // its way, and would be lost if its connection were closed before.
 func (h *http1) end() {
-	if !h.front.retired.Load() || h.isTranslator {
+	// The translator ends after the HTTP/2 server, which is its only client.
+	expectsRequests := h.front.retired.Load() && !h.isTranslator
+	if !expectsRequests {
 		h.ended.Store(true)
 		h.interrupt(func(c *clientConn) bool { return c.waiting.Load() })
 	}
@@ -105,17 +107,16 @@ func (h *http1) accepted(ctx context.Context, c socket) {
 		h.connection(c, address, read, nil)
 		return
 	}
-	s, http2 := h.front.handshake(ctx, c, address, read)
-	if s == nil {
-		return // handshake has closed the connection
-	}
-	switch {
-	case s.wire.hello != nil: // a task terminates TLS, so the connection is forwarded like one of protocol tcp
+	s, result := h.front.handshake(ctx, c, address, read)
+	switch result {
+	case handshakeClosed:
+		return
+	case handshakePassthrough: // the connection is forwarded like one of protocol tcp, without the limits of HTTP
 		allowUnread(c)
-		h.front.pass(ctx, s.wire.hello.to, c, from, s.wire.replay)
-	case http2:
+		h.front.passThrough(ctx, s.wire.hello.backend, c, from, s.wire.replay)
+	case handshakeHTTP2:
 		h.handoff.give(s, address, nil)
-	default:
+	case handshakeHTTP1:
 		h.connection(s, address, nil, nil)
 	}
 }

@@ -15,8 +15,8 @@ import (
 type exchange struct {
 	*clientConn
 	in           []byte // read, but not used yet
-	space        []byte // empty, for in
-	out          []byte
+	space        []byte // an empty buffer to which in returns when it is used up, which saves allocations
+	out          []byte // in which the head for the task is built, and then the one for the client
 	request      request
 	response     response
 	upstream     *upstream  // the task's connection whose response is forwarded
@@ -47,7 +47,7 @@ func newExchange(c *clientConn, read []byte) *exchange {
 	x.limits = c.front.limits
 	x.watch.client, x.watch.limits = c.client, &x.limits
 	x.direct.raw = c.raw
-	x.direct.more.Store(false)
+	x.direct.isCorked.Store(false)
 	return x
 }
 
@@ -56,7 +56,7 @@ func (x *exchange) recycle() {
 	if x.body != nil {
 		return // its upload may still use it
 	}
-	x.forget()
+	x.reset()
 	_ = x.watch.end()
 	x.watch.client, x.direct.raw = nil, nil
 	*x = exchange{
@@ -116,7 +116,7 @@ func (x *exchange) serveRequests(ctx context.Context) connOutcome {
 		if !x.serve(ctx) {
 			return closes
 		}
-		x.forget()
+		x.reset()
 	}
 	return closes
 }
@@ -127,16 +127,16 @@ func (x *exchange) refuseHead(refused *refusal) {
 	x.respondWithError(refused)
 }
 
-// forget releases what the next request doesn't need.
-func (x *exchange) forget() {
+// reset releases what the next request doesn't need.
+func (x *exchange) reset() {
 	if len(x.in) == 0 {
 		x.in = x.space
 	}
-	if cap(x.out) > 2*smallHead {
+	if cap(x.out) > maxOutBuffer {
 		x.out = nil // one large message must not keep its buffer in the pool
 	}
-	x.request = request{headers: x.request.forget()}
-	x.response = response{headers: x.response.forget()}
+	x.request = request{headers: x.request.emptied()}
+	x.response = response{headers: x.response.emptied()}
 	if !x.hasWholeBody {
 		x.parkAt = time.Time{} // the upload has set deadlines of its own
 	}
@@ -167,7 +167,7 @@ func (x *exchange) fill() (begun bool, err error) {
 
 // readHead reads until x.in starts with a complete head, and returns its size.
 func (x *exchange) readHead() (int, error) {
-	// Most heads arrive at once and soon, so one deadline serves many of them.
+	// Setting a deadline for each request would cost CPU time, so one is reused until half of it has passed.
 	if time.Until(x.parkAt) < parkAfter/2 {
 		x.parkAt = time.Now().Add(parkAfter)
 		_ = x.client.SetReadDeadline(x.parkAt)

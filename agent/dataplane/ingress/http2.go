@@ -28,36 +28,44 @@ type http2 struct {
 	served     chan struct{}
 }
 
-func newHTTP2(f *frontend, l net.Listener, old *translator) *http2 {
-	two := &http2{front: f, translator: old, served: make(chan struct{})}
+// newHTTP2 starts a server for the connections that are given to its handoff. Its end must be called.
+func newHTTP2(f *frontend, l net.Listener, t *translator) *http2 {
+	two := &http2{front: f, translator: t, served: make(chan struct{})}
 	two.handoff = &handoffListener{Listener: l, conns: make(chan net.Conn), done: make(chan struct{})}
-	only2 := new(http.Protocols)
-	only2.SetUnencryptedHTTP2(true)
-	toTasks := *only2
-	toTasks.SetHTTP2(true) // over TLS
-	two.tasks = http.Transport{
-		DialContext: two.dial, IdleConnTimeout: poolIdleTimeout, DisableCompression: true, Protocols: &toTasks,
-		DialTLSContext:        two.dialTLS,
-		ResponseHeaderTimeout: f.limits.Silence,
-	}
-	two.untimed = http.Transport{ // streams may be silent until their own deadline
-		DialContext: two.dial, IdleConnTimeout: poolIdleTimeout, DisableCompression: true, Protocols: &toTasks,
-		DialTLSContext: two.dialTLS,
-	}
-	errors := slog.NewLogLogger(f.logger.Handler(), slog.LevelDebug)
+	two.initTransport(&two.untimed)
+	two.initTransport(&two.tasks)
+	two.tasks.ResponseHeaderTimeout = f.limits.Silence
+
+	// TLS is terminated before the handoff, so net/http takes all connections for unencrypted ones.
+	protocols := new(http.Protocols)
+	protocols.SetUnencryptedHTTP2(true)
 	two.server = &http.Server{
-		Handler: two, Protocols: only2, ErrorLog: errors, DisableGeneralOptionsHandler: true,
-		ReadHeaderTimeout: f.limits.Request, IdleTimeout: f.limits.Idle, MaxHeaderBytes: maxHeader,
-		HTTP2: &http.HTTP2Config{MaxReadFrameSize: maxFrame},
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			if s, is := c.(*maskingConn).Conn.(*resumed).Conn.(*secured); is && s.peer != nil {
-				return context.WithValue(ctx, peerKey{}, s.peer)
-			}
-			return ctx
-		},
+		Handler:                      two,
+		Protocols:                    protocols,
+		ErrorLog:                     slog.NewLogLogger(f.logger.Handler(), slog.LevelDebug),
+		DisableGeneralOptionsHandler: true,
+		ReadHeaderTimeout:            f.limits.Request,
+		IdleTimeout:                  f.limits.Idle,
+		MaxHeaderBytes:               maxHeader,
+		HTTP2:                        &http.HTTP2Config{MaxReadFrameSize: maxFrame},
+		ConnContext:                  withPeer,
 	}
-	go func() { _ = two.server.Serve(two.handoff); close(two.served) }()
+	go func() {
+		_ = two.server.Serve(two.handoff)
+		close(two.served)
+	}()
 	return two
+}
+
+// initTransport makes a transport speak only HTTP/2 to tasks, with or without TLS.
+func (two *http2) initTransport(t *http.Transport) {
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetUnencryptedHTTP2(true)
+	t.Protocols.SetHTTP2(true)
+	t.DialContext = two.dial
+	t.DialTLSContext = two.dialTLS
+	t.IdleConnTimeout = poolIdleTimeout
+	t.DisableCompression = true
 }
 
 // end returns once no request is in flight, or conns ends.
@@ -91,6 +99,15 @@ func checkTargetHTTP2(r *http.Request) *refusal {
 
 type peerKey struct{}
 
+// withPeer adds a connection's client to the context of its requests, if it was asked for a certificate.
+func withPeer(ctx context.Context, c net.Conn) context.Context {
+	accepted := c.(*maskingConn).Conn.(*prefixedConn).Conn // handoffListener.give has wrapped it twice
+	if s, hasTLS := accepted.(*secured); hasTLS && s.peer != nil {
+		return context.WithValue(ctx, peerKey{}, s.peer)
+	}
+	return ctx
+}
+
 // peerOf returns the client of an HTTP/2 request, or nil if it wasn't asked for a certificate.
 func peerOf(ctx context.Context) *rules.Peer {
 	p, _ := ctx.Value(peerKey{}).(*rules.Peer)
@@ -119,9 +136,11 @@ func (two *http2) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 // roundTrip sends a request to a task, and waits for the head of the final response.
 func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 	to := routeOf(r.Context())
-	defer to.visit.answered()
-	c := &call{http2: two, request: r, to: to.to, late: to.late, lateAfter: to.lateAfter}
-	target, err := c.to.forward(r.Context(), c)
+	defer to.visit.dequeue()
+	c := &call{
+		http2: two, request: r, backend: to.backend, responseTimer: to.responseTimer, attemptTimeout: to.attemptTimeout,
+	}
+	target, err := c.backend.forward(r.Context(), c)
 	if errors.Is(err, errOnlyHTTP1) {
 		return two.translate(r, to)
 	}
@@ -129,7 +148,7 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	to.record.noteTask(target.TaskId)
-	c.to.stick(c, c.response.Header, target.TaskId, to.from.scheme)
+	c.backend.stick(c, c.response.Header, target.TaskId, to.from.scheme)
 	c.response.Body = &responseBody{ReadCloser: c.response.Body, call: c, target: target}
 	return c.response, nil
 }
@@ -138,14 +157,14 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 // because each of the translator's connections leads to one backend.
 func (two *http2) translate(r *http.Request, to *route) (*http.Response, error) {
 	r.Header.Set(schemeField, to.from.scheme)
-	response, err := two.translator.RoundTrip(withHost(r, r.Context(), to.to.name))
+	response, err := two.translator.RoundTrip(withHost(r, r.Context(), to.backend.name))
 	if err != nil {
 		return nil, err
 	}
 	if err := failureIn(response); err != nil {
 		return nil, err
 	}
-	to.record.translated(response)
+	to.record.noteTranslated(response)
 	return response, nil
 }
 
@@ -154,7 +173,7 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 	var large *http.MaxBytesError
 	var refused *refusal
 	switch {
-	case errors.As(context.Cause(r.Context()), &refused): // errLate, errSlow
+	case errors.As(context.Cause(r.Context()), &refused): // stream.abort has ended it, and err only follows from that
 		err = refused
 	case errors.As(err, &large):
 		err = errBodySize
@@ -162,11 +181,11 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) {
 	to := routeOf(r.Context())
 	to.record.noteFailure(err)
 	if !isGRPC(r) {
-		to.reply(err, true).write(w)
+		to.reply(err, withErrorPages).write(w)
 		return
 	}
 	to.admission.changeResponse(w.Header())
 	maps.Copy(w.Header(), grpcStatus(r, err))
 	w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
-	w.WriteHeader(http.StatusOK)
+	w.WriteHeader(http.StatusOK) // the failure is in Grpc-Status, see grpc.go
 }

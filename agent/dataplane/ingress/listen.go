@@ -21,7 +21,9 @@ const rebindPause = 250 * time.Millisecond
 
 // open starts to listen; p.mu is held.
 func (p *Publisher) open(f *frontend) {
-	if p.ctx == nil || f.cancel != nil || p.retired {
+	isRunning := p.ctx != nil // otherwise Start opens the port
+	isOpen := f.cancel != nil
+	if !isRunning || isOpen || p.retired {
 		return
 	}
 	conns := p.ctx
@@ -35,7 +37,7 @@ func (p *Publisher) listen(ctx, conns context.Context, f *frontend) {
 	markTried := sync.OnceFunc(func() { close(f.tried) })
 	defer markTried()
 	onListening := func() {
-		p.setClosed(f, "")
+		p.setListenError(f, "")
 		markTried()
 	}
 	hasLogged := false
@@ -48,7 +50,7 @@ func (p *Publisher) listen(ctx, conns context.Context, f *frontend) {
 		if !hasLogged && errors.Is(err, syscall.EADDRINUSE) {
 			holder = heldBy(f)
 		}
-		p.setClosed(f, errnoText(err)+holder)
+		p.setListenError(f, errnoText(err)+holder)
 		markTried() // afterward, so that ClosedPorts has the reason when Publish returns
 		if !hasLogged && ctx.Err() == nil {
 			hasLogged = true
@@ -96,8 +98,8 @@ func heldBy(f *frontend) string {
 	return sockets.InUse(network, f.hostIP, f.port)
 }
 
-// setClosed records why a frontend can't listen, or "" if it listens.
-func (p *Publisher) setClosed(f *frontend, why string) {
+// setListenError records why a frontend can't listen, or "" if it listens.
+func (p *Publisher) setListenError(f *frontend, why string) {
 	f.mu.Lock()
 	changed := f.listenError != why
 	f.listenError = why

@@ -10,14 +10,15 @@ import (
 
 // gauge is the load on one service, through all of its ports and rules.
 type gauge struct {
-	arrivals        atomic.Uint64
-	inFlight, queue atomic.Int32
-	isAsleep        atomic.Bool
-	changed         func() // is called when the result of isAwaited may have changed
+	arrivals atomic.Uint64
+	inFlight atomic.Int32
+	queue    atomic.Int32 // the requests in flight whose response hasn't started
+	isAsleep atomic.Bool
+	changed  func() // is called when the result of isAwaited may have changed
 }
 
-// isAwaited reports whether the service has to wake. Those who change one operand then read the other one, so one of
-// them sees both changes.
+// isAwaited reports whether the service has to wake. A request changes inFlight and then reads isAsleep, and
+// gauges.set does the opposite. So if both happen at once, at least one of them sees both changes and calls changed.
 func (g *gauge) isAwaited() bool { return g.isAsleep.Load() && g.inFlight.Load() > 0 }
 
 // visit is a request or a tcp connection that counts. The zero value counts nothing. It is not safe for concurrent use.
@@ -26,8 +27,8 @@ type visit struct {
 	isQueued bool
 }
 
-// answered takes the visit out of the queue, unless it has left that already.
-func (v *visit) answered() {
+// dequeue takes the visit out of the queue, unless it has left that already.
+func (v *visit) dequeue() {
 	if v.isQueued {
 		v.isQueued = false
 		v.gauge.queue.Add(-1)
@@ -37,7 +38,7 @@ func (v *visit) answered() {
 // end ends the visit, unless it has ended already.
 func (v *visit) end() {
 	if g := v.gauge; g != nil {
-		v.answered()
+		v.dequeue()
 		v.gauge = nil
 		if g.inFlight.Add(-1) == 0 && g.isAsleep.Load() {
 			g.changed()
@@ -65,7 +66,7 @@ func (m *meter) arrive() visit {
 	return visit{gauge: g, isQueued: true}
 }
 
-// ignores reports whether a request is a monitor's.
+// ignores reports whether a request is a monitor's, which neither counts as load nor wakes the service.
 func (m *meter) ignores(method, target []byte) bool {
 	if m == nil {
 		return false
@@ -78,7 +79,7 @@ func (m *meter) ignores(method, target []byte) bool {
 
 // errAsleep is the response to an ignored request while the service is asleep.
 var errAsleep = &refusal{
-	status: http.StatusOK, text: "asleep", fields: []string{"Cache-Control: no-store"}, valid: true,
+	status: http.StatusOK, text: "asleep", fields: []string{"Cache-Control: no-store"}, keepsConn: true,
 }
 
 // request starts the visit of a request that has passed its guards, unless that is ignored. The target is the one that

@@ -24,21 +24,21 @@ const (
 	copyMark = "X-Orch-Mirrored"
 )
 
-// share is the part of a port's requests that is copied. It is immutable.
-type share struct {
+// mirrorShare is the part of a port's requests that is copied. It is immutable.
+type mirrorShare struct {
 	percent uint64
 	methods []string // empty: those that change nothing
 }
 
-// shareOf returns a route's share, or nil if nothing is copied.
-func shareOf(r *api.Route) *share {
+// mirrorShareOf returns a route's share, or nil if nothing is copied.
+func mirrorShareOf(r *api.Route) *mirrorShare {
 	if r.MirrorPercent == 0 || !r.Steered {
 		return nil
 	}
-	return &share{percent: uint64(r.MirrorPercent), methods: r.MirrorMethods}
+	return &mirrorShare{percent: uint64(r.MirrorPercent), methods: r.MirrorMethods}
 }
 
-func (s *share) has(method string) bool {
+func (s *mirrorShare) has(method string) bool {
 	if len(s.methods) == 0 {
 		return isSafeMethod(method)
 	}
@@ -79,8 +79,8 @@ func (m *mirror) close() {
 // methods do nothing.
 type duplicate struct {
 	*mirror
-	to     *backend
-	target *api.Target // one of to's
+	backend *backend
+	target  *api.Target // a fresh target of the backend
 	// roundTrip sends it, and returns the status of the response and what reads the rest.
 	roundTrip func(context.Context, *duplicate) (status int, rest func() error, err error)
 
@@ -100,7 +100,7 @@ const (
 
 // take returns the copy of a request that a task is about to get, or nil if it isn't copied.
 func (m *mirror) take(to *backend, method string) *duplicate {
-	s := to.share.Load()
+	s := to.mirrorShare.Load()
 	if s == nil || !s.has(method) {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (m *mirror) take(to *backend, method string) *duplicate {
 		to.counters.add(to.mirrorKey(target), time.Now(), func(s *span) { s.dropped++ })
 		return nil
 	}
-	return &duplicate{mirror: m, to: to, target: target}
+	return &duplicate{mirror: m, backend: to, target: target}
 }
 
 // write appends to the copy's body. If that becomes too large, the copy is dropped.
@@ -141,7 +141,7 @@ func (d *duplicate) fits(size int64) bool {
 	}
 	if d.finish(copyDropped) {
 		d.open.Add(-1)
-		d.to.counters.add(d.to.mirrorKey(d.target), time.Now(), func(s *span) { s.tooLarge++ })
+		d.backend.counters.add(d.backend.mirrorKey(d.target), time.Now(), func(s *span) { s.tooLarge++ })
 	}
 	return false
 }
@@ -193,7 +193,7 @@ func (d *duplicate) send() {
 
 // exchange sends the copy, counts the outcome, and reads the response to its end.
 func (d *duplicate) exchange() {
-	ctx, cancel := context.WithTimeout(d.ctx, d.to.limits.Copy)
+	ctx, cancel := context.WithTimeout(d.ctx, d.backend.limits.Copy)
 	defer cancel()
 	start := time.Now()
 	status, rest, err := d.roundTrip(ctx, d)
@@ -201,8 +201,8 @@ func (d *duplicate) exchange() {
 		return // the port was closed
 	}
 	now := time.Now()
-	key := d.to.mirrorKey(d.target)
-	counters := d.to.counters
+	key := d.backend.mirrorKey(d.target)
+	counters := d.backend.counters
 	counters.count(key, now, now.Sub(start), err != nil || status >= http.StatusInternalServerError)
 	if err != nil {
 		return
@@ -216,9 +216,14 @@ func (d *duplicate) exchange() {
 func (b *backend) mirrorTarget(n uint64) *api.Target {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := slices.DeleteFunc(slices.Clone(b.targets), func(t *api.Target) bool { return !t.Fresh })
-	if len(all) == 0 {
+	fresh := make([]*api.Target, 0, len(b.targets))
+	for _, t := range b.targets {
+		if t.Fresh {
+			fresh = append(fresh, t)
+		}
+	}
+	if len(fresh) == 0 {
 		return nil
 	}
-	return all[n%uint64(len(all))]
+	return fresh[n%uint64(len(fresh))]
 }

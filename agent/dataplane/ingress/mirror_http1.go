@@ -17,10 +17,13 @@ type copyHTTP1 struct {
 // duplicate returns the copy of the request whose head, of this size, starts x.out. It returns nil if the
 // request isn't copied, or was already.
 func (x *exchange) duplicate(size int) *duplicate {
-	if x.copy != nil || x.to.share.Load() == nil || x.request.upgrades {
+	if x.copy != nil {
+		return nil // this is a retry, and an earlier attempt has made the copy
+	}
+	if x.backend.mirrorShare.Load() == nil || x.request.upgrades { // what follows an upgrade can't be mirrored
 		return nil
 	}
-	d := x.mirror.take(x.to, string(x.request.method))
+	d := x.mirror.take(x.backend, string(x.request.method))
 	x.copy = d
 	if d == nil {
 		return nil
@@ -28,7 +31,7 @@ func (x *exchange) duplicate(size int) *duplicate {
 	if b := x.request.body; b.ends == byLength && !d.fits(b.length) {
 		return nil
 	}
-	w := &copyHTTP1{toHead: string(x.request.method) == http.MethodHead, safe: x.request.safe()}
+	w := &copyHTTP1{toHead: string(x.request.method) == http.MethodHead, safe: x.request.isSafe()}
 	w.head = append(append([]byte(nil), x.out[:size-len(crlf)]...), copyMark+": true\r\n\r\n"...)
 	d.roundTrip = w.roundTrip
 	return d
@@ -36,32 +39,43 @@ func (x *exchange) duplicate(size int) *duplicate {
 
 // roundTrip sends the copy, and returns the status of the response and how to read the rest.
 func (w *copyHTTP1) roundTrip(ctx context.Context, d *duplicate) (status int, rest func() error, err error) {
-	secure := d.to.secure.Load()
-	u := d.pool.take(portOf(d.target, secure), w.safe)
-	for {
-		isReused := u != nil
-		if u == nil {
-			if u, err = d.pool.open(ctx, d.target, secure); err != nil {
-				return 0, nil, unreachable(d.target, err)
-			}
-		}
-		stop := context.AfterFunc(ctx, func() { u.Close() })
-		parts := net.Buffers{w.head}
-		if len(d.body) > 0 {
-			parts = append(parts, d.body)
-		}
-		_, _ = parts.WriteTo(u.Conn) // a task that doesn't read it may still have answered
-		r, failed := w.response(u)
+	secure := d.backend.taskTLS.Load()
+	if idle := d.pool.take(portOf(d.target, secure), w.safe); idle != nil {
+		status, rest, failed := w.sendOn(ctx, d, idle)
 		if failed == nil {
-			return r.status, func() error { return d.discard(u, r, stop) }, nil
+			return status, rest, nil
 		}
-		stop()
-		u.Close()
-		if !isReused || failed.answered || !w.safe {
+		if failed.kind == badResponse || !w.safe {
 			return 0, nil, failed
 		}
-		u = nil // the task may have closed an idle connection at that moment: try a new one
+		// The task may have closed the idle connection at that moment, so a new one is tried.
 	}
+	u, err := d.pool.open(ctx, d.target, secure)
+	if err != nil {
+		return 0, nil, unreachable(d.target, err)
+	}
+	status, rest, failed := w.sendOn(ctx, d, u)
+	if failed != nil {
+		return 0, nil, failed
+	}
+	return status, rest, nil
+}
+
+// sendOn is roundTrip on one connection, which it closes after a failure.
+func (w *copyHTTP1) sendOn(ctx context.Context, d *duplicate, u *upstream) (int, func() error, *failure) {
+	stop := context.AfterFunc(ctx, func() { u.Close() })
+	parts := net.Buffers{w.head}
+	if len(d.body) > 0 {
+		parts = append(parts, d.body)
+	}
+	_, _ = parts.WriteTo(u.Conn) // a task that doesn't read it may still have answered
+	r, failed := w.response(u)
+	if failed != nil {
+		stop()
+		u.Close()
+		return 0, nil, failed
+	}
+	return r.status, func() error { return d.discard(u, r, stop) }, nil
 }
 
 // response reads heads up to that of the final response.

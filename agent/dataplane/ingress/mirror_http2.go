@@ -10,12 +10,13 @@ import (
 	"strconv"
 )
 
-// copied returns a request for a task, whose copy is sent once its body has been read.
-func (c *call) copied(r *http.Request) *http.Request {
-	if c.copy != nil || c.to.share.Load() == nil {
+// startCopy returns a request for a task, whose copy is sent once its body has been read.
+func (c *call) startCopy(r *http.Request) *http.Request {
+	isRetry := c.copy != nil // an earlier attempt has made the copy
+	if isRetry || c.backend.mirrorShare.Load() == nil {
 		return r
 	}
-	c.copy = c.translator.http1.mirror.take(c.to, r.Method)
+	c.copy = c.translator.http1.mirror.take(c.backend, r.Method)
 	if c.copy == nil || !c.copy.fits(r.ContentLength) {
 		return r
 	}
@@ -64,11 +65,11 @@ func (two *http2) sendCopy(ctx context.Context, d *duplicate, r *http.Request) (
 	transport := &two.untimed
 	if !isGRPC(r) {
 		transport = &two.tasks
-		is, err := d.to.supportsHTTP2(ctx, d.target, r.RequestURI)
+		hasHTTP2, err := d.backend.supportsHTTP2(ctx, d.target, r.RequestURI)
 		if err != nil {
 			return 0, nil, err
 		}
-		if !is {
+		if !hasHTTP2 {
 			w := &copyHTTP1{
 				head: headAsHTTP1(r, len(d.body)), toHead: r.Method == http.MethodHead, safe: len(d.body) == 0,
 			}
@@ -76,7 +77,7 @@ func (two *http2) sendCopy(ctx context.Context, d *duplicate, r *http.Request) (
 		}
 	}
 	ctx = context.WithValue(ctx, targetKey{}, d.target)
-	r = d.to.addressed(ctx, r, d.target)
+	r = d.backend.requestFor(ctx, r, d.target)
 	r.Body = http.NoBody
 	r.ContentLength = int64(len(d.body))
 	if len(d.body) > 0 {
@@ -98,7 +99,9 @@ func headAsHTTP1(r *http.Request, size int) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "%s %s HTTP/1.1\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Host)
 	_ = r.Header.Write(&out) // a Buffer never fails
-	if r.Header.Get("Content-Length") == "" && (size > 0 || !isSafeMethod(r.Method)) {
+	// HTTP/2 needs no length. In HTTP/1, even an empty POST should have one (RFC 9110, section 8.6).
+	needsLength := size > 0 || !isSafeMethod(r.Method)
+	if needsLength && r.Header.Get("Content-Length") == "" {
 		out.WriteString("Content-Length: " + strconv.Itoa(size) + "\r\n")
 	}
 	out.Write(crlf)

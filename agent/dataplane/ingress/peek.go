@@ -13,7 +13,7 @@ type peek struct {
 	raw   syscall.RawConn
 	polls [1]unix.PollFd
 	ready bool
-	poll  func(fd uintptr)
+	poll  func(fd uintptr) // sets ready; it is created once, as a closure for each call would be allocated
 }
 
 func newPeek(c *net.TCPConn) *peek {
@@ -22,7 +22,7 @@ func newPeek(c *net.TCPConn) *peek {
 	p.poll = func(fd uintptr) {
 		p.polls[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN | unix.POLLRDHUP}
 		n, err := unix.Poll(p.polls[:], 0)
-		p.ready = n != 0 && err != unix.EINTR
+		p.ready = n != 0 && err != unix.EINTR // another error counts too, so that the socket isn't reused
 	}
 	return p
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -85,7 +84,7 @@ func (u *upstream) newBuffer() {
 func (u *upstream) grow() {
 	had, _ := u.in.Peek(u.in.Buffered())
 	rest := append([]byte(nil), had...)
-	u.in = bufio.NewReaderSize(&resumed{Conn: u.Conn, read: rest}, 2*u.in.Size())
+	u.in = bufio.NewReaderSize(&prefixedConn{Conn: u.Conn, read: rest}, 2*u.in.Size())
 }
 
 // isQuiet reports whether there is nothing to read from the task. Anything else would be taken for
@@ -97,7 +96,7 @@ func (u *upstream) isQuiet() bool {
 	if u.peek != nil {
 		return !u.peek.isReadable()
 	}
-	c, ok := u.Conn.(interface{ Quiet() bool })
+	c, ok := u.Conn.(interface{ Quiet() bool }) // a relay's stream, or a taskConn
 	return ok && c.Quiet()
 }
 
@@ -149,7 +148,7 @@ func (p *pool) put(u *upstream, keepAlive time.Duration) {
 		return
 	}
 	if u.in.Size() > smallHead {
-		u.newBuffer()
+		u.newBuffer() // an idle connection doesn't keep the buffer of one large head
 	}
 	u.since, u.until = time.Now(), time.Time{}
 	if keepAlive > 0 {
@@ -178,13 +177,16 @@ func (p *pool) closeExpired() {
 		return
 	}
 	for to, all := range p.idle {
-		p.idle[to] = slices.DeleteFunc(all, func(u *upstream) bool {
-			old := time.Since(u.since) >= poolIdleTimeout
-			if old {
+		recent := all[:0]
+		for _, u := range all {
+			if time.Since(u.since) >= poolIdleTimeout {
 				u.Close()
+			} else {
+				recent = append(recent, u)
 			}
-			return old
-		})
+		}
+		clear(all[len(recent):]) // lets the closed connections be collected
+		p.idle[to] = recent
 		if len(p.idle[to]) == 0 {
 			delete(p.idle, to)
 		}

@@ -23,7 +23,7 @@ type incoming struct {
 
 	address string // of the connection's other end
 	peer    *rules.Peer
-	client  interface{ gone() bool } // nil: the context ends if the client leaves
+	client  interface{ hasClientGone() bool } // nil: the context ends if the client leaves
 }
 
 // prepare decides where a request goes, and changes its target and fields to what the task gets. It returns a refusal
@@ -42,11 +42,11 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 	if to.needsAdmission() {
 		gone := neverGone
 		if q.client != nil {
-			gone = q.client.gone
+			gone = q.client.hasClientGone
 		}
 		refused = f.admit(ctx, &to, refused, asked, string(q.method), asMap(q.fields), gone)
 	}
-	to.record.begin(q)
+	to.record.begin(q) // before any return, as refused requests are logged too, and before the target is stripped
 	if refused != nil {
 		return to, refused
 	}
@@ -57,7 +57,7 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 		}
 		q.target = target
 	}
-	to.visit, refused = to.to.meter.Load().request(q.method, asked.Target)
+	to.visit, refused = to.backend.meter.Load().request(q.method, asked.Target)
 	if refused == nil {
 		to.changeRequest(q)
 	}
@@ -66,7 +66,7 @@ func (f *frontend) prepare(ctx context.Context, q *incoming) (route, *refusal) {
 
 // changeRequest changes the fields of a request that was admitted.
 func (r *route) changeRequest(q *incoming) {
-	q.fields.Del("Proxy-Authorization")
+	q.fields.Del("Proxy-Authorization") // it has only stayed this long for forward_auth
 	if r.rule == nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 
@@ -29,15 +30,15 @@ func (b *backend) supportsHTTP2(ctx context.Context, target *api.Target, uri str
 	if hasBarePercent(uri) {
 		return false, nil // a task in Go would reset the stream, which counts as its failure
 	}
-	p, secure := &b.protocols, b.secure.Load()
+	p, secure := &b.protocols, b.taskTLS.Load()
 	if secure != nil {
-		p = &secure.protocols
+		p = &secure.protocols // so tasks are probed again when the TLS settings change
 	}
 	p.mu.Lock()
-	is, known := p.http2[target.TaskId]
+	hasHTTP2, isKnown := p.http2[target.TaskId]
 	p.mu.Unlock()
-	if known {
-		return is, nil
+	if isKnown {
+		return hasHTTP2, nil
 	}
 	c, err := b.reach(ctx, target)
 	if err != nil {
@@ -45,25 +46,34 @@ func (b *backend) supportsHTTP2(ctx context.Context, target *api.Target, uri str
 	}
 	defer c.Close()
 	if secure != nil {
-		if is, err = secure.offersHTTP2(ctx, c); err != nil {
+		hasHTTP2, err = secure.offersHTTP2(ctx, c)
+		if err != nil {
 			return false, unreachable(target, err)
 		}
-		b.remember(p, target.TaskId, is)
-		return is, nil
+	} else {
+		hasHTTP2, isKnown = probeHTTP2(ctx, c)
+		if !isKnown {
+			return true, nil // the task is too slow: this request tries HTTP/2, and the next one probes again
+		}
 	}
+	b.remember(p, target.TaskId, hasHTTP2)
+	return hasHTTP2, nil
+}
+
+// probeHTTP2 greets a task without TLS. One that only speaks HTTP/1 responds with an error, or closes the connection.
+func probeHTTP2(ctx context.Context, c net.Conn) (hasHTTP2, isKnown bool) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	head := make([]byte, 4) // a frame's length and type
-	if _, err = c.Write(greeting); err == nil {
+	_, err := c.Write(greeting)
+	if err == nil {
 		_, err = io.ReadFull(c, head)
 	}
 	if ctx.Err() != nil {
-		return true, nil // unknown, as the task is too slow: the request itself will show
+		return false, false
 	}
-	is = err == nil && head[3] == settingsFrame
-	b.remember(p, target.TaskId, is)
-	return is, nil
+	return err == nil && head[3] == settingsFrame, true
 }
 
 // remember records a task's protocol, and removes tasks that are no longer targets.

@@ -100,7 +100,7 @@ func (p *Publisher) awaitAnswers() {
 	}
 }
 
-// Publish replaces all routes. Open connections stay. While Run runs, it returns once all
+// Publish replaces all routes. TotalInFlight connections stay. While Run runs, it returns once all
 // ports listen, or have failed to.
 func (p *Publisher) Publish(routes []*api.Route) {
 	for _, f := range p.publish(routes) {
@@ -203,14 +203,14 @@ func (p *Publisher) newBackend(r *api.Route) *backend {
 // Certify replaces the certificates of host names. It returns which can't be used.
 func (p *Publisher) Certify(all []*api.NameCertificate) error { return p.certificates.set(all) }
 
-// Resume replaces the keys of TLS clients' session tickets, of 32 bytes each. The first one encrypts new tickets.
-// Without keys, only this publisher can resume the sessions that it has begun.
-func (p *Publisher) Resume(keys [][]byte) { p.tickets.set(keys) }
+// SetTicketKeys replaces the keys of TLS clients' session tickets, of 32 bytes each. The first one encrypts new
+// tickets. Without keys, only this publisher can resume the sessions that it has begun.
+func (p *Publisher) SetTicketKeys(keys [][]byte) { p.tickets.set(keys) }
 
 // Trust replaces the networks of the load balancers before this node, which are trusted to name their clients.
 func (p *Publisher) Trust(cidrs []string) { p.proxies.set(cidrs) }
 
-// Retire stops listening for good, as another process now uses the same sockets. Open
+// Retire stops listening for good, as another process now uses the same sockets. TotalInFlight
 // connections continue; those of HTTP end with their next response. It returns once none is
 // left, or Run's context has ended.
 func (p *Publisher) Retire() {
@@ -234,8 +234,8 @@ func (p *Publisher) InFlight(tasks map[string]bool) map[string]uint32 {
 	return all
 }
 
-// Open counts the connections and requests that are in flight to any task.
-func (p *Publisher) Open() (sum uint32) {
+// TotalInFlight counts the connections and requests that are in flight to any task.
+func (p *Publisher) TotalInFlight() (sum uint32) {
 	p.eachBackend(func(b *backend) {
 		b.mu.Lock()
 		defer b.mu.Unlock()

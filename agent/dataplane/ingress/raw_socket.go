@@ -16,8 +16,8 @@ import (
 //
 // One goroutine may read while another one writes.
 type rawSocket struct {
-	raw  syscall.RawConn
-	more atomic.Bool // the kernel may hold back what is written, as CloseWrite follows
+	raw      syscall.RawConn
+	isCorked atomic.Bool // the kernel may hold back what is written, as CloseWrite follows
 
 	in, out transfer
 	// These hold the methods receive, send and sendIfQuiet. A method value would be allocated for each call.
@@ -117,7 +117,7 @@ func (d *rawSocket) receive(fd uintptr) bool {
 
 func (d *rawSocket) send(fd uintptr) bool {
 	flags := unix.MSG_NOSIGNAL
-	if d.more.Load() {
+	if d.isCorked.Load() {
 		flags |= unix.MSG_MORE
 	}
 	for t := &d.out; t.n < len(t.b); {

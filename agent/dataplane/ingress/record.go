@@ -22,7 +22,7 @@ type record struct {
 	failure        error // why no task answered, or why the response isn't complete
 }
 
-// byteCounter counts bytes. A nil tally counts nothing.
+// byteCounter counts bytes. A nil counter counts nothing.
 type byteCounter struct{ atomic.Int64 }
 
 func (t *byteCounter) add(n int) {
@@ -39,7 +39,7 @@ const statusGone = 499
 func (f *frontend) record(r route, traceparent func() string) *record {
 	percent := uint64(r.rule.AccessLog)
 	// Of 100 consecutive requests, percent are logged, evenly spread.
-	logged := percent > 0 && f.logAccess != nil && r.to.logged.Add(1)*percent%100 < percent
+	logged := percent > 0 && f.logAccess != nil && r.backend.logged.Add(1)*percent%100 < percent
 	var span *tracing.Span
 	if r.rule.Tracing != nil && f.trace != nil {
 		span = tracing.Start(r.rule.Tracing, r.rule.Path, traceparent())
@@ -47,9 +47,9 @@ func (f *frontend) record(r route, traceparent func() string) *record {
 	if !logged && span == nil {
 		return nil
 	}
-	r.to.mu.Lock()
-	service := r.to.service
-	r.to.mu.Unlock()
+	r.backend.mu.Lock()
+	service := r.backend.service
+	r.backend.mu.Unlock()
 	return &record{front: f, logged: logged, span: span, start: time.Now(), Entry: accesslog.Entry{
 		Service: service, ClientIP: r.from.address, Scheme: r.from.scheme,
 	}}

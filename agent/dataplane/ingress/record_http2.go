@@ -18,7 +18,7 @@ func (r *record) countHTTP2(w http.ResponseWriter, q *http.Request) http.Respons
 // endHTTP2 adds the request to the log.
 func (r *record) endHTTP2(q *http.Request) {
 	if q.Context().Err() != nil {
-		r.failure = errGone
+		r.failure = errGone // it replaces the errors that follow from the client's leaving
 	}
 	r.end()
 }
@@ -48,8 +48,9 @@ func (c *countedResponse) Unwrap() http.ResponseWriter { return c.ResponseWriter
 
 // WriteHeader implements http.ResponseWriter.
 func (c *countedResponse) WriteHeader(status int) {
-	if status >= http.StatusOK && c.request.Context().Err() == nil {
-		c.record.noteResponse(status, c.record.Task) // the task is known
+	hasClientLeft := c.request.Context().Err() != nil // then the log gets statusGone instead
+	if status >= http.StatusOK && !hasClientLeft {
+		c.record.noteResponse(status, c.record.Task)
 	}
 	c.ResponseWriter.WriteHeader(status)
 }
@@ -57,7 +58,7 @@ func (c *countedResponse) WriteHeader(status int) {
 // Write implements http.ResponseWriter.
 func (c *countedResponse) Write(b []byte) (int, error) {
 	n, err := c.ResponseWriter.Write(b)
-	if c.request.Method != http.MethodHead {
+	if c.request.Method != http.MethodHead { // net/http discards that body
 		c.record.sent.add(n)
 	}
 	return n, err
@@ -67,8 +68,8 @@ func (c *countedResponse) Write(b []byte) (int, error) {
 // "task ID" if the request may be logged. Clients don't get it.
 const outcomeField = "X-Orch-Outcome"
 
-// translated records what the response of the translator says, and removes that from the response.
-func (r *record) translated(a *http.Response) {
+// noteTranslated records what the response of the translator says, and removes that from the response.
+func (r *record) noteTranslated(a *http.Response) {
 	all := a.Header[outcomeField]
 	if len(all) == 0 {
 		return

@@ -20,7 +20,7 @@ type refusal struct {
 	body        []byte
 	contentType string
 
-	valid bool // the request is valid: its connection can take another one
+	keepsConn bool // the client's connection can take another request, which it can't after a malformed one
 }
 
 // Error implements error.
@@ -30,7 +30,7 @@ func (r *refusal) Error() string { return r.text }
 func refusalOf(a *rules.Answer) *refusal {
 	return &refusal{
 		status: a.Status, text: a.Text, fields: a.Fields, body: a.Body, contentType: a.ContentType,
-		valid: a.Status != http.StatusMisdirectedRequest, // the client has to connect again
+		keepsConn: a.Status != http.StatusMisdirectedRequest, // the client has to connect again
 	}
 }
 
@@ -41,10 +41,19 @@ type reply struct {
 	body   []byte
 }
 
-// replyTo returns the response to a request that failed. The rule may be nil. pages says whether the client can use the
-// rule's error pages.
-func replyTo(err error, rule *rules.Rule, pages bool) reply {
-	r, contentType := reply{status: statusOf(err)}, ""
+// pageUse says whether a client gets the error pages of its rule. They are of no use to a gRPC client.
+type pageUse bool
+
+const (
+	withErrorPages    pageUse = true
+	withoutErrorPages pageUse = false
+)
+
+// replyTo returns the response to a request that failed. Its body is the refusal's own, or else an error page, or else
+// a line of text. The rule may be nil.
+func replyTo(err error, rule *rules.Rule, pages pageUse) reply {
+	r := reply{status: statusOf(err)}
+	contentType := ""
 	if refused, ok := errors.AsType[*refusal](err); ok {
 		r.fields = append(r.fields, refused.fields...)
 		r.body = refused.body
@@ -54,7 +63,7 @@ func replyTo(err error, rule *rules.Rule, pages bool) reply {
 		r.body = nil
 		return r
 	}
-	if r.body == nil && rule != nil && pages {
+	if r.body == nil && rule != nil && pages == withErrorPages {
 		if p := rule.Page(r.status); p != nil {
 			r.body, contentType = p.Content, p.ContentType
 		}
@@ -71,7 +80,7 @@ func replyTo(err error, rule *rules.Rule, pages bool) reply {
 }
 
 // reply is replyTo with the fields that the route adds.
-func (to *route) reply(err error, pages bool) reply {
+func (to *route) reply(err error, pages pageUse) reply {
 	r := replyTo(err, to.rule, pages)
 	to.admission.changeReply(&r)
 	return r
@@ -89,7 +98,7 @@ func publicText(err error, rule *rules.Rule) string {
 		return "the service sent no valid response"
 	case status == http.StatusGatewayTimeout:
 		return "the service did not answer in time"
-	case status == http.StatusServiceUnavailable && !errors.As(err, &refused):
+	case status == http.StatusServiceUnavailable && !errors.As(err, &refused): // a refusal's text is for clients
 		return "the service is not available"
 	}
 	return err.Error()
@@ -121,7 +130,11 @@ func (r reply) write(w http.ResponseWriter) {
 
 // write sends the response to an HTTP/2 request that tasks don't get.
 func (r *refusal) write(w http.ResponseWriter, q *http.Request, to *route) {
-	to.reply(r, !isGRPC(q)).write(w)
+	pages := withErrorPages
+	if isGRPC(q) {
+		pages = withoutErrorPages
+	}
+	to.reply(r, pages).write(w)
 }
 
 // translatorError is a failure in the translator.

@@ -147,10 +147,10 @@ var (
 	scheme = []byte("http://")
 )
 
-// safe reports whether the request may be sent twice: it changes nothing, and has no body to
+// isSafe reports whether the request may be sent twice: it changes nothing, and has no body to
 // repeat.
-func (r *request) safe() bool {
-	return r.body.empty() && isSafeMethod(string(r.method))
+func (r *request) isSafe() bool {
+	return r.body.isEmpty() && isSafeMethod(string(r.method))
 }
 
 // isSafeMethod reports whether a request of this method changes nothing.

@@ -21,7 +21,7 @@ type response struct {
 // was HEAD. It returns what is wrong with the head, or "".
 func (r *response) parse(b []byte, toHead bool) (problem string) {
 	*r = response{headers: r.headers}
-	r.response = true
+	r.kind = inResponse
 	line, rest := cutLine(b)
 	if !r.parseStatusLine(line) {
 		return "sent an invalid status line"
@@ -78,23 +78,10 @@ func (r *response) setFraming(toHead bool) {
 		r.body = framing{ends: byChunks}
 	case r.length >= 0:
 		r.body = framing{length: r.length}
-		if r.lengths > 1 {
-			r.dropRepeatedLengths()
-		}
 	default:
 		r.body = framing{ends: byClose}
 		r.closesConn = true
 	}
-}
-
-// dropRepeatedLengths removes all but one of several equal Content-Length fields.
-func (r *response) dropRepeatedLengths() {
-	seen := false
-	r.drop(func(name []byte) bool {
-		again := seen && equalFold(name, "content-length")
-		seen = seen || equalFold(name, "content-length")
-		return again
-	})
 }
 
 // write appends the head as the client gets it, without the empty line.
@@ -106,7 +93,7 @@ func (r *response) write(out []byte) []byte {
 }
 
 func isFraming(name []byte) bool {
-	f := fieldIn(name, true)
+	f := fieldIn(name, inResponse)
 	return f == lengthField || f == codingField
 }
 

@@ -19,6 +19,7 @@ type tenure struct {
 }
 
 // setTenures ends the tenures of the tasks that a route no longer has, and starts them for new ones; b.mu is held.
+// r is nil if the port is no longer published.
 func (b *backend) setTenures(r *api.Route) {
 	b.forRole.Store(r.GetForRole())
 	if !r.GetForRole() && len(b.tenures) == 0 {

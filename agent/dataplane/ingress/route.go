@@ -14,26 +14,27 @@ import (
 
 // routing is the rules of a frontend. It is immutable.
 type routing struct {
-	rules *rules.Table
-	to    []*backend // by Rule.Index
-	auth  []*backend // likewise, of forward_auth; nil if a rule has no such service
-	urls  []*authURL // likewise
+	rules    *rules.Table
+	backends []*backend // by Rule.Index
+	auth     []*backend // likewise, of forward_auth; nil if a rule has no such service
+	urls     []*authURL // likewise
 }
 
 // follow returns where a rule leads.
 func (all *routing) follow(r *rules.Rule) route {
-	return route{rule: r, to: all.to[r.Index], auth: all.auth[r.Index], authURL: all.urls[r.Index]}
+	return route{rule: r, backend: all.backends[r.Index], auth: all.auth[r.Index], authURL: all.urls[r.Index]}
 }
 
 // route is where a request goes.
 type route struct {
-	to   *backend
-	rule *rules.Rule // nil: no rule took it
-	from client
-	late *stallTimer // HTTP/2: ends the request if the response doesn't start in time
-	// lateAfter, unless it is 0, is that time. It starts once there is a task, as the service may have to wake first.
-	lateAfter time.Duration
-	visit     visit
+	backend       *backend
+	rule          *rules.Rule // nil: no rule took it
+	from          client
+	responseTimer *stallTimer // HTTP/2: ends the request if the response doesn't start in time
+	// attemptTimeout is that time for a service with autoscale, and otherwise 0. It only starts once there is a task,
+	// as the service may have to wake first.
+	attemptTimeout time.Duration
+	visit          visit
 	// record is for the access log. A request that a rule refuses has one, too.
 	record *record
 
@@ -50,8 +51,8 @@ const challengePath = "/.well-known/acme-challenge/"
 // route returns where a request goes, or the response to one that tasks don't get.
 func (f *frontend) route(from client, q *rules.Request, traceparent func() string) (route, *refusal) {
 	all := f.routing.Load()
-	if all == nil {
-		return route{to: f.backend, from: from}, f.refer(q, f.address)
+	if all == nil { // a published port without rules leaves all paths to its service
+		return route{backend: f.backend, from: from}, f.refer(q, f.address)
 	}
 	if answer := f.health(q.Target); answer != nil {
 		return route{}, answer
@@ -59,7 +60,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 	q.Client, q.Secure = from.address, from.scheme == "https"
 	if token, is := bytes.CutPrefix(q.Target, []byte(challengePath)); is {
 		if text := f.certificates.authorization(string(token)); text != "" {
-			return route{}, &refusal{status: http.StatusOK, text: text, valid: true}
+			return route{}, &refusal{status: http.StatusOK, text: text, keepsConn: true}
 		}
 	}
 	rule, ambiguous := all.rules.Choose(q.Host, q.Target)
@@ -70,7 +71,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 		if ambiguous {
 			return route{}, errPath
 		}
-		return route{to: f.backend, from: from}, f.refer(q, f.address)
+		return route{backend: f.backend, from: from}, f.refer(q, f.address)
 	}
 	to := all.follow(rule)
 	to.from = from
@@ -78,6 +79,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 	if ambiguous {
 		return to, errPath
 	}
+	// The node that follows a referral applies all other guards itself, but can't know from which address it arrives.
 	if referral := f.refer(q, rule.Name); referral != nil && rule.Admits(q.Client) {
 		return to, referral
 	}
@@ -89,7 +91,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 
 // limits returns the time limits of a request.
 func (r route) limits() Limits {
-	l := r.to.limits
+	l := r.backend.limits
 	if r.rule != nil && r.rule.Timeout != nil {
 		l.Silence = r.rule.Timeout.AsDuration()
 	}
@@ -98,7 +100,7 @@ func (r route) limits() Limits {
 
 // errPath refuses a path that a rule can't be applied to.
 var errPath = &refusal{
-	status: http.StatusBadRequest, valid: true,
+	status: http.StatusBadRequest, keepsConn: true,
 	text: "the path is ambiguous: write it as its route does, without escapes, dot segments and parameters",
 }
 
@@ -107,14 +109,14 @@ var errPath = &refusal{
 func (x *exchange) choose(ctx context.Context) *refusal {
 	q := &x.request
 	if x.fixed != nil { // the request is from the translator, and the HTTP/2 side has applied its rule
-		x.route = route{to: x.fixed, from: client{scheme: q.Get(schemeField)}}
+		x.route = route{backend: x.fixed, from: client{scheme: q.Get(schemeField)}}
 		q.Del(schemeField)
 		x.limits = x.fixed.translatedLimits()
 		return nil
 	}
 	in := incoming{
 		protocol: "HTTP/1.1", method: q.method, host: q.authority, target: q.target, fields: &q.headers,
-		length: q.body.length, isBare: q.body.empty() && !q.upgrades,
+		length: q.body.length, isBare: q.body.isEmpty() && !q.upgrades,
 		canEncode:     !q.isHTTP10, // without chunks, a client couldn't tell that a body was cut short
 		authorization: q.value("authorization"), forwardedFor: q.forwardedFor, forwardedProto: q.forwardedProto,
 		hasClaims: q.hasClaims, address: x.address, client: x,

@@ -11,60 +11,85 @@ import (
 type ruleKey struct {
 	host, path string
 	service    string // so requests that an earlier rule admitted never reach another service
-	// Of the rule's forward_auth, for that backend.
+	// These are only set for a rule's second backend, the service of its forward_auth.
 	authService string
 	authPort    uint32
 }
 
 // setRules replaces the rules of a frontend, as routes with rules give them. It returns the backends that no rule leads
 // to any more.
-func (f *frontend) setRules(rows []*api.Route, create func(*api.Route) *backend) (left []*backend) {
-	if slices.Equal(rows, f.ruleRoutes) { // comparing pointers is enough, as package proxy keeps unchanged routes
+func (f *frontend) setRules(routes []*api.Route, create func(*api.Route) *backend) (dropped []*backend) {
+	if slices.Equal(routes, f.ruleRoutes) { // comparing pointers is enough, as package proxy keeps unchanged routes
 		return nil
 	}
-	f.ruleRoutes = rows
-	before := f.byRule
-	f.byRule = map[ruleKey]*backend{}
-	all := &routing{to: make([]*backend, len(rows)), auth: make([]*backend, len(rows))}
-	served := make(map[ruleKey]bool, len(rows))
-	use := func(k ruleKey, r *api.Route) *backend {
-		b := before[k]
-		if b == nil {
-			b = create(r)
-		}
-		delete(before, k)
-		b.set(r)
-		f.byRule[k] = b
-		return b
-	}
-	for i, r := range rows {
-		k := ruleKey{host: r.Rule.Host, path: r.Rule.Path, service: r.Service}
-		served[ruleKey{host: k.host, path: k.path}] = true
-		all.to[i] = use(k, r)
-		all.urls = append(all.urls, authURLOf(r))
-		all.to[i].timeout.Store(int64(r.Rule.Timeout.AsDuration()))
-		if auth := authRoute(r); auth != nil {
-			k.authService, k.authPort = auth.Service, r.Rule.ForwardAuth.Port
-			all.auth[i] = use(k, auth)
-		}
-	}
-	for k, b := range before {
-		if served[ruleKey{host: k.host, path: k.path}] {
-			b.handOver()
-		} else {
-			b.unpublish()
-		}
-		left = append(left, b)
-	}
-	if len(rows) == 0 {
+	f.ruleRoutes = routes
+	backends := ruleBackends{unused: f.byRule, used: map[ruleKey]*backend{}, create: create}
+	all := backends.assign(routes)
+	f.byRule = backends.used
+	dropped = backends.dropUnused(routes)
+	if len(routes) == 0 {
 		f.routing.Store(nil)
-		return left
+		return dropped
 	}
-	all.rules = rules.New(rows)
+	all.rules = rules.New(routes)
 	f.limiters.Share(all.rules)
 	if earlier := f.routing.Load(); earlier != nil {
 		all.rules.Remember(earlier.rules)
 	}
 	f.routing.Store(all)
-	return left
+	return dropped
+}
+
+// ruleBackends carries backends over from a frontend's earlier rules, with their counts and their held requests.
+type ruleBackends struct {
+	unused map[ruleKey]*backend // of the earlier rules
+	used   map[ruleKey]*backend
+	create func(*api.Route) *backend
+}
+
+// assign returns where the routes lead. The result lacks the table of rules.
+func (s *ruleBackends) assign(routes []*api.Route) *routing {
+	n := len(routes)
+	all := &routing{backends: make([]*backend, n), auth: make([]*backend, n), urls: make([]*authURL, n)}
+	for i, r := range routes {
+		key := ruleKey{host: r.Rule.Host, path: r.Rule.Path, service: r.Service}
+		all.backends[i] = s.use(key, r)
+		all.backends[i].timeout.Store(int64(r.Rule.Timeout.AsDuration()))
+		all.urls[i] = authURLOf(r)
+		if auth := authRoute(r); auth != nil {
+			key.authService, key.authPort = auth.Service, r.Rule.ForwardAuth.Port
+			all.auth[i] = s.use(key, auth)
+		}
+	}
+	return all
+}
+
+// use returns the earlier backend with a key, or a new one, and gives it a route's targets.
+func (s *ruleBackends) use(key ruleKey, r *api.Route) *backend {
+	b := s.unused[key]
+	if b == nil {
+		b = s.create(r)
+	}
+	delete(s.unused, key)
+	b.set(r)
+	s.used[key] = b
+	return b
+}
+
+// dropUnused takes the backends that none of the routes uses out of service, and returns them.
+func (s *ruleBackends) dropUnused(routes []*api.Route) (dropped []*backend) {
+	type hostPath struct{ host, path string }
+	isServed := make(map[hostPath]bool, len(routes))
+	for _, r := range routes {
+		isServed[hostPath{r.Rule.Host, r.Rule.Path}] = true
+	}
+	for key, b := range s.unused {
+		if isServed[hostPath{key.host, key.path}] {
+			b.handOver() // the route has moved to another service, which must not fail the requests on their way
+		} else {
+			b.unpublish()
+		}
+		dropped = append(dropped, b)
+	}
+	return dropped
 }

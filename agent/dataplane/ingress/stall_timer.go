@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// stallTimer limits the time until something happens.
+// stallTimer limits the time between each begin and the next end. It is safe for concurrent use.
 type stallTimer struct {
 	onTimeout func() // called once the time is over, but not after end
 
 	mu      sync.Mutex
 	timer   *time.Timer
-	waiting bool
+	waiting bool // between begin and end; the timer may fire just as it is stopped
 	closed  bool // begin has no effect any more
 }
 
@@ -38,7 +38,7 @@ func (p *stallTimer) end() {
 	}
 }
 
-// close ends the pause for good.
+// close stops the timer for good. An upload may go on, and call begin, after the response has started.
 func (p *stallTimer) close() {
 	p.mu.Lock()
 	p.closed = true

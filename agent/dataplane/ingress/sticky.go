@@ -37,21 +37,23 @@ func affinityOf(r *api.Route) *affinity {
 	}
 	a := &affinity{
 		cookie: cmp.Or(spec.Cookie, "orch_"+hash("")[:8]),
-		plain:  "; Path=/; HttpOnly", // a service's routes for several paths share the cookie
 		values: map[string]string{}, tasks: map[string]string{}, versions: map[string]string{},
 	}
+	common := "; Path=/; HttpOnly" // a service's routes for several paths share the cookie
 	if spec.MaxAge != nil {
-		a.plain += "; Max-Age=" + strconv.FormatInt(spec.MaxAge.Seconds, 10)
+		common += "; Max-Age=" + strconv.FormatInt(spec.MaxAge.Seconds, 10)
 	}
 	switch spec.SameSite {
 	case api.SameSiteNone: // browsers reject it without Secure (draft-ietf-httpbis-rfc6265bis, "Storage Model")
-		a.secure = "; SameSite=None"
+		a.plain = common
+		a.secure = common + "; SameSite=None; Secure"
 	case api.SameSiteStrict:
-		a.plain += "; SameSite=Strict"
+		a.plain = common + "; SameSite=Strict"
+		a.secure = a.plain + "; Secure"
 	default:
-		a.plain += "; SameSite=Lax"
+		a.plain = common + "; SameSite=Lax"
+		a.secure = a.plain + "; Secure"
 	}
-	a.secure = a.plain + a.secure + "; Secure"
 	for _, t := range r.Targets {
 		version := hash(t.Version)
 		value := version + "." + hash(t.TaskId)

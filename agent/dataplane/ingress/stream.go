@@ -18,13 +18,13 @@ type stream struct {
 	limits   *Limits
 	cancel   context.CancelCauseFunc // of the request
 	answered atomic.Bool             // the response has started
-	unread   stallTimer
+	unread   stallTimer              // enforces Limits.Unread during each write
 
 	mu    sync.Mutex
 	ended bool // the handler returns, after which net/http's ResponseWriter panics
 
 	informing sync.Mutex
-	informed  bool // informational responses come too late
+	isFinal   bool // the final response is due, so informational ones are dropped
 }
 
 // past is a deadline that has effect at once.
@@ -40,7 +40,7 @@ func newStream(w http.ResponseWriter, l *Limits, cancel context.CancelCauseFunc)
 func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
 	s.informing.Lock()
 	defer s.informing.Unlock()
-	if s.informed {
+	if s.isFinal {
 		return nil
 	}
 	// net/http sends all responses from one map, so the final response's fields are put back afterward.
@@ -48,7 +48,7 @@ func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
 	final := maps.Clone(h)
 	maps.Copy(h, fields)
 	revealFields(h)
-	keepForwarded(h, true)
+	keepForwarded(h, inResponse)
 	s.WriteHeader(status)
 	clear(h)
 	maps.Copy(h, final)
@@ -59,7 +59,7 @@ func (s *stream) inform(status int, fields textproto.MIMEHeader) error {
 func (s *stream) stopInforming() {
 	s.informing.Lock()
 	defer s.informing.Unlock()
-	s.informed = true
+	s.isFinal = true
 }
 
 // WriteHeader implements http.ResponseWriter.

@@ -45,7 +45,8 @@ func taskTLSOf(r *api.Rule, before *taskTLS, within time.Duration) *taskTLS {
 	}
 	config := &tls.Config{ServerName: cmp.Or(spec.ServerName, r.Host), InsecureSkipVerify: spec.Insecure}
 	if strings.HasPrefix(config.ServerName, "*") {
-		config.ServerName = "" // crypto/tls then refuses to connect, unless nothing is verified
+		// A wildcard names no server. Without a name, crypto/tls refuses to connect, unless nothing is verified.
+		config.ServerName = ""
 	}
 	if spec.Ca != "" {
 		config.RootCAs = x509.NewCertPool() // without a valid certificate, no task is trusted
@@ -67,8 +68,7 @@ func (e handshakeError) Error() string { return e.why }
 // failure returns the failure of the task.
 func (e handshakeError) failure(task string) *failure {
 	return &failure{
-		task: task, problem: "failed the TLS handshake: " + e.why, status: http.StatusBadGateway,
-		unreached: true, lasting: true,
+		task: task, problem: "failed the TLS handshake: " + e.why, status: http.StatusBadGateway, kind: noHandshake,
 	}
 }
 
@@ -199,9 +199,10 @@ func (two *http2) dialTLS(ctx context.Context, network, address string) (net.Con
 	return secure, nil
 }
 
-// addressed returns a copy of an HTTP/2 request for a target, which ctx names.
-func (b *backend) addressed(ctx context.Context, r *http.Request, target *api.Target) *http.Request {
-	s := b.secure.Load()
+// requestFor returns a copy of an HTTP/2 request for a target, which ctx names. As in taskURL, the made-up host name
+// only keeps the connections of different tasks, ports and TLS settings apart.
+func (b *backend) requestFor(ctx context.Context, r *http.Request, target *api.Target) *http.Request {
+	s := b.taskTLS.Load()
 	if s == nil {
 		return withHost(r, ctx, fmt.Sprintf("%x.%d.task", target.TaskId, target.Port))
 	}

@@ -31,7 +31,7 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 		return pump.Route{}
 	}
 	f.work.Add(1)
-	c := &caller{ctx: conns, to: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
+	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
 	c.visit = f.meter.Load().arrive()
 	r := pump.Route{Call: c}
 	needsGoroutine := c.target == nil || f.isRelayed(c.target) || f.forRole.Load()
@@ -49,43 +49,43 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 	return r
 }
 
-// caller is a client's connection that is forwarded to a task as a whole. It counts in work until it has ended.
-type caller struct {
-	ctx    context.Context
-	to     *backend
-	work   *sync.WaitGroup
-	target *api.Target     // that is reserved for it; nil: none
-	start  time.Time       // of connecting to the target
-	tenure context.Context // of the target, see tenureOf
-	visit  visit
+// tcpCall is a client's connection that is forwarded to a task as a whole. It counts in work until it has ended.
+type tcpCall struct {
+	ctx     context.Context
+	backend *backend
+	work    *sync.WaitGroup
+	target  *api.Target     // that is reserved for it; nil: none
+	start   time.Time       // of connecting to the target
+	tenure  context.Context // of the target, see tenureOf
+	visit   visit
 }
 
 // Connected implements pump.Call.
-func (c *caller) Connected() {
-	c.visit.answered()
-	c.to.count(c.target, c.start, false, false)
+func (c *tcpCall) Connected() {
+	c.visit.dequeue()
+	c.backend.count(c.target, c.start, false, false)
 }
 
 // Ended implements pump.Call.
-func (c *caller) Ended() {
+func (c *tcpCall) Ended() {
 	c.release()
 	c.visit.end()
 	c.work.Done()
 }
 
-func (c *caller) release() {
+func (c *tcpCall) release() {
 	if c.target != nil {
-		c.to.release(c.target)
+		c.backend.release(c.target)
 		c.target = nil
 	}
 }
 
 // Divert implements pump.Call.
-func (c *caller) Divert(client *pump.Conn, read []byte, err error) {
+func (c *tcpCall) Divert(client *pump.Conn, read []byte, err error) {
 	tried := tries{}
 	if err != nil {
-		c.to.count(c.target, c.start, true, false)
-		tried[c.target.TaskId] = false
+		c.backend.count(c.target, c.start, true, false)
+		tried[c.target.TaskId] = notReached
 		c.release()
 	}
 	go c.serve(client, client.RemoteAddr(), tried, func(task net.Conn) (err error) {
@@ -96,23 +96,25 @@ func (c *caller) Divert(client *pump.Conn, read []byte, err error) {
 	})
 }
 
-// pass connects a client at an address to a task of a backend, and returns at once. start sends the task what was
-// already read.
-func (f *frontend) pass(ctx context.Context, to *backend, client net.Conn, from net.Addr, start func(net.Conn) error) {
+// passThrough connects a client at an address to a task of a backend, and returns at once. start sends the task what
+// was already read.
+func (f *frontend) passThrough(
+	ctx context.Context, to *backend, client net.Conn, from net.Addr, start func(net.Conn) error,
+) {
 	f.work.Add(1)
-	c := &caller{ctx: ctx, to: to, work: f.work, start: time.Now(), visit: to.meter.Load().arrive()}
+	c := &tcpCall{ctx: ctx, backend: to, work: f.work, start: time.Now(), visit: to.meter.Load().arrive()}
 	go c.serve(client, from, tries{}, start)
 }
 
 // serve connects the client to a task, and leaves both to the pump if it can take them.
-func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(task net.Conn) error) {
+func (c *tcpCall) serve(client net.Conn, from net.Addr, tried tries, start func(task net.Conn) error) {
 	joined := false
 	defer func() {
 		if !joined {
 			c.Ended() // last: both connections are closed by now
 		}
 	}()
-	defer client.Close()
+	defer client.Close() // this is harmless after a join, as the pump has its own descriptors
 	defer context.AfterFunc(c.ctx, func() { client.Close() })()
 	server := c.connect(addrPort(from).Addr(), tried)
 	if server == nil {
@@ -120,14 +122,14 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 	}
 	defer server.Close()
 	defer context.AfterFunc(c.ctx, func() { server.Close() })()
-	if c.tenure != nil {
+	if c.tenure != nil { // the clients of a former primary, for example, have to notice and connect again
 		defer context.AfterFunc(c.tenure, func() {
 			resetOnClose(client)
 			client.Close()
 			server.Close()
 		})()
 	}
-	if c.to.sendsAddress() {
+	if c.backend.sendsAddress() {
 		if _, err := server.Write(proxyHeader(from, client.LocalAddr())); err != nil {
 			return
 		}
@@ -136,7 +138,7 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 		return
 	}
 	if c.tenure == nil { // once the pump has a connection, it can't be closed when its task loses the role
-		joined = c.to.join(client, server, nil, nil, c.Ended)
+		joined = c.backend.join(client, server, nil, nil, c.Ended)
 	}
 	if !joined {
 		copyBothWays(client, server, nil, nil)
@@ -144,45 +146,45 @@ func (c *caller) serve(client net.Conn, from net.Addr, tried tries, start func(t
 }
 
 // connect connects to the reserved target, or else to another one. It waits while none is in rotation.
-func (c *caller) connect(client netip.Addr, tried tries) net.Conn {
+func (c *tcpCall) connect(client netip.Addr, tried tries) net.Conn {
 	usualHold := holdTimeout
-	if c.to.forRole.Load() {
+	if c.backend.forRole.Load() {
 		usualHold = roleHold
 	}
-	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.to.holdFor(usualHold)))
+	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.backend.holdFor(usualHold)))
 	defer cancel()
 	var missed *api.Target // the last one that couldn't be reached
 	var why error
 	for {
 		if c.target == nil {
-			c.target = c.to.pickOrWait(ctx, tried)
+			c.target = c.backend.pickOrWait(ctx, tried)
 			if c.target == nil {
 				if missed != nil && c.ctx.Err() == nil {
-					c.to.countClientFailure(missed, unreachable(missed, why))
+					c.backend.countClientFailure(missed, unreachable(missed, why))
 				}
 				return nil
 			}
 		}
 		c.start = time.Now()
-		c.tenure = c.to.tenureOf(c.target)
+		c.tenure = c.backend.tenureOf(c.target)
 		server, err := c.reach(onBehalfOf(ctx, client, c.target))
 		isTasksFault := err != nil && ctx.Err() == nil
-		c.to.count(c.target, c.start, isTasksFault, false)
+		c.backend.count(c.target, c.start, isTasksFault, false)
 		if err == nil {
-			c.visit.answered()
+			c.visit.dequeue()
 			return server
 		}
 		missed = c.target
 		why = err
-		tried[c.target.TaskId] = false
+		tried[c.target.TaskId] = notReached
 		c.release()
 	}
 }
 
 // reach connects to the reserved target, and gives up when that loses its role.
-func (c *caller) reach(ctx context.Context) (net.Conn, error) {
+func (c *tcpCall) reach(ctx context.Context) (net.Conn, error) {
 	if c.tenure == nil {
-		return c.to.reach(ctx, c.target)
+		return c.backend.reach(ctx, c.target)
 	}
 	if err := c.tenure.Err(); err != nil {
 		return nil, err
@@ -190,7 +192,7 @@ func (c *caller) reach(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.tenure, cancel)()
-	return c.to.reach(ctx, c.target)
+	return c.backend.reach(ctx, c.target)
 }
 
 // onBehalfOf returns the context for connecting a client to a target.
@@ -213,8 +215,13 @@ func (b *backend) splice(client, server net.Conn, toClient, toServer *byteCounte
 
 // join leaves two connections to the pump, and reports whether it has taken them. It only takes plain sockets.
 func (b *backend) join(client, server net.Conn, toClient, toServer *byteCounter, ended func()) bool {
-	one, other := plainSocket(client), plainSocket(server)
-	return one != nil && other != nil && b.pump.Join(one, other, toClient.counter(), toServer.counter(), ended) == nil
+	clientSocket := plainSocket(client)
+	serverSocket := plainSocket(server)
+	if clientSocket == nil || serverSocket == nil {
+		return false
+	}
+	err := b.pump.Join(clientSocket, serverSocket, toClient.counter(), toServer.counter(), ended)
+	return err == nil
 }
 
 // plainSocket returns nil unless the bytes of a connection are those of a TCP socket.

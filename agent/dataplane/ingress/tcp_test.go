@@ -39,8 +39,8 @@ func TestEveryWayToATask(t *testing.T) {
 				t.Errorf("%s: got %d bytes: %.50q", name, len(got), got)
 			}
 		}
-		if p.Retire(); p.Open() != 0 {
-			t.Errorf("%s: %d connections still count", name, p.Open())
+		if p.Retire(); p.TotalInFlight() != 0 {
+			t.Errorf("%s: %d connections still count", name, p.TotalInFlight())
 		}
 	}
 }

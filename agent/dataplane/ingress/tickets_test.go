@@ -52,21 +52,21 @@ func TestResume(t *testing.T) {
 				t.Errorf("%s, %s: resumed: %t, want %t", name, what, got, resumes)
 			}
 		}
-		a.Resume(nil)
-		b.Resume(nil)
+		a.SetTicketKeys(nil)
+		b.SetTicketKeys(nil)
 		visit("without common keys", a, false)
 		visit("again", a, true)
 		visit("at another one", b, false)
-		a.Resume(ticketKeys(1, 2))
-		b.Resume(ticketKeys(1, 2))
+		a.SetTicketKeys(ticketKeys(1, 2))
+		b.SetTicketKeys(ticketKeys(1, 2))
 		visit("with new keys", a, false)
 		visit("at another one", b, true)
-		b.Resume(ticketKeys(2, 3, 1))
+		b.SetTicketKeys(ticketKeys(2, 3, 1))
 		visit("after its rotation", b, true) // and gets a ticket by key 2
 		visit("at one that lags", a, true)   // and gets a ticket by key 1
-		b.Resume(ticketKeys(3, 4, 2))
+		b.SetTicketKeys(ticketKeys(3, 4, 2))
 		visit("after its key was deleted", b, false)
-		b.Resume(nil)
+		b.SetTicketKeys(nil)
 		visit("without the label of such nodes", b, false)
 	}
 }
@@ -78,7 +78,7 @@ func TestResumeWithOtherSettings(t *testing.T) {
 	settings := newTLS(&p.certificates, &p.tickets)
 	chosen := settings.Clone()
 	settings.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return chosen, nil }
-	p.Resume(ticketKeys(1, 2))
+	p.SetTicketKeys(ticketKeys(1, 2))
 	l, err := tls.Listen("tcp", "127.0.0.1:0", settings)
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestResumeWithOtherSettings(t *testing.T) {
 		keys    [][]byte
 		resumes bool
 	}{{ticketKeys(1, 2), false}, {ticketKeys(2, 3, 1), true}, {ticketKeys(4, 5), false}} {
-		p.Resume(step.keys)
+		p.SetTicketKeys(step.keys)
 		served := make(chan error, 1)
 		go func() {
 			c, err := l.Accept()

@@ -9,13 +9,13 @@ import (
 // one to start its response. The time that the client takes doesn't count.
 type taskTimedBody struct {
 	io.ReadCloser
-	late    *stallTimer
-	timeout time.Duration
+	responseTimer *stallTimer
+	timeout       time.Duration
 }
 
 func (b *taskTimedBody) Read(p []byte) (int, error) {
-	b.late.end()
-	defer b.late.begin(b.timeout)
+	b.responseTimer.end()
+	defer b.responseTimer.begin(b.timeout)
 	return b.ReadCloser.Read(p)
 }
 

@@ -39,41 +39,48 @@ func newTLS(c *certificates, t *tickets) *tls.Config {
 const plainRequest = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
 	"this port is for HTTPS: use https:// in the URL\n"
 
+// handshakeResult is how a connection continues after its TLS handshake.
+type handshakeResult uint8
+
+const (
+	handshakeClosed handshakeResult = iota // there is nothing to serve, and the connection is closed
+	handshakeHTTP1
+	handshakeHTTP2
+	handshakePassthrough // a task has to terminate TLS; wire.hello has its backend
+)
+
 // handshake performs the TLS handshake of a new connection from an address, of which some bytes were already read.
-// http2 reports whether the client and this port have agreed on HTTP/2. If a task is to terminate the connection
-// instead, s.wire.hello says which service's. If there is nothing to serve, handshake closes the connection and returns
-// nil.
-func (f *frontend) handshake(
-	ctx context.Context, c socket, address string, read []byte,
-) (s *secured, http2 bool) {
+func (f *frontend) handshake(ctx context.Context, c socket, address string, read []byte) (*secured, handshakeResult) {
 	s, err := newSecured(c, read, f.tls)
 	if err != nil {
 		c.Close()
-		return nil, false
+		return nil, handshakeClosed
 	}
 	if all := f.routing.Load(); all != nil && all.rules.ByName {
-		s.wire.hello = &hello{address: address}
+		s.wire.hello = &hello{address: address} // forHello fills it in during the handshake
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.limits.Handshake)
 	defer cancel()
 	err = s.HandshakeContext(ctx)
 	if errors.Is(err, errPassthrough) {
-		return s, false
+		return s, handshakePassthrough
 	}
 	var notTLS tls.RecordHeaderError
 	if errors.As(err, &notTLS) && token[notTLS.RecordHeader[0]] { // it starts like an HTTP method
 		_, _ = io.WriteString(c, plainRequest)
 	}
 	state := s.ConnectionState()
-	if err != nil || state.NegotiatedProtocol == alpnChallenge { // the handshake itself was the answer
+	isChallenge := state.NegotiatedProtocol == alpnChallenge // a CA only wants to see the certificate
+	if err != nil || isChallenge {
 		s.Close()
-		return nil, false
+		return nil, handshakeClosed
 	}
-	if h := s.wire.hello; h != nil {
-		s.wire.hello = nil
-		if h.question != nil {
-			s.peer = h.question.Answered(state.PeerCertificates)
-		}
+	if h := s.wire.hello; h != nil && h.certRequest != nil {
+		s.peer = h.certRequest.NewPeer(state.PeerCertificates)
 	}
-	return s, state.NegotiatedProtocol == "h2"
+	s.wire.hello = nil
+	if state.NegotiatedProtocol == "h2" {
+		return s, handshakeHTTP2
+	}
+	return s, handshakeHTTP1
 }

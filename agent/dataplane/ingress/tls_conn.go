@@ -106,30 +106,31 @@ func (w *wire) fill() error {
 // Read implements net.Conn.
 func (w *wire) Read(p []byte) (int, error) {
 	h := w.hello
-	if h == nil || h.known {
-		return w.record(p)
+	if h == nil || h.hasName {
+		return w.readRecord(p)
 	}
 	// Until the host name is known, a task may turn out to terminate the connection, so everything is kept for replay.
-	if h.read == nil {
+	isFirstRead := h.read == nil
+	if isFirstRead {
 		if err := w.answerPostgres(); err != nil {
 			return 0, err
 		}
 	}
-	n, err := w.record(p)
+	n, err := w.readRecord(p)
 	h.read = append(h.read, p[:n]...)
 	return n, err
 }
 
 // Write implements net.Conn.
 func (w *wire) Write(p []byte) (int, error) {
-	if w.hello != nil && w.hello.silent {
+	if w.hello != nil && w.hello.isMuted {
 		return len(p), nil
 	}
 	return w.direct.Write(p)
 }
 
-// record reads no further than the end of the current record's header or content.
-func (w *wire) record(p []byte) (int, error) {
+// readRecord reads no further than the end of the current record's header or content.
+func (w *wire) readRecord(p []byte) (int, error) {
 	if err := w.fill(); err != nil {
 		return 0, err
 	}

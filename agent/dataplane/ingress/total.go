@@ -40,7 +40,7 @@ func (b *backend) countClientFailure(t *api.Target, f *failure) {
 	sum := c.total(key)
 	sum.newest, sum.lastFailure = time.Now(), f.Error()
 	sum.failed++
-	if f.unreached {
+	if !f.wasReached() {
 		sum.unreached++
 	}
 }
@@ -76,7 +76,7 @@ func (p *Publisher) Totals() []*api.ServiceTraffic {
 	all := make([]*api.ServiceTraffic, 0, len(c.totals))
 	for key, t := range c.totals {
 		used := len(t.latency)
-		for used > 0 && t.latency[used-1] == 0 {
+		for used > 0 && t.latency[used-1] == 0 { // empty buckets at the end aren't sent
 			used--
 		}
 		all = append(all, &api.ServiceTraffic{

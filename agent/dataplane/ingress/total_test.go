@@ -55,10 +55,10 @@ func TestAResponseThatIsCutOffFailsItsClient(t *testing.T) {
 type fakeAttempt func(*api.Target) (int, error)
 
 func (s fakeAttempt) send(_ context.Context, t *api.Target) (int, error) { return s(t) }
-func (fakeAttempt) safe() bool                                           { return true }
-func (fakeAttempt) gone() bool                                           { return false }
-func (fakeAttempt) duplicated() bool                                     { return false }
-func (fakeAttempt) retriesLater() bool                                   { return false }
+func (fakeAttempt) isSafe() bool                                         { return true }
+func (fakeAttempt) hasClientGone() bool                                  { return false }
+func (fakeAttempt) isMirrored() bool                                     { return false }
+func (fakeAttempt) hasRetryAfter() bool                                  { return false }
 
 func TestAClientFailsOnceHoweverManyAttemptsDo(t *testing.T) {
 	refused := func(target *api.Target) (int, error) { return 0, unreachable(target, context.DeadlineExceeded) }

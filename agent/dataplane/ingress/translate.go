@@ -37,7 +37,7 @@ func newTranslator(conns context.Context, f *frontend, m *mirror) *translator {
 	t.IdleConnTimeout = poolIdleTimeout
 	t.DisableCompression = true
 	t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		to := routeOf(ctx).to // connections aren't shared between backends: see http2.roundTrip
+		to := routeOf(ctx).backend // connections aren't shared between backends: see http2.translate
 		here, there, err := socketPair()
 		if err != nil {
 			return nil, err

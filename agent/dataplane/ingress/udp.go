@@ -147,12 +147,12 @@ func (b *backend) newFlow(ctx context.Context, from flowKey) *flow {
 		if target == nil {
 			return nil
 		}
-		tried[target.TaskId] = true
 		conn, err := b.reachByDatagrams(onBehalfOf(ctx, from.client.Addr(), target), target)
 		b.release(target) // flows have no end, so they don't count as connections
 		if err == nil {
 			return b.addFlow(ctx, from, target, conn)
 		}
+		tried[target.TaskId] = notReached
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // upload sends a request's body to a task, while the response is awaited or forwarded.
 type upload struct {
 	bodyCopier
-	source *resumed
+	source *prefixedConn
 	sink   *sink
 	ended  atomic.Bool // everything was read; set before the last part is written
 	done   chan struct{}
@@ -21,7 +21,8 @@ type upload struct {
 // upload starts to send the body, also to the request's copy. If the client doesn't complete it, the
 // exchange with the task is aborted.
 func (x *exchange) upload(to *upstream, dup *duplicate) *upload {
-	source := &resumed{Conn: &uploadSource{socket: x.client, timeout: x.front.limits.Body, watch: x.watch}, read: x.in}
+	client := &uploadSource{socket: x.client, timeout: x.front.limits.Body, watch: x.watch}
+	source := &prefixedConn{Conn: client, read: x.in}
 	b := &upload{source: source, sink: &sink{Conn: to, watch: x.watch, copy: dup}, done: make(chan struct{})}
 	b.bodyCopier = bodyCopier{
 		from: source, in: bufio.NewReaderSize(source, 4<<10), to: b.sink, requiresCRLF: true,
@@ -38,7 +39,7 @@ func (x *exchange) upload(to *upstream, dup *duplicate) *upload {
 		err := b.copy(framing)
 		switch {
 		case err == nil:
-			_ = b.flush()
+			_ = b.flush() // a sink never fails
 			dup.send()
 			x.watch.expect(silence)
 		case errors.Is(err, errMalformed):
@@ -54,8 +55,8 @@ func (x *exchange) upload(to *upstream, dup *duplicate) *upload {
 	return b
 }
 
-// left returns the bytes that were read after the end of the body, once it is done.
-func (b *upload) left() []byte {
+// leftover returns the bytes that were read after the end of the body, once it is done.
+func (b *upload) leftover() []byte {
 	buffered, _ := b.in.Peek(b.in.Buffered())
 	return append(append([]byte(nil), buffered...), b.source.read...)
 }
@@ -74,7 +75,7 @@ func (s *sink) Write(b []byte) (int, error) {
 	if !s.closed {
 		s.watch.expect(s.watch.limits.Silence) // limits the write
 		_, err := s.Conn.Write(b)
-		s.watch.expect(0)
+		s.watch.expect(0) // the wait for the client's next part isn't the task's time
 		s.closed = err != nil
 	}
 	return len(b), nil

@@ -116,7 +116,7 @@ func TestNoRequestIsLostAroundSleep(t *testing.T) {
 			require.Eventually(t, func() bool { return sent.Load() > enough }, time.Minute, time.Millisecond)
 			s.set(true, target)
 			s.set(true)
-			require.Eventually(t, func() bool { return s.p.Open() == 0 }, time.Minute, time.Millisecond)
+			require.Eventually(t, func() bool { return s.p.TotalInFlight() == 0 }, time.Minute, time.Millisecond)
 			server.Close()
 		}
 		isOver.Store(true)

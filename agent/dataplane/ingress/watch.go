@@ -35,7 +35,8 @@ func (w *watch) begin(u *upstream) {
 	w.responds = false
 	w.why = nil
 	w.checkAt = time.Now().Add(w.interval())
-	if w.firesAt.IsZero() || w.firesAt.After(w.checkAt) {
+	firesInTime := !w.firesAt.IsZero() && !w.firesAt.After(w.checkAt)
+	if !firesInTime {
 		w.arm()
 	}
 }
@@ -89,6 +90,7 @@ func (w *watch) abort(why error) {
 	w.stop(why)
 }
 
+// stop is abort while w.mu is held. The first reason counts.
 func (w *watch) stop(why error) {
 	if w.upstream != nil && w.why == nil {
 		w.why = why
@@ -96,6 +98,7 @@ func (w *watch) stop(why error) {
 	}
 }
 
+// interval returns the time between checks. They also enforce the limits, so it is no longer than any of those.
 func (w *watch) interval() time.Duration {
 	return min(watchInterval, w.limits.Silence, w.limits.Head)
 }

@@ -10,6 +10,10 @@
 // A process that hangs is replaced, too. Its successor copies the listening sockets, which needs
 // the permission to trace it (root has it). When the process answers again, it retires and goes on
 // with its open connections.
+//
+// A process is retired once it has stopped listening. To admit it is to give it the node's credentials. The relay
+// carries connections to tasks on other nodes, while the mesh relay forwards datagrams between nodes behind NAT. The
+// API and the data folder call the proxy process "carrier".
 package proxy
 
 import (

@@ -98,7 +98,8 @@ func (h *hub) awaitedChanged() { h.notify(func(w *watcher) { w.awaited = true })
 // ended notifies watchers that a connection to a task out of rotation may have ended.
 func (h *hub) ended() { h.notify(func(w *watcher) { w.isEnded = true }) }
 
-// moved notifies watchers of the new address of a node's engine. Without any, the engine tells it again.
+// moved notifies watchers of the new address of a node's engine. If no agent watches, the address is dropped: the
+// engine repeats it for as long as this node isn't up.
 func (h *hub) moved(node, address string) {
 	h.notify(func(w *watcher) {
 		if w.moved == nil {

@@ -45,7 +45,7 @@ func (c *Proxy) Awaited() (all []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.all {
-		if !p.hangs.Load() { // or its last word would wake a service for good
+		if !p.hangs.Load() { // its list is stale, and would wake those services again and again
 			all = append(all, p.awaited...)
 		}
 	}

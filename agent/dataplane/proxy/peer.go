@@ -22,15 +22,15 @@ import (
 
 // peer is the agent's connection to a proxy process.
 type peer struct {
-	dir     string
-	number  int
-	pid     int
-	retired atomic.Bool
-	hangs   atomic.Bool // it doesn't answer; then it has retired, too, as another process takes over
-	isOld   atomic.Bool // it doesn't know the options of routes
-	since   time.Time   // when the agent found or started it
-	client  apiconnect.CarrierServiceClient
-	http    *http.Transport
+	dir               string
+	number            int
+	pid               int
+	retired           atomic.Bool
+	hangs             atomic.Bool // it doesn't answer; then it has retired, too, as another process takes over
+	lacksRouteOptions atomic.Bool // it doesn't know the options of routes
+	since             time.Time   // when the agent found or started it
+	client            apiconnect.CarrierServiceClient
+	http              *http.Transport
 
 	// The configuration that it has, or nil if unknown; guarded by Proxy.change.
 	published *api.Published
@@ -64,7 +64,7 @@ func (p *peer) hello(ctx context.Context) (*api.HelloResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.isOld.Store(r.Header().Get(optionsHeader) == "")
+	p.lacksRouteOptions.Store(r.Header().Get(optionsHeader) == "")
 	return r.Msg, nil
 }
 
@@ -84,7 +84,7 @@ func (p *peer) owner(ctx context.Context) int {
 func (p *peer) runsSameProgram() bool {
 	own, err := os.Stat("/proc/self/exe")
 	if err != nil {
-		return true
+		return true // in doubt it is the same, or every update would replace the process
 	}
 	its, err := os.Stat(fmt.Sprintf("/proc/%d/exe", p.pid))
 	return err != nil || os.SameFile(own, its)
@@ -108,16 +108,17 @@ func (p *peer) publish(ctx context.Context, all *api.Published) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	before, after := p.published, all
-	if p.isOld.Load() {
+	if p.lacksRouteOptions.Load() {
 		before = withoutOptions(before)
 		after = withoutOptions(after)
 	}
 	_, err := p.client.Publish(ctx, connect.NewRequest(changes(before, after)))
-	p.published = all
-	if err != nil { // it may or may not have applied the changes
-		p.published = nil
+	if err != nil {
+		p.published = nil // it may or may not have applied the changes, so it gets everything next time
+		return err
 	}
-	return err
+	p.published = all
+	return nil
 }
 
 // resolve sends the names if they have changed; Proxy.change is held.
@@ -144,7 +145,8 @@ func (p *peer) inFlight(ctx context.Context, tasks []string) (counts map[string]
 	defer cancel()
 	r, err := p.client.InFlight(ctx, connect.NewRequest(&api.InFlightRequest{Tasks: tasks}))
 	if err != nil {
-		return nil, ctx.Err() == nil
+		hasEnded := ctx.Err() == nil // the request has failed without a timeout
+		return nil, hasEnded
 	}
 	return r.Msg.Tasks, true
 }
@@ -197,7 +199,7 @@ func (p *peer) waitForExit(ctx context.Context) error {
 	for {
 		c, err := unixsocket.Dial(ctx, "unix", p.dir, requestSocket(p.number))
 		if err != nil && ctx.Err() == nil {
-			return nil
+			return nil // nothing listens on its socket any more
 		}
 		if err == nil {
 			c.Close()

@@ -225,12 +225,13 @@ func (p *process) publish(ctx context.Context, q *api.PublishRequest) {
 	}
 	p.ports.Trust(all.TrustedProxies)
 	p.ports.Drain(all.Draining)
-	p.ports.Resume(all.TicketKeys)
+	p.ports.SetTicketKeys(all.TicketKeys)
 	p.names.ListenOn(all.DnsPorts) // first, as it may free port 53
 	p.ports.Publish(all.Routes)
 }
 
-// resolve replaces the names. The first time, it closes inherited sockets that aren't used.
+// resolve replaces the names. The first time, it closes inherited sockets that aren't used. The agent sends names
+// last (see Proxy.configure), so everything that needs such a socket has taken it by then.
 func (p *process) resolve(n *api.Names) {
 	p.names.Names(n)
 	p.mu.Lock()

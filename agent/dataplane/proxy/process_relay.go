@@ -27,9 +27,11 @@ func (p *process) admit(a *api.Admission) (port uint32, err error) {
 	if p.port > 0 || p.retired {
 		return p.port, nil
 	}
+	const anyFreePort = 0
 	var l net.Listener
-	for _, port := range []uint32{a.Port, 0} {
-		if l, err = p.sockets.Listen(p.ctx, "tcp", ":"+strconv.FormatUint(uint64(port), 10), false); err == nil {
+	for _, port := range []uint32{a.Port, anyFreePort} {
+		l, err = p.sockets.Listen(p.ctx, "tcp", ":"+strconv.FormatUint(uint64(port), 10), false)
+		if err == nil {
 			break
 		}
 		p.log.Warn("the relay's port is taken; using another one, which firewalls may block",
@@ -47,16 +49,9 @@ func (p *process) admit(a *api.Admission) (port uint32, err error) {
 // port, which other nodes know.
 func (p *process) serveRelay(l net.Listener) {
 	address := ":" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-	logged := ""
+	logged := "" // an error that repeats is logged once
+	err := p.relay.Serve(p.ctx, l)
 	for {
-		var err error
-		if l == nil {
-			l, err = p.sockets.Listen(p.ctx, "tcp", address, false)
-		}
-		if err == nil {
-			err = p.relay.Serve(p.ctx, l)
-			l = nil
-		}
 		if p.ctx.Err() != nil || errors.Is(err, http.ErrServerClosed) {
 			return
 		}
@@ -71,7 +66,11 @@ func (p *process) serveRelay(l net.Listener) {
 		retired := p.retired
 		p.mu.Unlock()
 		if retired {
-			return
+			return // the port belongs to the successor
+		}
+		l, err = p.sockets.Listen(p.ctx, "tcp", address, false)
+		if err == nil {
+			err = p.relay.Serve(p.ctx, l)
 		}
 	}
 }
@@ -103,6 +102,7 @@ func (p *process) peer(s *tls.ConnectionState) string {
 	return ""
 }
 
+// lookup implements relay.Server.Lookup.
 func (p *process) lookup(task string, port uint32) (address string, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,6 +110,7 @@ func (p *process) lookup(task string, port uint32) (address string, ok bool) {
 	return t.GetAddress(), ok
 }
 
+// lookupTransparent implements relay.Server.Transparent.
 func (p *process) lookupTransparent(task string, port uint32, client netip.Addr) (string, netip.Addr, bool) {
 	p.mu.Lock()
 	t := p.tasks[taskPort{task, port}].GetTransparent()

@@ -53,7 +53,7 @@ type Proxy struct {
 	all       []*peer         // running processes; the last one listens, unless it has retired
 	published *api.Published  // nil: not known yet
 	names     *api.Names
-	relay     uint32 // the relay's port; 0: it doesn't listen yet
+	relayPort uint32 // the relay's port; 0: it doesn't listen yet
 	closed    []*api.ClosedPort
 	work      sync.WaitGroup // added to while ctx is set
 }
@@ -178,40 +178,47 @@ func (c *Proxy) adoptRunning(ctx context.Context) error {
 		if known {
 			continue
 		}
-		p := dial(c.Dir, number)
-		hello, err := p.hello(ctx)
-		if ctx.Err() != nil {
-			p.close()
-			return ctx.Err()
-		}
-		if isTimeout(err) {
-			p.pid = p.owner(ctx)
-			c.add(p)
-			c.replace(p)
-			continue
-		}
-		if err != nil { // the process has ended
-			p.close()
-			_ = os.Remove(filepath.Join(c.Dir, requestSocket(number)))
-			_ = os.Remove(filepath.Join(c.Dir, handoffSocket(number)))
-			continue
-		}
-		p.pid = int(hello.Pid)
-		p.retired.Store(hello.Retired)
-		c.add(p)
-		if !hello.Retired {
-			c.mu.Lock()
-			c.relay = hello.RelayPort
-			c.mu.Unlock()
-			if err := c.configure(ctx, p); err != nil {
-				return err
-			}
+		if err := c.adopt(ctx, number); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// configure sends a process all that is known; c.change is held.
+// adopt connects to the process with a number, which may listen, have retired, hang, or have ended.
+func (c *Proxy) adopt(ctx context.Context, number int) error {
+	p := dial(c.Dir, number)
+	hello, err := p.hello(ctx)
+	if ctx.Err() != nil {
+		p.close()
+		return ctx.Err()
+	}
+	if isTimeout(err) { // it hangs, but may still have the ports, which a successor has to take from it
+		p.pid = p.owner(ctx)
+		c.add(p)
+		c.markHanging(p)
+		return nil
+	}
+	if err != nil { // it has died without removing its sockets
+		p.close()
+		_ = os.Remove(filepath.Join(c.Dir, requestSocket(number)))
+		_ = os.Remove(filepath.Join(c.Dir, handoffSocket(number)))
+		return nil
+	}
+	p.pid = int(hello.Pid)
+	p.retired.Store(hello.Retired)
+	c.add(p)
+	if hello.Retired {
+		return nil // it only finishes its connections
+	}
+	c.mu.Lock()
+	c.relayPort = hello.RelayPort
+	c.mu.Unlock()
+	return c.configure(ctx, p)
+}
+
+// configure sends a process all that is known; c.change is held. The names come last, because the process then closes
+// the inherited sockets that it doesn't use.
 func (c *Proxy) configure(ctx context.Context, p *peer) error {
 	if err := c.admit(ctx, p); err != nil {
 		return err
@@ -257,7 +264,8 @@ func (c *Proxy) start(ctx context.Context, before *peer) error {
 		return err
 	}
 	c.add(p)
-	if before != nil && !before.hangs.Load() { // else revive does it
+	// The predecessor listens until its successor is configured. If it hangs, revive retires it once it responds.
+	if before != nil && !before.hangs.Load() {
 		before.retire(ctx)
 	}
 	return nil
@@ -276,14 +284,15 @@ func (c *Proxy) add(p *peer) {
 	c.work.Go(func() { c.watch(ctx, p) })
 }
 
+// admit sends a process the node's credentials, and records the port on which its relay listens.
 func (c *Proxy) admit(ctx context.Context, p *peer) error {
 	if c.Admission == nil {
 		return nil
 	}
 	a := c.Admission()
 	c.mu.Lock()
-	if c.relay > 0 { // other nodes know this port
-		a.Port = c.relay
+	if c.relayPort > 0 { // other nodes know this port
+		a.Port = c.relayPort
 	}
 	c.mu.Unlock()
 	port, err := p.admit(ctx, a)
@@ -291,8 +300,8 @@ func (c *Proxy) admit(ctx context.Context, p *peer) error {
 		return err
 	}
 	c.mu.Lock()
-	changed := c.relay != port
-	c.relay = port
+	changed := c.relayPort != port
+	c.relayPort = port
 	c.mu.Unlock()
 	if changed {
 		c.Changed()

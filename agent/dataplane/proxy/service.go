@@ -71,7 +71,8 @@ func (s service) Traffic(
 func (s service) Totals(
 	context.Context, *connect.Request[api.TotalsRequest],
 ) (*connect.Response[api.TotalsResponse], error) {
-	return connect.NewResponse(&api.TotalsResponse{Services: s.p.ports.Totals(), InFlight: s.p.ports.Open()}), nil
+	totals := &api.TotalsResponse{Services: s.p.ports.Totals(), InFlight: s.p.ports.TotalInFlight()}
+	return connect.NewResponse(totals), nil
 }
 
 func (s service) Load(_ context.Context, r *connect.Request[api.LoadQuery]) (*connect.Response[api.LoadReport], error) {

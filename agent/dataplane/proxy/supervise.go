@@ -76,14 +76,14 @@ func (c *Proxy) check(ctx context.Context) {
 		return
 	}
 	if _, err := p.hello(ctx); isTimeout(err) {
-		c.replace(p)
+		c.markHanging(p)
 		c.keepRunning()
 	}
 }
 
-// replace makes ensure start a successor of a process that hangs. The process keeps its
+// markHanging makes ensure start a successor of a process that hangs. The process keeps its
 // connections, and is retired once it answers again.
-func (c *Proxy) replace(p *peer) {
+func (c *Proxy) markHanging(p *peer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ctx := c.ctx
@@ -110,7 +110,7 @@ func (c *Proxy) revive(ctx context.Context, p *peer) {
 	if c.hanging() == p && !hello.Retired {
 		p.retired.Store(false)
 		c.mu.Lock()
-		c.relay = hello.RelayPort
+		c.relayPort = hello.RelayPort
 		c.mu.Unlock()
 	} else {
 		p.retire(ctx)

@@ -42,7 +42,7 @@ func (c *Proxy) Admit() {
 func (c *Proxy) RelayPort() uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.relay
+	return c.relayPort
 }
 
 // ClosedPorts returns the published ports on which the proxy process can't listen.
@@ -61,6 +61,7 @@ func (c *Proxy) peers() []*peer {
 // Publish replaces what is published, and returns once it is in effect.
 func (c *Proxy) Publish(all *api.Published) error {
 	return c.update(func() {
+		// An equal value keeps its pointer, by which peer.publish knows that there is nothing to send.
 		if c.published == nil || !proto.Equal(c.published, all) {
 			c.published = all
 		}
@@ -144,7 +145,7 @@ func (c *Proxy) InFlight(tasks map[string]bool) map[string]uint32 {
 		for _, task := range names {
 			n := counts[task]
 			if !sure {
-				n = 1
+				n = 1 // so that no task is stopped while it may have connections
 			}
 			if n > 0 {
 				all[task] += n
@@ -168,7 +169,7 @@ func (c *Proxy) Traffic(ctx context.Context, q *api.TrafficQuery) (*api.TrafficC
 		r, err := p.client.Traffic(ctx, connect.NewRequest(q))
 		if err != nil {
 			if p.retired.Load() {
-				continue
+				continue // it may have ended with its last connection
 			}
 			return nil, err
 		}

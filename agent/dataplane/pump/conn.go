@@ -152,7 +152,8 @@ func (r *rawConn) Write(do func(fd uintptr) bool) error {
 	return err
 }
 
-// try calls do if the connection isn't in Go's poller. Unless that settles it, it returns the connection in the poller.
+// try calls do at once if the connection isn't in Go's poller. If it is there, or do has to wait, try returns the
+// poller's connection for the caller to use instead. The deadline is a pointer because r.mu guards it.
 func (r *rawConn) try(deadline *time.Time, do func(fd uintptr) bool) (polled syscall.RawConn, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -31,7 +31,8 @@ func (p *pair) connect() {
 		return
 	}
 	d.first = slices.Concat(d.Header, p.loop.buffer[:n])
-	p.since, p.young = time.Now(), p.loop.young.PushBack(p)
+	p.since = time.Now()
+	p.young = p.loop.young.PushBack(p)
 	p.loop.ageIn(ConnectTimeout)
 	if p.server.fd, err = open(d.Source, d.Server, len(d.first) > 0); err != nil {
 		p.divert(err)
@@ -56,15 +57,16 @@ func open(from netip.Addr, to netip.AddrPort, eager bool) (fd int, err error) {
 	if eager {
 		setOption(fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
 	}
-	if err = connect(fd, to); err == nil {
-		// If nothing listens on a port of this host, the kernel may choose that port and connect the socket to itself.
-		if localAddress(fd) != to {
-			return fd, nil
-		}
+	err = connect(fd, to)
+	// If nothing listens on a port of this host, the kernel may choose that port and connect the socket to itself.
+	if err == nil && localAddress(fd) == to {
 		err = unix.ECONNREFUSED
 	}
-	closeFD(fd)
-	return -1, os.NewSyscallError("connect", err)
+	if err != nil {
+		closeFD(fd)
+		return -1, os.NewSyscallError("connect", err)
+	}
+	return fd, nil
 }
 
 // finishConnect sends the first bytes if the server is connected. Even without any, send(2) reports how connecting has
@@ -73,15 +75,16 @@ func (p *pair) finishConnect() {
 	d := p.dial
 	n, err := send(p.server.fd, d.first, 0)
 	if err == unix.EAGAIN {
-		if err = p.loop.want(&p.server.watch, unix.EPOLLOUT); err == nil {
-			return
+		err = p.loop.want(&p.server.watch, unix.EPOLLOUT)
+		if err == nil {
+			return // it is still connecting, and side.ready calls this again
 		}
 	}
 	if err != nil {
 		p.divert(os.NewSyscallError("connect", err))
 		return
 	}
-	if len(d.first) > 0 { // a server with Nagle's algorithm would wait for delayed acknowledgments
+	if len(d.first) > 0 { // open has delayed acknowledgments, for which a server with Nagle's algorithm would wait
 		setOption(p.server.fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1)
 	}
 	p.dial = nil

@@ -52,10 +52,14 @@ func (l *Listener) Accept() (net.Conn, error) {
 	closed := l.raw.Read(func(fd uintptr) bool {
 		for {
 			c.fd, c.from, err = accept(int(fd))
-			if err != unix.EINTR && err != unix.ECONNABORTED {
-				l.drained = l.drained || err == unix.EAGAIN
-				return err != unix.EAGAIN
+			switch err {
+			case unix.EINTR, unix.ECONNABORTED:
+				continue // the listener is fine, and more clients may be waiting
+			case unix.EAGAIN:
+				l.drained = true
+				return false // wait in Go's poller
 			}
+			return true
 		}
 	})
 	switch {

@@ -24,8 +24,8 @@ type loop struct {
 	serial   int32            // of the last watch
 	young    list.List        // of *pair, the oldest first: those that it has accepted within ConnectTimeout
 	aging    *time.Timer      // runs age; nil: it isn't set
-	spare    *pipe
-	buffer   []byte
+	spare    *pipe            // an empty pipe for the next splice, or nil
+	buffer   []byte           // for the reads of all pairs
 	hasEnded bool
 
 	mu      sync.Mutex
@@ -104,7 +104,7 @@ func (l *loop) add(job func()) bool {
 
 // ready runs the jobs.
 func (l *loop) ready(uint32) {
-	_, _ = unix.Read(l.bell, l.buffer[:8])
+	_, _ = unix.Read(l.bell, l.buffer[:8]) // resets the bell first, so that a job that is added later rings it again
 	l.mu.Lock()
 	jobs := l.jobs
 	l.jobs = nil
@@ -150,7 +150,8 @@ func (l *loop) run() {
 func (l *loop) want(w *watch, events uint32) error {
 	if w.serial == 0 {
 		l.serial = max(l.serial+1, 1) // starts again at 1 after an overflow
-		w.serial, l.watched[int32(w.fd)] = l.serial, w
+		w.serial = l.serial
+		l.watched[int32(w.fd)] = w
 	}
 	op := unix.EPOLL_CTL_MOD
 	switch {
@@ -161,6 +162,7 @@ func (l *loop) want(w *watch, events uint32) error {
 	case w.events == 0:
 		op = unix.EPOLL_CTL_ADD
 	}
+	// Fd and Pad are the two halves of the event's user data, which the kernel returns unchanged.
 	err := unix.EpollCtl(l.epoll, op, w.fd, &unix.EpollEvent{Events: events, Fd: int32(w.fd), Pad: w.serial})
 	if err != nil {
 		return os.NewSyscallError("epoll_ctl", err)

@@ -23,7 +23,7 @@ type pair struct {
 
 	dial  *dial         // nil: the server is connected
 	young *list.Element // in loop.young; nil: it isn't there
-	since time.Time     // when it became young
+	since time.Time     // when it started to connect
 }
 
 // side is one socket of a pair.
@@ -50,9 +50,16 @@ func newPair(l *loop, client, server int, ended func()) *pair {
 
 // watch asks for the events that the pair can handle now, or closes it if both directions have ended.
 func (p *pair) watch() {
-	if p.isDone() || p.loop.want(&p.client.watch, p.client.wanted()) != nil ||
-		p.loop.want(&p.server.watch, p.server.wanted()) != nil {
+	if p.isDone() {
 		p.close()
+		return
+	}
+	err := p.loop.want(&p.client.watch, p.client.wanted())
+	if err == nil {
+		err = p.loop.want(&p.server.watch, p.server.wanted())
+	}
+	if err != nil {
+		p.close() // without events, the pair would hang
 	}
 }
 
@@ -168,7 +175,7 @@ func (s *side) write(data []byte) (rest []byte, err error) {
 	}
 	flags := 0
 	if s.peer.eof {
-		flags = unix.MSG_MORE // passEnd follows
+		flags = unix.MSG_MORE // passEnd follows, and its FIN shares a packet with these bytes
 	}
 	n, err := send(s.fd, data, flags)
 	s.addCount(n)
@@ -189,7 +196,8 @@ func (s *side) catchUp() (err error) {
 	if s.pipe != nil {
 		return s.drain()
 	}
-	if s.rest, err = s.write(s.rest); err == nil {
+	s.rest, err = s.write(s.rest)
+	if err == nil {
 		s.passEnd()
 	}
 	return err
@@ -197,7 +205,7 @@ func (s *side) catchUp() (err error) {
 
 // passEnd ends the stream to the socket if the one from its peer has ended, and nothing is left to write.
 func (s *side) passEnd() {
-	if s.peer.eof && !s.hasUnsent() && !s.pair.isDone() { // closing does the same
+	if s.peer.eof && !s.hasUnsent() && !s.pair.isDone() { // a finished pair is closed, which saves this call
 		shutDown(s.fd)
 	}
 }

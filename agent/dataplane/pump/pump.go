@@ -5,7 +5,6 @@
 package pump
 
 import (
-	"cmp"
 	"errors"
 	"net"
 	"runtime"
@@ -37,7 +36,10 @@ func (p *Pump) Start() error {
 	if p.loops != nil {
 		return nil
 	}
-	n := cmp.Or(p.Loops, min(max(runtime.GOMAXPROCS(0)/2, 1), 16))
+	n := p.Loops
+	if n == 0 {
+		n = min(max(runtime.GOMAXPROCS(0)/2, 1), 16)
+	}
 	var all []*loop
 	for range n {
 		l, err := newLoop()

@@ -81,7 +81,7 @@ func newSocket(to netip.Addr) (int, error) {
 // connect starts to connect a socket.
 func connect(fd int, to netip.AddrPort) error {
 	address := unix.RawSockaddrInet6{Family: unix.AF_INET6, Addr: to.Addr().As16()}
-	if to.Addr().Is4() {
+	if to.Addr().Is4() { // the smaller struct fits into the larger one, and both have the port in the same place
 		*(*unix.RawSockaddrInet4)(unsafe.Pointer(&address)) = unix.RawSockaddrInet4{
 			Family: unix.AF_INET, Addr: to.Addr().As4(),
 		}
@@ -113,7 +113,9 @@ func keepAlive(fd int) { setOptions(fd, keepAlives) }
 func setOptions(fd int, all []option) bool {
 	ok := true
 	for _, o := range all {
-		ok = unix.SetsockoptInt(fd, o.level, o.name, o.value) == nil && ok
+		if err := unix.SetsockoptInt(fd, o.level, o.name, o.value); err != nil {
+			ok = false
+		}
 	}
 	return ok
 }

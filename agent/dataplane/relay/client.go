@@ -57,6 +57,7 @@ func (c *Client) link(node string) (*link, error) {
 		l = &link{dial: func() (*http.ClientConn, error) {
 			ctx, cancel := context.WithTimeout(c.ctx, nodeDialTimeout)
 			defer cancel()
+			// The port is a placeholder, as Client.dial looks up the node's address.
 			return c.transport.NewClientConn(ctx, "https", net.JoinHostPort(node, "443"))
 		}}
 		c.links[node] = l
@@ -125,8 +126,8 @@ func (c *Client) Close() {
 
 // Try returns an error if a node's relay can't be reached, or refuses this node.
 func (c *Client) Try(ctx context.Context, node string) error {
-	response, stale, err := c.openStream(ctx, ctx, node, path("tcp", "", 0), nil)
-	if err != nil && stale && ctx.Err() == nil { // as in Connect
+	response, wasReused, err := c.openStream(ctx, ctx, node, path("tcp", "", 0), nil)
+	if err != nil && wasReused && ctx.Err() == nil { // as in Connect
 		response, _, err = c.openStream(ctx, ctx, node, path("tcp", "", 0), nil)
 	}
 	if err != nil {
@@ -141,8 +142,8 @@ func (c *Client) Try(ctx context.Context, node string) error {
 // deadlines. With network "udp" each Read and Write is a datagram. The node is told the client that ctx
 // has, see transparent.WithClient.
 func (c *Client) Connect(ctx context.Context, network, node, task string, port uint32) (net.Conn, error) {
-	stream, stale, err := c.connect(ctx, network, node, task, port)
-	if err != nil && stale && ctx.Err() == nil { // the other relay may have restarted, or this certificate changed
+	stream, wasReused, err := c.connect(ctx, network, node, task, port)
+	if err != nil && wasReused && ctx.Err() == nil { // the other relay may have restarted, or this certificate changed
 		stream, _, err = c.connect(ctx, network, node, task, port)
 	}
 	if err != nil {
@@ -154,15 +155,15 @@ func (c *Client) Connect(ctx context.Context, network, node, task string, port u
 	return stream, nil
 }
 
-// connect is Connect without a retry. stale reports whether it failed on an existing connection to the node.
+// connect is Connect without a retry. wasReused reports whether it failed on an existing connection to the node.
 func (c *Client) connect(
 	ctx context.Context, network, node, task string, port uint32,
-) (stream *conn, stale bool, err error) {
+) (stream *conn, wasReused bool, err error) {
 	// The stream outlives ctx, which can only cancel it while it is being opened.
 	during, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	detach := context.AfterFunc(ctx, cancel)
 	r, w := io.Pipe()
-	response, stale, err := c.openStream(ctx, during, node, path(network, task, port), r)
+	response, wasReused, err := c.openStream(ctx, during, node, path(network, task, port), r)
 	wasCanceled := !detach() // then the stream is unusable, even if the response has just arrived
 	if wasCanceled && !errors.Is(err, ctx.Err()) {
 		if err == nil {
@@ -173,20 +174,21 @@ func (c *Client) connect(
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("node %q: %s", node, errorText(response))
 		response.Body.Close()
-		stale = false // the node has responded, so a new connection wouldn't help
+		wasReused = false // the node has responded, so a new connection wouldn't help
 	}
 	if err != nil {
 		cancel()
 		w.CloseWithError(err)
-		return nil, stale, err
+		return nil, wasReused, err
 	}
 	return &conn{from: response.Body, to: w, cancel: cancel, node: node}, false, nil
 }
 
-// openStream opens a stream that lasts at most as long as during. ctx bounds the wait for the node's answer.
+// openStream opens a stream that lasts at most as long as during. ctx bounds the wait for the connection to the
+// node. wasReused reports whether that connection existed before, so that a new one may help after an error.
 func (c *Client) openStream(
 	ctx, during context.Context, node, path string, body io.ReadCloser,
-) (response *http.Response, stale bool, err error) {
+) (response *http.Response, wasReused bool, err error) {
 	l, err := c.link(node)
 	if err != nil {
 		return nil, false, err
@@ -195,7 +197,7 @@ func (c *Client) openStream(
 		return nil, false, err
 	}
 	defer l.leave()
-	conn, stale, err := l.take(ctx)
+	conn, wasReused, err := l.take(ctx)
 	if err != nil {
 		return nil, false, err
 	}
@@ -212,15 +214,15 @@ func (c *Client) openStream(
 		if during.Err() == nil { // a cancelled request doesn't mean that the connection is bad
 			l.failed(conn, err)
 		}
-		return nil, stale, err
+		return nil, wasReused, err
 	}
 	if err := refusal(response); err != nil {
 		// A connection presents the certificate that it was opened with, which may have been replaced since.
 		response.Body.Close()
 		l.drop(conn, err)
-		return nil, stale, err
+		return nil, wasReused, err
 	}
 	l.answered()
 	response.Body = linkBody{response.Body, conn}
-	return response, stale, nil
+	return response, wasReused, nil
 }

@@ -71,13 +71,7 @@ func (l *link) take(ctx context.Context) (conn *http.ClientConn, reused bool, er
 		l.dialled = make(chan struct{})
 		l.dialling.Go(func() { l.connect() })
 	}
-	dialled := l.dialled
-	l.mu.Unlock()
-	select {
-	case <-dialled:
-	case <-ctx.Done():
-	}
-	l.mu.Lock()
+	l.waitForDial(ctx)
 	if ctx.Err() != nil {
 		return nil, false, fmt.Errorf("its node has not answered yet: %w", ctx.Err())
 	}
@@ -85,6 +79,17 @@ func (l *link) take(ctx context.Context) (conn *http.ClientConn, reused bool, er
 		return nil, false, l.why
 	}
 	return l.conn, false, nil
+}
+
+// waitForDial waits until the dial in progress or ctx ends. l.mu is held, and released meanwhile.
+func (l *link) waitForDial(ctx context.Context) {
+	dialled := l.dialled
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	select {
+	case <-dialled:
+	case <-ctx.Done():
+	}
 }
 
 func (l *link) connect() {
@@ -102,7 +107,8 @@ func (l *link) connect() {
 // pause returns the pause after a number of dials. It grows exponentially and is randomized, since all nodes notice a
 // failed node at the same time.
 func pause(dials int) time.Duration {
-	longest := min(firstPause<<min(dials, 10), maxPause)
+	const maxDoublings = 10 // enough for maxPause, and too few to overflow
+	longest := min(firstPause<<min(dials, maxDoublings), maxPause)
 	return longest/2 + rand.N(longest/2)
 }
 

@@ -125,7 +125,7 @@ func (s *Server) serveTask(w http.ResponseWriter, r *http.Request) {
 	}
 	var source netip.Addr
 	if text := r.Header.Get(clientHeader); text != noClient && s.Transparent != nil {
-		client, _ := netip.ParseAddr(text)
+		client, _ := netip.ParseAddr(text) // invalid if the header is missing, see clientHeader
 		if to, from, ok := s.Transparent(task, port, client); ok {
 			address, source = to, from
 		}

@@ -64,7 +64,7 @@ func (r *Rule) AnswerAllowed(q *Request) *Answer {
 			return refused
 		}
 	}
-	if q.Preflight && r.setsCors() {
+	if q.Preflight && r.setsCors() { // before passwords, as browsers send none with a preflight request
 		return Preflighted
 	}
 	if r.limiter != nil { // before passwords, so that it also limits guesses

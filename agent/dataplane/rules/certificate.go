@@ -19,7 +19,7 @@ type authorities struct {
 	digest [sha256.Size]byte
 }
 
-// newAuthorities leaves out what is no certificate, so that it admits nobody.
+// newAuthorities skips invalid certificates. If none is left, the rule admits nobody.
 func newAuthorities(ders [][]byte) *authorities {
 	a := &authorities{pool: x509.NewCertPool()}
 	digest := sha256.New()
@@ -34,23 +34,23 @@ func newAuthorities(ders [][]byte) *authorities {
 	return a
 }
 
-// Question is what the TLS handshake for a host name asks clients for: a certificate of one of these CAs.
-type Question struct {
+// CertificateRequest is what the TLS handshake for a host name asks clients for: a certificate from one of these CAs.
+type CertificateRequest struct {
 	CAs     *x509.CertPool
 	digests [][sha256.Size]byte // digests of authorities
 }
 
-// Question returns what to ask clients for that connect to a host name, or nil if none of its rules needs a
-// certificate. A request may turn out to be for one that doesn't.
-func (t *Table) Question(host string) *Question {
-	var q *Question
+// CertificateRequest returns what to ask the clients of a host name for, or nil if none of its rules needs a
+// certificate. The path isn't known during the handshake, so it lists the CAs of all of them.
+func (t *Table) CertificateRequest(host string) *CertificateRequest {
+	var q *CertificateRequest
 	exact, wildcard := t.rulesFor(host)
 	for _, r := range slices.Concat(exact, wildcard) {
 		if r.clients == nil {
 			continue
 		}
 		if q == nil {
-			q = &Question{CAs: x509.NewCertPool()}
+			q = &CertificateRequest{CAs: x509.NewCertPool()}
 		}
 		for _, c := range r.clients.all {
 			q.CAs.AddCert(c)
@@ -63,9 +63,9 @@ func (t *Table) Question(host string) *Question {
 // Peer is a client that was asked for a certificate. It lasts as long as its connection, and is safe for concurrent
 // use.
 type Peer struct {
-	question *Question
-	chain    []*x509.Certificate // its own certificate first; empty: it sent none
-	line     []byte              // the header field by which tasks get the certificate
+	certRequest *CertificateRequest
+	chain       []*x509.Certificate // its own certificate first; empty: it sent none
+	line        []byte              // the header field by which tasks get the certificate
 
 	mu    sync.Mutex
 	known map[[sha256.Size]byte]verdict // by digest of authorities
@@ -77,10 +77,10 @@ type verdict struct {
 	until time.Time // when a valid certificate's chain expires
 }
 
-// Answered returns the client that has answered the question with these certificates, of which it has proved to have
-// the first one's key.
-func (q *Question) Answered(chain []*x509.Certificate) *Peer {
-	p := &Peer{question: q, chain: chain, known: map[[sha256.Size]byte]verdict{}}
+// NewPeer returns the client that has responded with these certificates. The handshake has proved that it has the first
+// one's key.
+func (q *CertificateRequest) NewPeer(chain []*x509.Certificate) *Peer {
+	p := &Peer{certRequest: q, chain: chain, known: map[[sha256.Size]byte]verdict{}}
 	if len(chain) > 0 {
 		p.line = []byte("Client-Cert: :" + base64.StdEncoding.EncodeToString(chain[0].Raw) + ":") // RFC 9440
 	}
@@ -97,7 +97,7 @@ func (a *authorities) refusal(p *Peer, now time.Time) *Answer {
 			return nil
 		}
 	}
-	if p == nil || !slices.Contains(p.question.digests, a.digest) {
+	if p == nil || !slices.Contains(p.certRequest.digests, a.digest) {
 		// Clients use one connection for several host names (RFC 9113, section 9.1.1), or name another one in the
 		// handshake.
 		return &Answer{Status: http.StatusMisdirectedRequest, Text: "this needs a client certificate, for which this " +

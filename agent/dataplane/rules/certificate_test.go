@@ -117,8 +117,8 @@ func TestClientCertificates(t *testing.T) {
 		{"b.test", "a.test /", chain(eve), "421 this needs a client certificate"},
 	} {
 		var peer *Peer
-		if q := all.Question(c.asked); q != nil {
-			peer = q.Answered(c.chain)
+		if q := all.CertificateRequest(c.asked); q != nil {
+			peer = q.NewPeer(c.chain)
 		}
 		host, target, _ := strings.Cut(c.request, " ")
 		rule := all.Find([]byte(host), []byte(target))
@@ -133,7 +133,7 @@ func TestClientCertificates(t *testing.T) {
 			}
 		}
 	}
-	open, peer := all.Find([]byte("a.test"), []byte("/open")), all.Question("a.test").Answered(chain(good))
+	open, peer := all.Find([]byte("a.test"), []byte("/open")), all.CertificateRequest("a.test").NewPeer(chain(good))
 	if line := open.Certificate(peer); line != nil {
 		t.Errorf("a task whose rule verifies no certificate gets %s", line)
 	}
@@ -145,7 +145,7 @@ func TestCertificateExpiresDuringConnection(t *testing.T) {
 		ca := sign(t, nil, "ca", asCA)
 		rule := tableOf([]*api.Rule{{Host: "a.test", Path: "/", Certified: true, ClientCas: [][]byte{ca.Raw}}})
 		q := &Request{Host: []byte("a.test"), Target: []byte("/")}
-		q.Peer = rule.Question("a.test").Answered([]*x509.Certificate{sign(t, ca, "ann", nil).Certificate})
+		q.Peer = rule.CertificateRequest("a.test").NewPeer([]*x509.Certificate{sign(t, ca, "ann", nil).Certificate})
 		for i, want := range []bool{true, true, false} {
 			if a := rule.Find(q.Host, q.Target).Answer(q); (a == nil) != want {
 				t.Errorf("request %d: %v", i, a)

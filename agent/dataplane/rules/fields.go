@@ -49,7 +49,8 @@ func requestHeaders(r *api.Rule) map[string]string {
 // Replaces reports whether a field of the message is removed. In a request, Remote_User counts as Remote-User, as it
 // does for CGI. The reverse doesn't hold, or a rule for Content_Length would remove what frames the request.
 func (f Fields) Replaces(name []byte) bool {
-	if f.ofRequest && bytes.ContainsAny(name, "_.!#$%&'*+^`|~") {
+	const punctuation = "_.!#$%&'*+^`|~" // all that a name may have, apart from "-"
+	if f.ofRequest && bytes.ContainsAny(name, punctuation) {
 		return isAmong(string(name), f.names)
 	}
 	return slices.ContainsFunc(f.names, func(n string) bool { return bytes.EqualFold([]byte(n), name) })

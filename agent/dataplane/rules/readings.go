@@ -43,6 +43,7 @@ func isAmbiguous(r *Rule, exact, wildcard []*Rule, target []byte, apply func(*Ru
 
 // mayBypassRule reports whether some reading of a path belongs to a rule that is stricter than r, and that can't be
 // applied as well. It visits the rules in their order of precedence, up to one that matches every reading.
+// Rules are only combined for another spelling of a path, such as "/Admin". A loose path is refused instead.
 func mayBypassRule(r *Rule, exact, wildcard []*Rule, path []byte, isLoose bool, apply func(*Rule) bool) bool {
 	for _, rules := range [...][]*Rule{exact, wildcard} {
 		var certain *Rule // matches every reading, so rules with shorter paths never get the request
@@ -77,6 +78,7 @@ func isStrippedAmbiguous(r *Rule, exact, wildcard []*Rule, path []byte, apply fu
 		return true // without "/app", the harmless "/app.." becomes "/.."
 	}
 	addsSlash := r.Prefix && len(rest) > 0 && rest[0] != '/' // so tasks can't tell "/appx" from "/app/x"
+	// Without "/app", both "/app//x/admin" and "/app%2fx/admin" may start with the host name "x".
 	isLoose := bytes.HasPrefix(rest, []byte("%")) || mayStartWithSlash(bytes.TrimPrefix(rest, []byte("/")))
 	for _, rules := range [...][]*Rule{exact, wildcard} {
 		for _, other := range rules {
@@ -173,7 +175,9 @@ func mayClimb(path []byte) (climbs bool) {
 // mayHideDots reports whether decoding a path may give more dots. It spares ordinary escapes an allocation.
 func mayHideDots(path []byte) bool {
 	for i := bytes.IndexByte(path, '%'); i >= 0; i = bytes.IndexByte(path, '%') {
-		if c, ok := escaped(path[i:]); !ok || c == '.' || c == '%' {
+		c, ok := escaped(path[i:])
+		mayFormEscape := !ok || c == '%' // decoding turns both "%%32e" and "%252e" into "%2e"
+		if c == '.' || mayFormEscape {
 			return true
 		}
 		path = path[i+3:]

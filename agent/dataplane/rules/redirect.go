@@ -11,9 +11,9 @@ func InnerPort(port string) string { return "[:" + port + "]" }
 // location returns the URL to which a request is redirected.
 func (r *Rule) location(q *Request) string {
 	var lower [maxHostname]byte
-	base, inner, hidden := strings.Cut(r.Redirect, "[")
+	base, inner, hasInnerPort := strings.Cut(r.Redirect, "[")
 	base = strings.Replace(base, "*", string(hostname(lower[:0], q.Host)), 1)
-	if hidden {
+	if hasInnerPort {
 		base += portFor(q, strings.HasPrefix(base, "https:"), strings.TrimSuffix(inner, "]"))
 	}
 	return base + string(q.Target)
@@ -26,11 +26,12 @@ func portFor(q *Request, secure bool, inner string) string {
 	if q.Secure {
 		usual = ":443"
 	}
+	hasPort := len(used) > len(":")
 	switch {
-	case len(used) <= 1 || used == usual:
+	case !hasPort || used == usual:
 		return "" // the client came to a standard port, perhaps through a load balancer that hides the node's
 	case secure == q.Secure && strings.Trim(used[1:], "0123456789") == "":
 		return used // the scheme stays the same, and so does the port
 	}
-	return inner
+	return inner // the client has come to an unusual port, so it probably reaches the nodes directly
 }

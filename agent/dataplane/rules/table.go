@@ -43,7 +43,7 @@ type Rule struct {
 	login    *login       // nil: everybody may send requests
 	clients  *authorities // nil: clients need no certificate
 	limiter  *limiter     // nil: no rate limit
-	// The header fields to remove, in lower case, and the lines to add instead.
+	// The header fields to remove, and the lines to add instead.
 	requests, responses Fields
 
 	maintenance *maintenance // nil: off
@@ -115,6 +115,7 @@ func (t *Table) Choose(host, target []byte) (r *Rule, ambiguous bool) {
 			r = nil // as in Passthrough, a host name with rules of its own is never passed through by a wildcard
 		}
 	}
+	// If "/Admin" matches "/" but may mean the guarded "/admin", the result has the guards of both rules.
 	ambiguous = isAmbiguous(r, exact, wildcard, target, func(stricter *Rule) bool {
 		if !r.canApply(stricter) {
 			return false
@@ -127,12 +128,12 @@ func (t *Table) Choose(host, target []byte) (r *Rule, ambiguous bool) {
 
 // Passthrough returns the rule by which tasks terminate the TLS connections for a host name, or nil.
 func (t *Table) Passthrough(host string) *Rule {
-	exact, wildcard := t.rulesFor(host)
-	if len(exact) == 0 {
-		exact = wildcard
+	rules, wildcard := t.rulesFor(host)
+	if len(rules) == 0 {
+		rules = wildcard
 	}
-	if len(exact) > 0 && exact[0].Passthrough {
-		return exact[0]
+	if len(rules) > 0 && rules[0].Passthrough { // it takes whole connections, so there is no path to choose by
+		return rules[0]
 	}
 	return nil
 }
