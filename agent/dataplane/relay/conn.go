@@ -60,10 +60,14 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 	n, err := c.from.Read(b[:min(len(b), int(c.left))])
 	c.left -= uint32(n)
-	if errors.Is(err, io.EOF) && (c.left > 0 || !c.ended) {
-		err = nil // the next Read returns io.ErrUnexpectedEOF
+	if !errors.Is(err, io.EOF) {
+		return n, err
 	}
-	return n, err
+	// Only the empty piece ends a stream properly.
+	if c.left > 0 {
+		return n, io.ErrUnexpectedEOF
+	}
+	return n, nil // this piece is complete, and the next Read finds that the empty one is missing
 }
 
 func (c *conn) prefix() prefix {
