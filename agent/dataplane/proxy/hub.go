@@ -147,11 +147,7 @@ func (h *hub) handle(r slog.Record, before []string) error {
 
 // WithAttrs implements slog.Handler.
 func (h *hub) WithAttrs(all []slog.Attr) slog.Handler {
-	with := &hubWithAttrs{hub: h}
-	for _, a := range all {
-		with.attributes = append(with.attributes, a.Key, fmt.Sprint(a.Value))
-	}
-	return with
+	return (&hubWithAttrs{hub: h}).WithAttrs(all)
 }
 
 // WithGroup implements slog.Handler; groups are ignored.
@@ -167,3 +163,15 @@ type hubWithAttrs struct {
 func (d *hubWithAttrs) Handle(_ context.Context, r slog.Record) error {
 	return d.handle(r, d.attributes)
 }
+
+// WithAttrs implements slog.Handler.
+func (d *hubWithAttrs) WithAttrs(all []slog.Attr) slog.Handler {
+	with := &hubWithAttrs{hub: d.hub, attributes: slices.Clone(d.attributes)}
+	for _, a := range all {
+		with.attributes = append(with.attributes, a.Key, fmt.Sprint(a.Value))
+	}
+	return with
+}
+
+// WithGroup implements slog.Handler; groups are ignored.
+func (d *hubWithAttrs) WithGroup(string) slog.Handler { return d }
