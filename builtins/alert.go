@@ -31,17 +31,17 @@ var alertFunc = &Func{
 ])`,
 	build: func(c *call) (starlark.Value, error) {
 		a := &api.AlertSpec{
-			Name: c.str("name"), Check: c.judging("check"), After: c.duration("after"),
+			Name: c.str("name"), Check: c.passFailProbe("check"), After: c.duration("after"),
 			Every: c.duration("every"), Origin: c.origin(),
 		}
 		if f := get[*starlark.Function](c, "when"); f != nil {
 			a.When = f.Position().Filename() + ":" + f.Name()
 		}
 		switch {
-		case c.bad:
+		case c.bad: // an invalid argument would look like a missing one below
 		case (a.Check == nil) == (a.When == ""):
 			c.errorf("", "give exactly one of check and when")
-		case !validServiceName(a.Name):
+		case !isServiceName(a.Name):
 			c.errorf("name", wantName, a.Name)
 		case a.Every.AsDuration() <= 0:
 			c.errorf("every", "every must be more than 0s")

@@ -18,15 +18,16 @@ import (
 // arguments are the arguments of the call that created a value. They are readable as
 // the value's attributes, in a form that the same parameter takes.
 type arguments struct {
-	fn   *Func
-	kept []kept
+	fn     *Func
+	passed []givenArgument
 
 	declared *Declaration // with Run.Explain
 }
 
-type kept struct {
-	param int
-	value any
+// givenArgument is an argument that a call has passed, as opposed to a default.
+type givenArgument struct {
+	param int // index in Func.Params
+	value any // as the parameter's Kind has read it
 }
 
 // arguments returns a copy of the given arguments, which are in buffers of the run. With
@@ -38,19 +39,19 @@ func (c *call) arguments() arguments {
 			n++
 		}
 	}
-	all := make([]kept, 0, n)
+	all := make([]givenArgument, 0, n)
 	for i, g := range c.given {
 		if g {
-			all = append(all, kept{i, c.values[i]})
+			all = append(all, givenArgument{i, c.values[i]})
 		}
 	}
 	return arguments{c.fn, all, c.declared}
 }
 
-// again returns a call of with_: one with these arguments, of which kwargs replace some.
-func (a arguments) again(t *starlark.Thread, args starlark.Tuple, kwargs []starlark.Tuple) *call {
+// beginWith returns a call of with_: one with these arguments, of which kwargs replace some.
+func (a arguments) beginWith(t *starlark.Thread, args starlark.Tuple, kwargs []starlark.Tuple) *call {
 	c := a.fn.begin(t)
-	for _, k := range a.kept {
+	for _, k := range a.passed {
 		c.values[k.param], c.given[k.param] = k.value, true
 	}
 	if c.declared != nil {
@@ -66,7 +67,7 @@ func (a arguments) again(t *starlark.Thread, args starlark.Tuple, kwargs []starl
 // values returns the values given for a list parameter.
 func (a arguments) values(name string) []*Value {
 	i, ok := a.fn.index[name]
-	for _, k := range a.kept {
+	for _, k := range a.passed {
 		if ok && k.param == i {
 			return listAs[*Value](k.value)
 		}
@@ -78,10 +79,10 @@ func (a arguments) values(name string) []*Value {
 // parameter, or if its value can't be read.
 func (a arguments) attribute(name string) starlark.Value {
 	i, ok := a.fn.index[name]
-	if !ok || !a.fn.Params[i].readable() {
+	if !ok || !a.fn.Params[i].isReadable() {
 		return nil
 	}
-	for _, k := range a.kept {
+	for _, k := range a.passed {
 		if k.param == i {
 			return a.fn.Params[i].written(k.value)
 		}
@@ -89,9 +90,9 @@ func (a arguments) attribute(name string) starlark.Value {
 	return a.fn.Params[i].written(a.fn.Params[i].value)
 }
 
-// readable reports whether a value shows this argument as an attribute. Those of any type
+// isReadable reports whether a value shows this argument as an attribute. Those of any type
 // may be changed after the call.
-func (p *Param) readable() bool { return p.Kind.Name != anyKind.Name }
+func (p *Param) isReadable() bool { return p.Kind.Name != anyKind.Name }
 
 // written returns a value of p as a playbook would write it; lists and dicts are frozen.
 func (p *Param) written(x any) starlark.Value {

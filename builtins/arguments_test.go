@@ -89,12 +89,12 @@ func TestAttributesAreArguments(t *testing.T) {
 		}
 		first := evalWith(t, run, text)
 		f := first.(interface{ function() *Func }).function()
-		for _, k := range first.(interface{ given() []kept }).given() {
+		for _, k := range first.(interface{ given() []givenArgument }).given() {
 			tested[f.Params[k.param].Kind.Name] = true
 		}
 		var args []string
 		for _, p := range f.Params {
-			if p.readable() && p.Name != "env" {
+			if p.isReadable() && p.Name != "env" {
 				args = append(args, p.Name+" = x."+p.Name)
 			}
 			if p.Name == "env" { // as playbooks would add to it
@@ -121,7 +121,7 @@ func TestAttributesAreArguments(t *testing.T) {
 	}
 	for kind := range constructors {
 		for _, p := range argumentsOf(kind) {
-			if !tested[p.Kind.Name] && kind != "stack" && p.readable() && p.Kind.Name != strategyKind.Name {
+			if !tested[p.Kind.Name] && kind != "stack" && p.isReadable() && p.Kind.Name != strategyKind.Name {
 				t.Errorf("%s.%s: add an argument of its kind, %s, to a call above", kind, p.Name, p.Kind.Name)
 			}
 		}
@@ -147,8 +147,8 @@ func evalWith(t *testing.T, run *Run, text string, named ...any) starlark.Value 
 	return v
 }
 
-func (a arguments) function() *Func { return a.fn }
-func (a arguments) given() []kept   { return a.kept }
+func (a arguments) function() *Func        { return a.fn }
+func (a arguments) given() []givenArgument { return a.passed }
 
 func messageOf(v starlark.Value) proto.Message {
 	if s, ok := v.(*Service); ok {

@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// healthyAgain is how long a task must have been healthy to be restarted without
+// backoffResetAfter is how long a task must have been healthy to be restarted without
 // backoff. So a task can end at most that often, however long the backoff is.
-const healthyAgain = 10 * time.Second
+const backoffResetAfter = 10 * time.Second
 
 // VoidAttempts returns why max_attempts of a restart policy can never be
 // reached, or "" if it can: only restarts within the window count, and the
@@ -18,14 +18,15 @@ func VoidAttempts(delay, maxDelay, window time.Duration, attempts int) string {
 	if attempts <= 0 || window <= 0 {
 		return ""
 	}
-	least := time.Duration(0)
+	var minElapsed time.Duration // the shortest time that the restarts so far can take
 	for range attempts {
-		if least += min(delay, maxDelay, healthyAgain); least >= window {
+		minElapsed += min(delay, maxDelay, backoffResetAfter)
+		if minElapsed >= window {
 			return fmt.Sprintf("max_attempts is never reached: %d restarts take longer than the window of %s",
 				attempts, DurationText(durationpb.New(window)))
 		}
-		if least == 0 {
-			return ""
+		if minElapsed == 0 {
+			return "" // doubling a delay of zero never fills the window
 		}
 		delay = min(2*delay, maxDelay)
 	}

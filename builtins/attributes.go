@@ -16,7 +16,7 @@ import (
 func Attributes(of string) []string {
 	switch of {
 	case "result":
-		return done().(starlark.HasAttrs).AttrNames()
+		return emptyResult().(starlark.HasAttrs).AttrNames()
 	case "r.new", "r.old":
 		return versionStruct(&api.ServiceSpec{}, "").(starlark.HasAttrs).AttrNames()
 	case "str":
@@ -77,7 +77,7 @@ func argumentsOf(of string) []*Param {
 		for i := range f.Params {
 			p := &f.Params[i]
 			same := func(o *Param) bool { return o.Name == p.Name }
-			if (p.readable() || computed[of+"."+p.Name]) && !slices.ContainsFunc(all, same) {
+			if (p.isReadable() || computed[of+"."+p.Name]) && !slices.ContainsFunc(all, same) {
 				all = append(all, p)
 			}
 		}

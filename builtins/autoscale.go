@@ -94,7 +94,8 @@ func (c *call) autoscale() *Value {
 		a.Policy, a.ParamsJson = spec.ByRequests, `{"target":`+rate.String()+"}"
 	}
 	if !c.has("max") {
-		if a.Max = max(a.Min, 1); c.has("requests") || c.has("policy") {
+		a.Max = max(a.Min, 1)
+		if c.has("requests") || c.has("policy") {
 			c.errorf("", "set max, the highest number of tasks that the policy may start")
 		}
 	}
@@ -127,22 +128,24 @@ func (c *call) replicas(s *api.ServiceSpec) {
 
 func hasMinZero(s *api.ServiceSpec) bool { return s.Autoscale != nil && s.Autoscale.Min == 0 }
 
-// neverSleeps warns about a min of 0 that the service can't reach, and a sleep_after that has no effect.
-func (b *stackBuilder) neverSleeps(s *api.ServiceSpec, needing []*api.ServiceSpec) {
+// warnIfNeverSleeps warns about a min of 0 that the service can't reach, and a sleep_after that has no effect.
+func (b *stackBuilder) warnIfNeverSleeps(s *api.ServiceSpec, dependents []*api.ServiceSpec) {
 	if !hasMinZero(s) {
 		return
 	}
 	a := s.Autoscale
-	for _, other := range needing {
-		if other.Mode == api.ModeGlobal || other.Replicas > 0 && !hasMinZero(other) {
+	for _, other := range dependents {
+		if isAlwaysRunning(other) {
 			b.warn(a.Origin, "service %q never sleeps, because %q needs it and is always running: let %[2]q sleep "+
 				"too, with autoscale(min = 0), or set min = 1", s.Name, other.Name)
 			return
 		}
 	}
+	if spec.GetsRequests(s) || len(dependents) > 0 {
+		return // a request or a dependent service wakes it
+	}
 	const why = "it has no route or published port, and no service of the stack depends on it"
 	switch {
-	case spec.GetsRequests(s) || len(needing) > 0:
 	case a.Policy == "":
 		b.warn(a.Origin, "service %q never sleeps, because nothing could wake it: "+why+
 			"; add it to depends_on of the services that use it", s.Name)
@@ -152,8 +155,12 @@ func (b *stackBuilder) neverSleeps(s *api.ServiceSpec, needing []*api.ServiceSpe
 	}
 }
 
-// neverWakes warns about a service that uses the address of one that may be asleep.
-func (b *stackBuilder) neverWakes(s, target *api.ServiceSpec, origin, where string) {
+func isAlwaysRunning(s *api.ServiceSpec) bool {
+	return s.Mode == api.ModeGlobal || (s.Replicas > 0 && !hasMinZero(s))
+}
+
+// warnIfNeverWakes warns about a service that uses the address of one that may be asleep.
+func (b *stackBuilder) warnIfNeverWakes(s, target *api.ServiceSpec, origin, where string) {
 	if s != target && hasMinZero(target) && !slices.Contains(spec.Needs(s), target.Name) {
 		b.warn(origin, "service %q: %s uses the address of %q, which may be asleep, and requests from inside the "+
 			"cluster don't wake it: add it to depends_on", s.Name, where, target.Name)

@@ -16,17 +16,17 @@ import (
 )
 
 var (
-	waysKind        = choice(api.ConsistencyPause, api.ConsistencyStop, api.ConsistencyLive)
-	consistencyKind = Kind{Name: "string or dump", Stub: "str | dump_", Choices: waysKind.Choices,
+	consistencyChoices = choice(api.ConsistencyPause, api.ConsistencyStop, api.ConsistencyLive)
+	consistencyKind    = Kind{Name: "string or dump", Stub: "str | dump_", Choices: consistencyChoices.Choices,
 		read: func(v starlark.Value) (any, error) {
 			if v.Type() == "dump" {
 				return v, nil
 			}
-			if way, err := waysKind.read(v); err == nil {
+			if way, err := consistencyChoices.read(v); err == nil {
 				return way, nil
 			}
 			text, _ := starlark.AsString(v)
-			hint := Suggest(text, waysKind.Choices)
+			hint := Suggest(text, consistencyChoices.Choices)
 			if text == api.ConsistencyDump {
 				hint = "write it as in " + constructors["dump"]
 			}
@@ -96,7 +96,9 @@ var backupFunc = &Func{
 		}
 		if dump := get[*Value](c, "consistency"); dump != nil {
 			commands := dump.spec.(*api.BackupSpec)
-			b.Consistency, b.Dump, b.Restore = api.ConsistencyDump, commands.Dump, commands.Restore
+			b.Consistency = api.ConsistencyDump
+			b.Dump = commands.Dump
+			b.Restore = commands.Restore
 		}
 		if c.has("max_pause") && (b.Consistency == api.ConsistencyLive || b.Consistency == api.ConsistencyDump) {
 			c.errorf("max_pause", "max_pause doesn't apply, as nothing is paused: leave it out")
@@ -144,21 +146,21 @@ var dumpFunc = &Func{
 	Example: `consistency = dump(["pg_dump", "-Fc", "shop"], restore = ["pg_restore", "-e", "-d", "shop"])`,
 	build: func(c *call) (starlark.Value, error) {
 		commands := &api.BackupSpec{Dump: c.strings("command"), Restore: c.strings("restore")}
-		return c.made("dump", strings.Join(commands.Dump[:min(1, len(commands.Dump))], ""), commands, nil), nil
+		program := ""
+		if len(commands.Dump) > 0 {
+			program = commands.Dump[0]
+		}
+		return c.made("dump", program, commands, nil), nil
 	},
 }
 
-// withChecks returns services and jobs, followed by the jobs that verify their backups, unless those are among them.
-func withChecks(listed []any) []any {
+// withVerifyJobs returns services and jobs, followed by the jobs that verify their backups, without repeating one.
+func withVerifyJobs(listed []any) []any {
 	checks := map[string]any{}
 	for _, s := range listed {
 		for _, mount := range s.(*Service).values("mounts") {
-			volume, _ := mount.of.(*Value)
-			if volume == nil || volume.of == nil {
-				continue
-			}
-			if job := volume.of.(*Value).of; job != nil && !slices.Contains(listed, any(job)) {
-				checks[declaredAt(job)+" "+job.(*Service).spec.Name] = job
+			if job := verifyJobOf(mount); job != nil && !slices.Contains(listed, any(job)) {
+				checks[declaredAt(job)+" "+job.spec.Name] = job
 			}
 		}
 	}
@@ -168,8 +170,19 @@ func withChecks(listed []any) []any {
 	return listed
 }
 
-// backups fills in what the backups of volumes take from their stack.
-func (b *stackBuilder) backups() {
+// verifyJobOf returns the job that verifies the backups of a mount's volume, or nil if there is none.
+func verifyJobOf(mount *Value) *Service {
+	volume, _ := mount.of.(*Value)
+	if volume == nil || volume.of == nil {
+		return nil
+	}
+	backup := volume.of.(*Value)
+	job, _ := backup.of.(*Service)
+	return job
+}
+
+// completeBackups fills in what the backups of volumes take from their stack.
+func (b *stackBuilder) completeBackups() {
 	for i, v := range b.spec.Volumes {
 		if v.Backup == nil {
 			continue

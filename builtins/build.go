@@ -108,14 +108,16 @@ func (c *call) image(from, namedFrom string) *Value {
 func (v *Value) buildWith(
 	t *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple,
 ) (starlark.Value, error) {
-	c, was := v.again(t, args, kwargs), v.spec.(*built)
+	c := v.beginWith(t, args, kwargs)
+	original := v.spec.(*built)
+	// A path is relative to the file in which it was written, which is this one only if with_ replaces it.
 	fileOf := func(param starlark.String, before string) string {
 		if slices.ContainsFunc(kwargs, func(kw starlark.Tuple) bool { return kw[0] == param }) {
 			return c.at.Filename()
 		}
 		return before
 	}
-	return c.finish(c.image(fileOf("context", was.from), fileOf("contexts", was.namedFrom)), nil)
+	return c.finish(c.image(fileOf("context", original.from), fileOf("contexts", original.namedFrom)), nil)
 }
 
 // imageKind reads the name of an image, or a build.
@@ -135,8 +137,8 @@ func (c *call) taskImage() (name string, build *api.BuildSpec) {
 	return c.str("image"), nil
 }
 
-// pullRules drops the pull policy where it has no meaning, so that it doesn't become part of a version.
-func (c *call) pullRules(t *api.TaskSpec) {
+// dropUnusedPull drops the pull policy where it has no meaning, so that it doesn't become part of a version.
+func (c *call) dropUnusedPull(t *api.TaskSpec) {
 	pulls := t.Build == nil
 	for _, side := range t.Sidecars {
 		if side.Task.Build != nil {
@@ -209,6 +211,7 @@ var buildSecretsKind = Kind{
 			case !ok:
 				return nil, wrong("a dict with strings as keys", k)
 			case e == starlark.None:
+				continue // as in all dicts, None omits the entry
 			case s == nil || s.kind != "secret": // not shown, as it may be the secret's value
 				return nil, hinted{fmt.Sprintf("[%s] must be a secret", id),
 					`write it as in secret("NAME", from_env = "VARIABLE")`}

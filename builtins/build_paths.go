@@ -39,7 +39,8 @@ func checkDockerfile(s string) error {
 
 // checkRelative refuses paths that would mean something else on another machine.
 func checkRelative(s, to string) error {
-	if path.IsAbs(s) || s == "~" || strings.HasPrefix(s, "~/") || strings.Contains(s, `\`) {
+	isInHome := s == "~" || strings.HasPrefix(s, "~/")
+	if path.IsAbs(s) || isInHome || strings.Contains(s, `\`) {
 		return hinted{fmt.Sprintf(" must be a path relative to %s, with slashes, not %q", to, s), ""}
 	}
 	return nil

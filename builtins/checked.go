@@ -68,7 +68,7 @@ var (
 )
 
 func checkImage(s string) error {
-	if s == "" || plainImage(s) {
+	if s == "" || isPlainImage(s) {
 		return nil
 	}
 	if _, err := reference.ParseNormalizedNamed(s); err != nil {
@@ -79,30 +79,53 @@ func checkImage(s string) error {
 	return nil
 }
 
-// plainImage reports whether s has the form of most image names. A full parse
+// isPlainImage reports whether s has the form of most image names. A full parse
 // takes ten times as long as everything else in a call of service().
-func plainImage(s string) bool {
-	name, tag, tagged := strings.Cut(s, ":")
-	if len(s) > 100 || tagged && tag == "" {
+// It may reject a valid name, which then gets the full parse, but must never accept an invalid one.
+func isPlainImage(s string) bool {
+	const maxPlainImage = 100 // below Docker's limits for both names and tags
+	if len(s) > maxPlainImage {
 		return false
 	}
-	inner := false // the previous character is a letter or digit
+	name, tag, hasTag := strings.Cut(s, ":")
+	return isPlainRepository(name) && (!hasTag || isPlainTag(tag))
+}
+
+// isPlainRepository reports whether name consists of lowercase words with single separators between them.
+func isPlainRepository(name string) bool {
+	const imageIDLength = 64 // Docker refuses a name that looks like an image's ID
+	inWord := false
 	for i := range len(name) {
-		switch b := name[i]; {
-		case 'a' <= b && b <= 'z' || '0' <= b && b <= '9':
-			inner = true
-		case inner && (b == '/' || b == '.' || b == '-'):
-			inner = false
+		b := name[i]
+		isSeparator := b == '/' || b == '.' || b == '-'
+		switch {
+		case isLowerOrDigit(b):
+			inWord = true
+		case inWord && isSeparator:
+			inWord = false
 		default:
 			return false
 		}
 	}
+	return inWord && len(name) < imageIDLength
+}
+
+func isPlainTag(tag string) bool {
+	if tag == "" || !isLowerOrDigit(tag[0]) {
+		return false
+	}
 	for i := range len(tag) {
-		if b := tag[i]; (b < 'a' || b > 'z') && (b < '0' || b > '9') && (i == 0 || b != '.' && b != '-') {
+		if b := tag[i]; !isLowerOrDigit(b) && b != '.' && b != '-' {
 			return false
 		}
 	}
-	return inner && len(name) < 64
+	return true
+}
+
+func isLowerOrDigit(b byte) bool {
+	isLower := 'a' <= b && b <= 'z'
+	isDigit := '0' <= b && b <= '9'
+	return isLower || isDigit
 }
 
 var hostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
@@ -111,7 +134,10 @@ var hostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]*[a-zA-Z0-9])?$`)
 const maxHostname = 64
 
 func checkHostname(s string) error {
-	if s == "" || strings.Contains(s, "{{") || hostname.MatchString(s) && len(s) <= maxHostname {
+	if strings.Contains(s, "{{") {
+		return nil // checkTemplates has a better message for a template in a task's hostname
+	}
+	if s == "" || (hostname.MatchString(s) && len(s) <= maxHostname) {
 		return nil
 	}
 	return hinted{fmt.Sprintf(" %q: use 1 to %d of letters, digits, '-' and '.', with a letter or digit at both ends",

@@ -51,10 +51,11 @@ var templateFunc = &Func{
 			name, _ := starlark.AsString(kw[0])
 			vars[name] = c.plain(name, kw[1])
 		}
-		return starlark.String(c.fill("path", c.str("path"), vars)), nil
+		return starlark.String(c.renderTemplate("path", c.str("path"), vars)), nil
 	},
 }
 
+// readFile returns a file of the bundle, and whether it was read. It reports errors at the argument arg.
 func (c *call) readFile(arg, path string) (string, bool) {
 	if path == "" || c.bad {
 		return "", false
@@ -71,7 +72,8 @@ func (c *call) readFile(arg, path string) (string, bool) {
 	return string(b), true
 }
 
-func (c *call) fill(arg, path string, vars map[string]any) string {
+// renderTemplate executes a template file of the bundle. It reports errors at the argument arg.
+func (c *call) renderTemplate(arg, path string, vars map[string]any) string {
 	text, ok := c.readFile(arg, path)
 	if !ok {
 		return ""
@@ -222,29 +224,15 @@ var configFunc = &Func{
     path = "/etc/app.conf",
 )`,
 	build: func(c *call) (starlark.Value, error) {
-		name, sources := c.objectName(), 0
-		for _, p := range []string{"content", "file", "dir", "template"} {
-			if c.has(p) {
-				sources++
-			}
-		}
-		if sources != 1 && !c.bad {
+		name := c.objectName()
+		if c.countGiven("content", "file", "dir", "template") != 1 && !c.bad {
 			c.errorf("", "give exactly one of content, file, dir and template")
 		}
 		if c.bool("writable") && c.str("on_change") != "restart" {
 			c.errorf("writable", "a writable config can't be updated in running tasks: leave on_change out")
 		}
 		c.checkFolderArguments()
-		vars := map[string]any{}
-		if c.has("vars") {
-			if d, ok := get[starlark.Value](c, "vars").(*starlark.Dict); !ok {
-				c.errorf("vars", "vars must be a dict")
-			} else if !c.has("template") {
-				c.errorf("vars", "vars are for a template: add template = FILE")
-			} else {
-				vars, _ = c.plain("vars", d).(map[string]any)
-			}
-		}
+		vars := c.templateVars()
 		if c.has("dir") {
 			return c.configFolder(name), nil
 		}
@@ -253,13 +241,41 @@ var configFunc = &Func{
 			text, _ = c.readFile("file", c.str("file"))
 		}
 		if c.has("template") {
-			text = c.fill("template", c.str("template"), vars)
+			text = c.renderTemplate("template", c.str("template"), vars)
 		}
 		one := c.config(name, c.filePath("/"+name), text)
 		attrs := fileAttrs(one.ref)
 		attrs["content"] = starlark.String(text)
 		return c.made("config", name, one, attrs), nil
 	},
+}
+
+// countGiven returns how many of the parameters were given.
+func (c *call) countGiven(params ...string) int {
+	n := 0
+	for _, p := range params {
+		if c.has(p) {
+			n++
+		}
+	}
+	return n
+}
+
+// templateVars returns the argument vars of config() as the data of a template.
+func (c *call) templateVars() map[string]any {
+	if !c.has("vars") {
+		return map[string]any{}
+	}
+	vars, isDict := get[starlark.Value](c, "vars").(*starlark.Dict)
+	if !isDict {
+		c.errorf("vars", "vars must be a dict")
+		return map[string]any{}
+	}
+	if !c.has("template") {
+		c.errorf("vars", "vars are for a template: add template = FILE")
+		return map[string]any{}
+	}
+	return c.plain("vars", vars).(map[string]any)
 }
 
 // config returns a config with a text, which tasks find in a file.

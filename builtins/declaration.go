@@ -35,13 +35,15 @@ func (c *call) declare() {
 
 // note records an argument.
 func (c *call) note(p *Param, v starlark.Value, position int) {
-	switch d := c.declared; {
-	case d == nil:
-	case v == starlark.None:
-		delete(d.Given, p.Name)
-	default:
-		d.Given[p.Name] = Given{v, position, d.Stack}
+	d := c.declared
+	if d == nil {
+		return
 	}
+	if v == starlark.None { // with_ restores the default
+		delete(d.Given, p.Name)
+		return
+	}
+	d.Given[p.Name] = Given{v, position, d.Stack}
 }
 
 // DeclarationOf returns the call that created a value, or nil if it isn't known.
@@ -59,8 +61,8 @@ func DeclarationOf(v starlark.Value) *Declaration {
 // is: of services and jobs by name, of others as "volume.data".
 func (d *Declaration) Objects() map[string]*Declaration { return d.of }
 
-// objects records what a stack consists of.
-func (b *stackBuilder) objects() {
+// recordObjects records what a stack consists of.
+func (b *stackBuilder) recordObjects() {
 	d := b.declared
 	if d == nil {
 		return

@@ -44,8 +44,8 @@ func jsonModule() starlark.Value {
 		if len(args) == 0 || args[0].Type() != "string" {
 			return decode.CallInternal(t, args, kwargs)
 		}
-		text, encoding := textfile.Unmark([]byte(args[0].(starlark.String)))
-		if encoding == nil {
+		text, encodingErr := textfile.Unmark([]byte(args[0].(starlark.String)))
+		if encodingErr == nil {
 			args = append(starlark.Tuple{starlark.String(text)}, args[1:]...)
 		}
 		// The library reads other bytes as U+FFFD. An error would stop stored playbooks that never use such a value.
@@ -56,8 +56,8 @@ func jsonModule() starlark.Value {
 			}
 		}
 		v, err := decode.CallInternal(t, args, kwargs)
-		if err != nil && encoding != nil {
-			return nil, fmt.Errorf("%s: %w", decode.Name(), encoding)
+		if err != nil && encodingErr != nil {
+			return nil, fmt.Errorf("%s: %w", decode.Name(), encodingErr)
 		}
 		return v, err
 	})

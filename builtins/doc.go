@@ -7,6 +7,15 @@
 // stubs. A call reports all its errors to the Run and still returns a value, so
 // that one evaluation finds all errors, not just the first.
 //
+// A call that has reported an error is "bad". Many checks are skipped for a bad
+// call, because they would only complain about the consequences of that error.
+//
+// A Kind converts and checks one argument. Its errors are appended to the
+// parameter's name, so they start with a space, a colon or an index.
+//
+// A placeholder is a text "${orch:...}" that is filled in for each task, such as
+// task.slot, the address of a service or the value of a secret.
+//
 // Replay is r, the first argument of a strategy. It replays a rollout's journal:
 // the first op that the journal lacks ends the call.
 //

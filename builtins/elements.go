@@ -9,14 +9,14 @@ import (
 // MaxElements is how many elements one call of a builtin may process.
 const MaxElements = 5_000_000
 
-// throughAll are Starlark's own builtins that process all elements of their
+// iteratingBuiltins are Starlark's own builtins that process all elements of their
 // arguments in one step, which no limit interrupts: list(range(1 << 62)) panics,
 // and max() of the same takes centuries.
-var throughAll = []string{
+var iteratingBuiltins = []string{
 	"all", "any", "bytes", "dict", "enumerate", "list", "max", "min", "reversed", "set", "sorted", "tuple", "zip",
 }
 
-// countElements returns a builtin of throughAll that refuses more than
+// countElements returns a builtin of iteratingBuiltins that refuses more than
 // MaxElements elements, and counts each one as a step of the thread.
 func countElements(name string) *starlark.Builtin {
 	own := starlark.Universe[name].(*starlark.Builtin)

@@ -10,7 +10,7 @@ import (
 
 // Calls that would take all time or memory in one step are refused before they start.
 func TestTooManyElements(t *testing.T) {
-	for _, name := range throughAll {
+	for _, name := range iteratingBuiltins {
 		thread := &starlark.Thread{}
 		text := name + "(range(1 << 62))"
 		_, err := starlark.EvalOptions(&syntax.FileOptions{}, thread, "x.star", text, Predeclared())

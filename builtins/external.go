@@ -17,7 +17,7 @@ var serviceIDKind = Kind{Name: "string", Stub: "str", read: func(v starlark.Valu
 		return nil, err
 	}
 	stack, name, ok := strings.Cut(s.(string), "/")
-	if !ok || !validServiceName(stack) || !validServiceName(name) {
+	if !ok || !isServiceName(stack) || !isServiceName(name) {
 		return nil, wrongHint(`STACK/SERVICE, such as "infra/postgres"`, v, "`orch service ls` lists them")
 	}
 	return s, nil
@@ -64,8 +64,8 @@ var externalMethods = []*Func{
 	hostAttribute, urlFunc,
 }
 
-// joined returns the network of another stack that a call of network() names.
-func (c *call) joined() *api.NetworkSpec {
+// joinedNetwork returns the network of another stack that a call of network() names.
+func (c *call) joinedNetwork() *api.NetworkSpec {
 	n := &api.NetworkSpec{Name: c.str("name"), External: true, Origin: c.origin()}
 	if !c.bool("external") {
 		c.errorf("name", "%q belongs to another stack: add external = True to join it", n.Name)

@@ -55,24 +55,9 @@ func (c *call) configFolder(name string) starlark.Value {
 		c.errorf("dir", "no files are available here")
 		return c.made("config", name, all, nil)
 	}
-	links, modes, seen := c.dict("links"), maps.Clone(c.dict("modes")), map[string]*api.FileRef{}
-	add := func(arg, file, text string) *api.FileRef {
-		one := c.config(name+"/"+file, path.Join(at, file), text)
-		if !spec.IsInner(file) && (file != "." || arg != "folders") || seen[file] != nil {
-			c.errorf(arg, "%q must be a path inside the folder that nothing else has, such as \"sub/name\"", file)
-		}
-		if one.hasDefaultMode = arg == "dir" && !c.has("mode"); arg != "dir" {
-			one.ref.Mode = 0
-		}
-		if mode, err := strconv.Atoi(modes[file]); err == nil {
-			one.ref.Mode, one.hasDefaultMode = uint32(mode), false
-		}
-		if delete(modes, file); c.bool("whole") {
-			one.ref.Folder = path.Clean(at)
-		}
-		seen[file] = one.ref
-		all.files = append(all.files, &Value{kind: "config", name: one.ref.Name, at: c.at, spec: one})
-		return one.ref
+	links := c.dict("links")
+	b := &folderBuilder{
+		call: c, name: name, target: at, unusedModes: maps.Clone(c.dict("modes")), refs: map[string]*api.FileRef{},
 	}
 	files, err := c.run.ListFiles(c.at.Filename(), dir, slices.Collect(maps.Keys(links)))
 	if err != nil {
@@ -80,29 +65,70 @@ func (c *call) configFolder(name string) starlark.Value {
 	}
 	for _, file := range files {
 		text, _ := c.readFile("dir", dir+"/"+file)
-		add("dir", file, text)
+		b.add("dir", file, text)
 	}
 	for _, file := range sortedKeys(links) {
-		if add("links", file, links[file]).IsLink = true; links[file] == "" {
+		b.add("links", file, links[file]).IsLink = true // the content of a link is its target
+		if links[file] == "" {
 			c.errorf("links", "the link %q needs a target", file)
 		}
 	}
 	for _, file := range c.strings("folders") {
-		add("folders", file, "").IsFolder = true
+		b.add("folders", file, "").IsFolder = true
 	}
-	for _, file := range sortedKeys(seen) {
-		for outer := path.Dir(file); spec.IsInner(outer); outer = path.Dir(outer) {
-			if seen[outer] != nil && !seen[outer].IsFolder {
-				c.errorf("", "%q can't be inside %q, which is not a folder", file, outer)
+	b.checkParents()
+	if len(b.unusedModes) > 0 && !c.bad {
+		c.errorf("modes", "the folder has no file %q", sortedKeys(b.unusedModes)[0])
+	}
+	all.files = b.entries
+	return c.made("config", name, all, fileAttrs(all.ref))
+}
+
+// folderBuilder collects the entries of a config(dir = ...). The keys of its maps are paths within the folder.
+type folderBuilder struct {
+	*call
+	name        string            // of the config
+	target      string            // the folder's path in the task
+	unusedModes map[string]string // what is left of the argument modes
+	refs        map[string]*api.FileRef
+	entries     []*Value
+}
+
+// add adds an entry that comes from the argument arg: "dir" for a regular file, "links" or "folders".
+func (b *folderBuilder) add(arg, file, text string) *api.FileRef {
+	entry := b.config(b.name+"/"+file, path.Join(b.target, file), text)
+	isFolderItself := arg == "folders" && file == "."
+	isValidPath := spec.IsInner(file) || isFolderItself
+	if !isValidPath || b.refs[file] != nil {
+		b.errorf(arg, "%q must be a path inside the folder that nothing else has, such as \"sub/name\"", file)
+	}
+
+	if mode, err := strconv.Atoi(b.unusedModes[file]); err == nil {
+		entry.ref.Mode = uint32(mode)
+	} else if arg == "dir" {
+		entry.hasDefaultMode = !b.has("mode")
+	} else {
+		entry.ref.Mode = 0 // the argument mode only applies to regular files
+	}
+	delete(b.unusedModes, file)
+
+	if b.bool("whole") {
+		entry.ref.Folder = path.Clean(b.target)
+	}
+	b.refs[file] = entry.ref
+	b.entries = append(b.entries, &Value{kind: "config", name: entry.ref.Name, at: b.at, spec: entry})
+	return entry.ref
+}
+
+// checkParents reports the entries whose paths lead through a file or a link.
+func (b *folderBuilder) checkParents() {
+	for _, file := range sortedKeys(b.refs) {
+		for parent := path.Dir(file); spec.IsInner(parent); parent = path.Dir(parent) {
+			if ref := b.refs[parent]; ref != nil && !ref.IsFolder {
+				b.errorf("", "%q can't be inside %q, which is not a folder", file, parent)
 			}
 		}
 	}
-	for _, file := range sortedKeys(modes) {
-		if !c.bad {
-			c.errorf("modes", "the folder has no file %q", file)
-		}
-	}
-	return c.made("config", name, all, fileAttrs(all.ref))
 }
 
 // taskConfig reports whether a task gets a file of a config, and reports those that it can't get.
@@ -125,7 +151,11 @@ func (c *call) volumeFiles(v *api.VolumeSpec) {
 	}
 	for _, file := range all.files {
 		ref := proto.CloneOf(file.spec.(*content).ref)
-		ref.Path, ref.Folder, ref.Writable, ref.OnChange = strings.TrimPrefix(ref.Name, folder.name+"/"), "", false, ""
+		// The file is copied into the volume once, so the settings for mounting it into a task don't apply.
+		ref.Path = strings.TrimPrefix(ref.Name, folder.name+"/")
+		ref.Folder = ""
+		ref.Writable = false
+		ref.OnChange = ""
 		if file.spec.(*content).hasDefaultMode {
 			ref.Mode = 0o644
 		}

@@ -92,7 +92,7 @@ func (f *Func) builtinFor(build func(*call) (starlark.Value, error)) *starlark.B
 	) (starlark.Value, error) {
 		c := f.begin(t)
 		c.unpack(args, kwargs)
-		c.required()
+		c.checkRequired()
 		return c.finish(build(c))
 	})
 }
@@ -110,6 +110,7 @@ func (f *Func) begin(t *starlark.Thread) *call {
 	return c
 }
 
+// finish returns the result of the call, or ends the run if it has too many errors.
 func (c *call) finish(v starlark.Value, err error) (starlark.Value, error) {
 	if err == nil && len(c.run.Problems) >= MaxProblems {
 		err = ErrTooMany
@@ -117,6 +118,7 @@ func (c *call) finish(v starlark.Value, err error) (starlark.Value, error) {
 	return v, err
 }
 
+// unpack assigns the arguments to the parameters, and reports those that don't fit.
 func (c *call) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 	f := c.fn
 	if len(args) > f.npos {
@@ -150,6 +152,7 @@ func (c *call) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 	}
 }
 
+// set reads v as the argument for parameter i. position counts from 1, and is 0 for a keyword argument.
 func (c *call) set(i int, v starlark.Value, position int) {
 	p := &c.fn.Params[i]
 	c.note(p, v, position)
@@ -160,11 +163,12 @@ func (c *call) set(i int, v starlark.Value, position int) {
 	x, err := p.Kind.read(v)
 	c.given[i] = true
 	if err == nil {
-		if err = p.differing(x); err == nil {
+		err = p.checkPlaceholders(x)
+		if err == nil {
 			err = c.checkTemplates(p, x, position)
 		}
 		if err != nil {
-			c.values[i] = alike(x) // so that no other rule complains as well
+			c.values[i] = asOneTask(x) // so that no other rule complains as well
 		}
 	}
 	if err != nil {
@@ -175,7 +179,7 @@ func (c *call) set(i int, v starlark.Value, position int) {
 	c.values[i] = x
 }
 
-func (c *call) required() {
+func (c *call) checkRequired() {
 	var missing []string
 	for i := range c.fn.Params {
 		if p := &c.fn.Params[i]; p.Default == "" && !c.given[i] {

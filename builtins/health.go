@@ -9,8 +9,8 @@ import (
 	"orch/engine/api"
 )
 
-// probing are the parameters that all health checks share.
-var probing = []Param{
+// healthParams are the parameters that all health checks share.
+var healthParams = []Param{
 	{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between checks."},
 	{Name: "timeout", Kind: durationKind, Default: `"3s"`, Doc: "Time limit for one check."},
 	{Name: "retries", Kind: intKind(1, maxHealthRetries), Default: "3",
@@ -55,7 +55,7 @@ var statusesKind = Kind{
 // healthFunc completes f, a function of the module health; fill sets what is its own.
 func healthFunc(f *Func, fill func(*call, *api.HealthCheck)) *Func {
 	name := strings.TrimPrefix(f.Name, "health.")
-	f.Returns, f.Params = "health", append(f.Params, probing...)
+	f.Returns, f.Params = "health", append(f.Params, healthParams...)
 	f.build = func(c *call) (starlark.Value, error) {
 		h := &api.HealthCheck{
 			Type: name, Interval: c.duration("interval"), Timeout: c.duration("timeout"),
@@ -88,7 +88,9 @@ var healthFuncs = []*Func{
 		},
 		Example: `health.http("/ping", port = 8086, status = 204)`,
 	}, func(c *call, h *api.HealthCheck) {
-		h.HttpPath, h.Port, h.HttpHeaders = c.str("path"), uint32(c.int("port")), c.checkHeaders()
+		h.HttpPath = c.str("path")
+		h.Port = uint32(c.int("port"))
+		h.HttpHeaders = c.checkHeaders()
 		h.SetStatuses(get[[]int](c, "status"))
 		if c.has("path") && !strings.HasPrefix(h.HttpPath, "/") {
 			c.errorf("path", `path must start with "/", not %q`, h.HttpPath)

@@ -47,7 +47,10 @@ func CheckAttribute(of, name string) error {
 // as "health.http"; bad is false if the builtin takes it.
 func CheckParameter(builtin, name string) (p Problem, bad bool) {
 	f := Lookup(builtin)
-	if f == nil || f.Rest != "" || f.attribute || f.Param(name) != nil {
+	if f == nil || f.attribute {
+		return p, false // there is no table of parameters to check against
+	}
+	if f.Rest != "" || f.Param(name) != nil {
 		return p, false
 	}
 	return f.unknown(name), true

@@ -13,44 +13,47 @@ import (
 
 var objectName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
-// wantName is the error for a name that validServiceName refuses.
+// wantName is the error for a name that isServiceName refuses.
 const wantName = "name %q: use 1 to 63 of a-z, 0-9 and -, with a letter or digit at both ends"
 
 // maxName is the maximum length of the name of a stack or service.
 const maxName = 63
 
-// validServiceName reports whether a name is valid for stacks and services, by
+// isServiceName reports whether a name is valid for stacks and services, by
 // the rule of engine/spec.
-func validServiceName(name string) bool {
-	if len(name) == 0 || len(name) > maxName || name[0] == '-' || name[len(name)-1] == '-' {
+func isServiceName(name string) bool {
+	if len(name) == 0 || len(name) > maxName {
+		return false
+	}
+	if name[0] == '-' || name[len(name)-1] == '-' {
 		return false
 	}
 	for i := range len(name) {
-		if b := name[i]; b != '-' && (b < '0' || b > '9') && (b < 'a' || b > 'z') {
+		if b := name[i]; b != '-' && !isLowerOrDigit(b) {
 			return false
 		}
 	}
 	return true
 }
 
-// validObjectName checks a name as one task would have it.
-func validObjectName(name string) bool {
+// isObjectName checks a name as one task would have it.
+func isObjectName(name string) bool {
 	return objectName.MatchString(oneTask.Fill(name))
 }
 
 // objectName reads the parameter "name" of networks, volumes, secrets and configs.
 func (c *call) objectName() string {
 	name := c.str("name")
-	if c.has("name") && name != "" && !validObjectName(name) {
+	if c.has("name") && name != "" && !isObjectName(name) {
 		c.errorf("name", "name %q: use 1 to 63 of letters, digits, '.', '_' and '-', "+
 			"starting with a letter or digit", name)
 	}
 	return name
 }
 
-// steadyName refuses a volume's name that depends on a node's label: with another value, tasks
+// checkStableName refuses a volume's name that depends on a node's label: with another value, tasks
 // would lose their data.
-func (c *call) steadyName(arg, name string) {
+func (c *call) checkStableName(arg, name string) {
 	if labels := api.NodeLabels(name); len(labels) > 0 {
 		c.errorf(arg, "a volume's name can't contain the label %q, whose value may change: use task.node", labels[0])
 	}
@@ -85,7 +88,7 @@ var networkFunc = &Func{
 	Example: `net = network("metrics", internal = True)`,
 	build: func(c *call) (starlark.Value, error) {
 		if spec.IsInOtherStack(c.str("name")) {
-			n := c.joined()
+			n := c.joinedNetwork()
 			return c.made("network", n.Name, n, starlark.StringDict{"name": starlark.String(n.Name)}), nil
 		}
 		n := &api.NetworkSpec{
@@ -151,23 +154,11 @@ var portFunc = &Func{
 		if p.Mode == api.PortHost && p.Publish == 0 {
 			p.Publish = p.Target
 		}
-		switch {
-		case !p.ProxyProtocol:
-		case p.Protocol != api.ProtocolTCP:
-			c.errorf("proxy_protocol",
-				`proxy_protocol is for protocol "tcp"; tasks behind "http" get X-Forwarded-For`)
-		case p.Mode == api.PortHost:
-			c.errorf("proxy_protocol",
-				`proxy_protocol is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
+		if p.ProxyProtocol {
+			c.checkProxyProtocol(p)
 		}
-		switch {
-		case !p.KeepClientAddress:
-		case p.Protocol == api.ProtocolHTTP:
-			c.errorf("keep_client_address",
-				`keep_client_address is for protocols "tcp" and "udp"; tasks behind "http" get X-Forwarded-For`)
-		case p.Mode == api.PortHost:
-			c.errorf("keep_client_address",
-				`keep_client_address is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
+		if p.KeepClientAddress {
+			c.checkKeepClientAddress(p)
 		}
 		v := c.made("port", fmt.Sprint(p.Target), p, nil)
 		if p.Publish > 0 && !c.has("publish") {
@@ -175,6 +166,27 @@ var portFunc = &Func{
 		}
 		return v, nil
 	},
+}
+
+func (c *call) checkProxyProtocol(p *api.PortSpec) {
+	switch {
+	case p.Protocol != api.ProtocolTCP:
+		c.errorf("proxy_protocol", `proxy_protocol is for protocol "tcp"; tasks behind "http" get X-Forwarded-For`)
+	case p.Mode == api.PortHost:
+		c.errorf("proxy_protocol",
+			`proxy_protocol is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
+	}
+}
+
+func (c *call) checkKeepClientAddress(p *api.PortSpec) {
+	switch {
+	case p.Protocol == api.ProtocolHTTP:
+		c.errorf("keep_client_address",
+			`keep_client_address is for protocols "tcp" and "udp"; tasks behind "http" get X-Forwarded-For`)
+	case p.Mode == api.PortHost:
+		c.errorf("keep_client_address",
+			`keep_client_address is for mode "ingress"; in mode "host" the task sees its clients' addresses itself`)
+	}
 }
 
 // portsKind reads port() values and ints.
@@ -190,7 +202,7 @@ var portsKind = list(Kind{Name: "port or int", Stub: "port_ | int", read: func(v
 			return nil, err
 		}
 		return &Value{
-			arguments: arguments{fn: portFunc, kept: []kept{{0, n}}}, kind: "port", name: v.String(),
+			arguments: arguments{fn: portFunc, passed: []givenArgument{{0, n}}}, kind: "port", name: v.String(),
 			spec: &api.PortSpec{Target: uint32(n.(int)), Protocol: api.ProtocolTCP, Mode: api.PortIngress},
 		}, nil
 	case starlark.String:

@@ -47,7 +47,8 @@ var notifyFunc = &Func{
 		case *Value:
 			n.Name = to.name
 		case *Service:
-			if n.Name, n.Job = to.spec.Name, true; n.Format != "" {
+			n.Name, n.Job = to.spec.Name, true
+			if n.Format != "" {
 				c.errorf("format", "a job receives plain text: leave out format")
 			}
 			if to.spec.GetJob().GetSchedule() != "" {
@@ -68,8 +69,8 @@ var notifyFunc = &Func{
 	},
 }
 
-// notifications adds those of the stack, with their secrets.
-func (b *stackBuilder) notifications() {
+// addNotifications adds those of the stack, with their secrets.
+func (b *stackBuilder) addNotifications() {
 	for _, v := range b.valuesOf("notify") {
 		n := v.spec.(*api.NotifySpec)
 		b.run.reach(v)

@@ -92,20 +92,20 @@ func placeOf(origin string) string {
 
 // positionOf reads "file:line:col".
 func positionOf(place string) (pos syntax.Position, ok bool) {
-	rest, col, ok := cutLast(place)
-	file, line, ok2 := cutLast(rest)
-	l, err := strconv.Atoi(line)
-	c, err2 := strconv.Atoi(col)
-	if !ok || !ok2 || err != nil || err2 != nil {
+	rest, col, hasCol := cutLastNumber(place)
+	file, line, hasLine := cutLastNumber(rest)
+	if !hasCol || !hasLine {
 		return pos, false
 	}
-	return syntax.MakePosition(&file, int32(l), int32(c)), true
+	return syntax.MakePosition(&file, int32(line), int32(col)), true
 }
 
-func cutLast(s string) (before, after string, ok bool) {
+// cutLastNumber splits "text:number" at its last colon.
+func cutLastNumber(s string) (text string, number int, ok bool) {
 	i := strings.LastIndexByte(s, ':')
 	if i < 0 {
-		return s, "", false
+		return s, 0, false
 	}
-	return s[:i], s[i+1:], true
+	number, err := strconv.Atoi(s[i+1:])
+	return s[:i], number, err == nil
 }

@@ -59,11 +59,13 @@ func paramBuiltin() *starlark.Builtin {
 		c.unpack(args, kwargs)
 		isDefault := func(kw starlark.Tuple) bool { return kw[0] == starlark.String("default") }
 		optional := slices.ContainsFunc(kwargs, isDefault)
-		c.required()
+		c.checkRequired()
 		return c.finish(copyValue(c.param(optional)), nil)
 	})
 }
 
+// param declares a parameter and returns its value. After an error, it returns a value with which the playbook can
+// continue. optional says whether the call has a default, which may be None.
 func (c *call) param(optional bool) starlark.Value {
 	name := c.str("name")
 	def := cmp.Or[starlark.Value](get[starlark.Value](c, "default"), starlark.None)
@@ -107,7 +109,7 @@ func (c *call) param(optional bool) starlark.Value {
 	}
 	v, err := AsParam(typ, value)
 	if err == nil {
-		v, err = limits.check(v, true)
+		v, err = limits.check(v, fromOutside)
 	}
 	if err != nil {
 		for _, err := range eachError(err) {
@@ -162,7 +164,7 @@ func (c *call) defaultAs(typ string, def starlark.Value, limits paramLimits) sta
 	if c.bad {
 		return v
 	}
-	v, err := limits.check(v, false)
+	v, err := limits.check(v, fromDefault)
 	for _, err := range eachError(err) {
 		c.errorf("default", "default %v", err)
 	}
@@ -252,7 +254,8 @@ func parseParam(typ, s string) (starlark.Value, error) {
 		if typ == "list" && !strings.HasPrefix(s, "[") {
 			var all []starlark.Value
 			for _, e := range strings.Split(s, ",") {
-				if e = strings.TrimSpace(e); e != "" {
+				e = strings.TrimSpace(e)
+				if e != "" {
 					all = append(all, starlark.String(e))
 				}
 			}

@@ -26,7 +26,7 @@ func readKeys(v starlark.Value) (any, error) {
 	const want = `a list of names such as ["cpus"], or a dict with their types such as {"cpus": "float"}`
 	keys := &paramKeys{}
 	all, ok := v.(starlark.Iterable)
-	if typ := ParamType(v); !ok || typ != "list" && typ != "dict" {
+	if typ := ParamType(v); !ok || (typ != "list" && typ != "dict") {
 		return nil, wrong(want, v)
 	}
 	for k := range starlark.Elements(all) {
@@ -53,7 +53,7 @@ func readKeys(v starlark.Value) (any, error) {
 }
 
 // dict returns d with its values as their types, or all its errors.
-func (l paramLimits) dict(d *starlark.Dict, outside bool) (starlark.Value, error) {
+func (l paramLimits) dict(d *starlark.Dict, source valueSource) (starlark.Value, error) {
 	if l.keys == nil && l.of == "" {
 		return d, nil
 	}
@@ -71,7 +71,7 @@ func (l paramLimits) dict(d *starlark.Dict, outside bool) (starlark.Value, error
 				typ = l.keys.types[string(name)]
 			}
 		}
-		x, err := l.element(typ, v, outside)
+		x, err := l.element(typ, v, source)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("key %s: %w", k, err))
 		}

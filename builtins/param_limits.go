@@ -19,6 +19,14 @@ type paramLimits struct {
 	source   string            // pattern as the playbook has it
 }
 
+// valueSource says where the value of a param comes from.
+type valueSource int
+
+const (
+	fromDefault valueSource = iota // the playbook
+	fromOutside                    // --set or a file of parameters
+)
+
 // limits reads the limits of a param of a type.
 func (c *call) limits(typ string) paramLimits {
 	l := paramLimits{choices: c.choices(), of: c.str("of"), keys: get[*paramKeys](c, "keys")}
@@ -48,8 +56,9 @@ func (c *call) limits(typ string) paramLimits {
 		c.errorf("pattern", "pattern is for a string, or a list or dict with of = \"string\"")
 		return l
 	}
-	var err error
-	if _, err = regexp.Compile(l.source); err == nil {
+	// The pattern is first compiled on its own: the anchors would show up in its error, and make "a)(b" valid.
+	_, err := regexp.Compile(l.source)
+	if err == nil {
 		l.pattern, err = regexp.Compile(`^(?:` + l.source + `)$`)
 	}
 	if err != nil {
@@ -73,19 +82,19 @@ func (c *call) bound(arg, typ string) starlark.Value {
 
 // check returns v, with its elements as the type of, or an error if it is beyond the
 // limits. Text is converted only if it was set from outside.
-func (l paramLimits) check(v starlark.Value, outside bool) (starlark.Value, error) {
+func (l paramLimits) check(v starlark.Value, source valueSource) (starlark.Value, error) {
 	if l.choices != nil && !allowed(v, l.choices) {
 		return v, fmt.Errorf("%s is not one of %s", v, l.choices)
 	}
 	if d, ok := v.(*starlark.Dict); ok {
-		return l.dict(d, outside)
+		return l.dict(d, source)
 	}
 	if l.of == "" {
-		return v, l.single(v)
+		return v, l.checkScalar(v)
 	}
 	var all []starlark.Value
 	for e := range starlark.Elements(v.(starlark.Iterable)) {
-		x, err := l.element(l.of, e, outside)
+		x, err := l.element(l.of, e, source)
 		if e == starlark.None {
 			err = fmt.Errorf("want %s, not None", article(l.of))
 		}
@@ -98,22 +107,23 @@ func (l paramLimits) check(v starlark.Value, outside bool) (starlark.Value, erro
 }
 
 // element returns an element of a list or dict as a type, "" for any. None stays None.
-func (l paramLimits) element(typ string, e starlark.Value, outside bool) (starlark.Value, error) {
+func (l paramLimits) element(typ string, e starlark.Value, source valueSource) (starlark.Value, error) {
 	if typ == "" || e == starlark.None {
 		return e, nil
 	}
 	x, err := AsParam(typ, e)
-	if err == nil && !outside && ParamType(e) != typ && typ != "float" {
-		err = fmt.Errorf("want %s, not %s", article(typ), show(e))
+	if err != nil {
+		return x, err
 	}
-	if err == nil {
-		err = l.single(x)
+	// A default must be written in the declared type. Only floats are converted, so that 1 may stand for 1.0.
+	if source == fromDefault && ParamType(e) != typ && typ != "float" {
+		return x, fmt.Errorf("want %s, not %s", article(typ), show(e))
 	}
-	return x, err
+	return x, l.checkScalar(x)
 }
 
-// single checks a value that isn't a list, or one element.
-func (l paramLimits) single(v starlark.Value) error {
+// checkScalar checks a value that isn't a list, or one element.
+func (l paramLimits) checkScalar(v starlark.Value) error {
 	switch {
 	case l.min != nil && !compare(syntax.GE, v, l.min):
 		return fmt.Errorf("%s is less than %s", v, l.min)

@@ -66,8 +66,10 @@ func taskModule() starlark.Value {
 	members := starlark.StringDict{}
 	for _, f := range taskAttributes[1:] {
 		name := strings.TrimPrefix(f.Name, "task.")
-		if members[name] = starlark.String(api.TaskPlaceholder(name)); f.IsFunction() {
+		if f.IsFunction() {
 			members[name] = f.builtin()
+		} else {
+			members[name] = starlark.String(api.TaskPlaceholder(name))
 		}
 	}
 	return NewModule("task", members)
@@ -77,9 +79,9 @@ func taskModule() starlark.Value {
 const placeholderHint = `write "kafka-" + task.slot; also task.node, task.node_label(NAME), task.id, task.service ` +
 	"and task.stack"
 
-// differing refuses placeholders such as task.slot if p can't differ from task to
+// checkPlaceholders refuses placeholders such as task.slot if p can't differ from task to
 // task, and the values of secrets wherever others could read them.
-func (p *Param) differing(x any) error {
+func (p *Param) checkPlaceholders(x any) error {
 	if !p.Secrets && anyText(x, api.HasSecret) {
 		return hinted{" can't contain a secret's value, as others could read it there",
 			"put the value into env, a command or a config, or give the program the secret's .path"}
@@ -101,13 +103,13 @@ func (p *Param) differing(x any) error {
 	return nil
 }
 
-// alike returns a text as one task might have it, and other values as they are.
-func alike(x any) any {
+// asOneTask returns a text as one task might have it, and other values as they are.
+func asOneTask(x any) any {
 	switch x := x.(type) {
 	case string:
 		return oneTask.Fill(braces.ReplaceAllString(x, "1"))
 	case starlark.String:
-		return starlark.String(alike(string(x)).(string))
+		return starlark.String(asOneTask(string(x)).(string))
 	}
 	return x
 }

@@ -3,6 +3,7 @@ package builtins
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"go.starlark.net/starlark"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -156,8 +157,8 @@ var dependencyFuncs = []*Func{
 }
 
 var (
-	defaultDelay    = durationpb.New(1e9)
-	defaultMaxDelay = durationpb.New(60e9)
+	defaultDelay    = durationpb.New(time.Second)
+	defaultMaxDelay = durationpb.New(time.Minute)
 	// defaultRestart is restart() without arguments. Specs share it, so it must not
 	// be changed.
 	defaultRestart = &api.RestartPolicy{Condition: api.RestartAny, Delay: defaultDelay, MaxDelay: defaultMaxDelay}

@@ -25,14 +25,20 @@ var webKind = Kind{Name: "url", Stub: "str", read: func(v starlark.Value) (any, 
 	if err != nil {
 		return nil, err
 	}
-	plain := api.ReadableUrls(text.(string))
-	u, err := url.Parse(plain)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if !isWebURL(api.ReadableUrls(text.(string))) {
 		return nil, wrongHint(`a URL such as "http://prometheus:9090"`, v,
 			"it starts with http:// or https://, or with a service's .url(port)")
 	}
 	return text, nil
 }}
+
+func isWebURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
+}
 
 func timeoutParam(def string) Param {
 	return Param{Name: "timeout", Kind: durationKind, Default: def,
@@ -70,19 +76,22 @@ func (c *call) bounds(p *api.Probe) {
 	if c.has("above") {
 		p.Above = new(get[float64](c, "above"))
 	}
-	if !c.bad && p.Below != nil && p.Above != nil && *p.Above >= *p.Below {
+	isEmptyRange := p.Below != nil && p.Above != nil && *p.Above >= *p.Below
+	if isEmptyRange && !c.bad {
 		c.errorf("above", "no number is above %v and below %v", *p.Above, *p.Below)
 	}
 }
 
-// judging returns the probe of a parameter that needs one to pass or fail. Only s.value takes one without bounds.
-func (c *call) judging(param string) *api.Probe {
+// passFailProbe returns the probe of a parameter that needs one to pass or fail. Only s.value takes one without bounds.
+func (c *call) passFailProbe(param string) *api.Probe {
 	v := get[*Value](c, param)
 	if v == nil {
 		return nil
 	}
 	p := v.spec.(*api.Probe)
-	if _, takesBounds := v.fn.index["below"]; takesBounds && !v.bad && p.Below == nil && p.Above == nil {
+	_, takesBounds := v.fn.index["below"]
+	hasBounds := p.Below != nil || p.Above != nil
+	if takesBounds && !hasBounds && !v.bad {
 		c.errorf(param, "%s (%s) has no bounds: set below or above to define which values pass", v.fn.Name, v.at)
 	}
 	return p
@@ -125,7 +134,9 @@ var probeFuncs = []*Func{
 		}, bounds...),
 		Example: `r.analyze(probe.influx(influxdb.url(8086), "telegraf", "SELECT last(idle) FROM cpu", above = 20))`,
 	}, func(c *call, p *api.Probe) {
-		p.Url, p.Db, p.Query = c.str("url"), c.str("db"), c.query()
+		p.Url = c.str("url")
+		p.Db = c.str("db")
+		p.Query = c.query()
 		if c.has("db") && p.Db == "" {
 			c.errorf("db", "db is empty")
 		}
@@ -164,7 +175,9 @@ var probeFuncs = []*Func{
 		}, bounds...),
 		Example: `r.analyze(probe.traffic("error_rate", below = 0.01), interval = "10s", count = 6)`,
 	}, func(c *call, p *api.Probe) {
-		p.Query, p.Least, p.Stable = c.str("metric"), uint32(c.int("least")), c.str("version") == "old"
+		p.Query = c.str("metric")
+		p.Least = uint32(c.int("least"))
+		p.Stable = c.str("version") == "old"
 		c.window(p)
 		c.bounds(p)
 	}),

@@ -51,7 +51,7 @@ func NewReplay(r *api.Rollout, journal []*api.Op) (*Replay, error) {
 	}
 	p := &Replay{rollout: r, journal: journal, at: 1, slots: make([]string, 0, len(journal[0].Slots))}
 	for _, id := range journal[0].Slots {
-		p.slots = append(p.slots, short(id))
+		p.slots = append(p.slots, shortSlotName(id))
 	}
 	return p, nil
 }
@@ -122,8 +122,8 @@ func versionStruct(s *api.ServiceSpec, version string) starlark.Value {
 	return Frozen(starlarkstruct.FromStringDict(starlark.String("service"), d))
 }
 
-// short returns a slot's id without its stack: "web.1" for "app/web.1".
-func short(id string) string {
+// shortSlotName returns a slot's id without its stack: "web.1" for "app/web.1".
+func shortSlotName(id string) string {
 	_, name, ok := strings.Cut(id, "/")
 	if !ok {
 		return id
@@ -139,11 +139,11 @@ func (p *Replay) id(slot string) string {
 
 // do returns the result of an op, or ends the call if the journal lacks it.
 func (p *Replay) do(c *call, op *api.Op) (starlark.Value, error) {
-	was, err := p.recorded(c, op)
+	journaled, err := p.recorded(c, op)
 	if err != nil {
 		return nil, err
 	}
-	return resultOf(was), nil
+	return resultOf(journaled), nil
 }
 
 // recorded is like do, but returns the op as the journal has it.
@@ -157,55 +157,62 @@ func (p *Replay) recorded(c *call, op *api.Op) (*api.Op, error) {
 			p.journal = longer
 		}
 	}
-	was := p.next()
-	if was == nil {
+	journaled := p.next()
+	if journaled == nil {
 		p.asked = op
 		return nil, ErrSuspended
 	}
-	if !sameRequest(op, was) {
-		return nil, p.diverged(op, was)
+	if !sameRequest(op, journaled) {
+		return nil, p.diverged(op, journaled)
 	}
 	p.at++
-	p.learn(was)
-	return was, nil
+	p.trackSlots(journaled)
+	return journaled, nil
 }
 
-// learn tracks the effect of an op on the service's slots.
-func (p *Replay) learn(op *api.Op) {
+// trackSlots tracks the effect of an op on the service's slots.
+func (p *Replay) trackSlots(op *api.Op) {
 	switch op.Kind {
 	case api.OpSurge:
 		if p.surged == nil {
 			p.surged = map[string]bool{}
 		}
 		for _, id := range op.Slots {
-			p.surged[short(id)] = true
+			p.surged[shortSlotName(id)] = true
 		}
 		if !slices.Contains(p.groups, op.Group) {
 			p.groups = append(p.groups, op.Group)
 		}
 	case api.OpAdopt:
-		gone := map[string]bool{}
-		for _, id := range op.Removed {
-			gone[short(id)] = true
-		}
-		kept := slices.DeleteFunc(slices.Clone(p.slots), func(s string) bool { return gone[s] })
-		for _, id := range op.Slots {
-			if s := short(id); !slices.Contains(kept, s) {
-				kept = append(kept, s)
-			}
-			delete(p.surged, short(id))
-		}
-		p.slots, p.known = kept, nil
+		p.adopt(op)
 	case api.OpDrop:
 		for _, id := range op.Slots {
-			delete(p.surged, short(id))
+			delete(p.surged, shortSlotName(id))
 		}
 	default: // changes no slots
 	}
 }
 
-// done returns the result of an op on no slots, which isn't journaled.
-func done() starlark.Value { return resultOf(&api.Op{Ok: true}) }
+// adopt replaces the slots that an op of r.adopt has removed with those that it has adopted.
+func (p *Replay) adopt(op *api.Op) {
+	removed := map[string]bool{}
+	for _, id := range op.Removed {
+		removed[shortSlotName(id)] = true
+	}
+	slots := slices.DeleteFunc(slices.Clone(p.slots), func(s string) bool { return removed[s] })
+	for _, id := range op.Slots {
+		slot := shortSlotName(id)
+		if !slices.Contains(slots, slot) { // a service with local volumes keeps its own slots
+			slots = append(slots, slot)
+		}
+		delete(p.surged, slot)
+	}
+	p.slots = slots
+	p.known = nil
+}
+
+// emptyResult returns the result of an op on no slots, which isn't journaled.
+func emptyResult() starlark.Value { return resultOf(&api.Op{Ok: true}) }
 
 func resultOf(op *api.Op) starlark.Value {
 	var requests uint64
@@ -220,5 +227,5 @@ func resultOf(op *api.Op) starlark.Value {
 
 // slotList returns the short names of slots, as strategies use them.
 func slotList(ids []string) starlark.Value {
-	return ListOf(ids, func(id string) starlark.Value { return starlark.String(short(id)) })
+	return ListOf(ids, func(id string) starlark.Value { return starlark.String(shortSlotName(id)) })
 }

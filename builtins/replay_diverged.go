@@ -33,17 +33,19 @@ func (e *ErrDiverged) Explain(call func(*api.Op) string) string {
 		e, where, does, call(e.Was), e.service)
 }
 
-func (p *Replay) diverged(op, was *api.Op) error {
-	return &ErrDiverged{Op: cmp.Or(was.Seq, uint64(p.at)), Asked: op, Was: was, service: p.rollout.ServiceId}
+func (p *Replay) diverged(op, journaled *api.Op) error {
+	return &ErrDiverged{
+		Op: cmp.Or(journaled.Seq, uint64(p.at)), Asked: op, Was: journaled, service: p.rollout.ServiceId,
+	}
 }
 
 // Returned returns the error of a strategy that returned, although each call of
 // it must end at an op.
 func (p *Replay) Returned(f *starlark.Function) error {
 	last := p.journal[len(p.journal)-1].Kind
-	switch was := p.next(); {
-	case was != nil:
-		return p.diverged(nil, was)
+	switch journaled := p.next(); {
+	case journaled != nil:
+		return p.diverged(nil, journaled)
 	case last == "succeed" || last == "fail":
 		return fmt.Errorf("strategy %s already ended with r.%s(): nothing is left to do", f.Name(), last)
 	}

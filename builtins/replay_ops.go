@@ -18,14 +18,14 @@ type method struct {
 	do    func(*Replay, *call) (starlark.Value, error)
 }
 
-// op returns a method whose ops are journaled. ask returns the op of a call, or
+// op returns a method whose ops are journaled. request returns the op of a call, or
 // nil if there is nothing to do.
-func op(f *Func, ask func(*Replay, *call) *api.Op) method {
+func op(f *Func, request func(*Replay, *call) *api.Op) method {
 	f.Returns = "result"
 	return method{f, func(p *Replay, c *call) (starlark.Value, error) {
-		op := ask(p, c)
+		op := request(p, c)
 		if op == nil && !c.bad { // nothing to do
-			return done(), nil
+			return emptyResult(), nil
 		}
 		return p.do(c, op)
 	}}
@@ -67,7 +67,7 @@ var jobKind = Kind{Name: "job or its name", Stub: "job_ | str", read: func(v sta
 			return v.spec.Name, nil
 		}
 	case starlark.String:
-		if validServiceName(string(v)) {
+		if isServiceName(string(v)) {
 			return string(v), nil
 		}
 	}
@@ -104,7 +104,7 @@ var rMethods = []method{
 		},
 		Example: `r.replace(r.slots()[:1])`,
 	}, func(p *Replay, c *call) *api.Op {
-		slots := p.slotsOf(c, "slots", false)
+		slots := p.slotsOf(c, "slots", regularSlots)
 		order := cmp.Or(c.str("order"), p.rollout.GetPolicy().GetOrder(), "start-first")
 		if len(slots) == 0 {
 			return nil
@@ -123,7 +123,7 @@ var rMethods = []method{
 		},
 		Example: `r.surge("canary", 1)`,
 	}, func(p *Replay, c *call) *api.Op {
-		name := p.group(c, false)
+		name := c.surgeName()
 		n, err := spec.BatchSize(c.str("n"), p.replicas())
 		if err != nil && !c.bad {
 			c.errorf("n", "%v", err)
@@ -139,7 +139,7 @@ var rMethods = []method{
 		Params:  []Param{groupParam},
 		Example: `r.adopt("canary")`,
 	}, func(p *Replay, c *call) *api.Op {
-		return &api.Op{Kind: api.OpAdopt, Group: p.group(c, true)}
+		return &api.Op{Kind: api.OpAdopt, Group: p.existingSurgeName(c)}
 	}),
 	op(&Func{
 		Name:    "r.drop",
@@ -147,7 +147,7 @@ var rMethods = []method{
 		Params:  []Param{groupParam},
 		Example: `r.drop("canary")`,
 	}, func(p *Replay, c *call) *api.Op {
-		return &api.Op{Kind: api.OpDrop, Group: p.group(c, true)}
+		return &api.Op{Kind: api.OpDrop, Group: p.existingSurgeName(c)}
 	}),
 	op(&Func{
 		Name: "r.wait_healthy",
@@ -171,10 +171,11 @@ var rMethods = []method{
 		}
 		if group, ok := c.values[c.indexOf("slots")].(string); ok {
 			o.Group = group
-			p.knownGroup(c, "slots", group)
+			p.checkSurgeExists(c, "slots", group)
 			return o
 		}
-		if o.Slots = p.slotsOf(c, "slots", true); len(o.Slots) == 0 {
+		o.Slots = p.slotsOf(c, "slots", regularAndSurgeSlots)
+		if len(o.Slots) == 0 {
 			return nil
 		}
 		return o
@@ -197,7 +198,7 @@ var rMethods = []method{
 		Params:  []Param{probeParam},
 		Example: `r.check(probe.http(web.url(80)))`,
 	}, func(_ *Replay, c *call) *api.Op {
-		return &api.Op{Kind: api.OpCheck, Probe: c.judging("probe")}
+		return &api.Op{Kind: api.OpCheck, Probe: c.passFailProbe("probe")}
 	}),
 	op(&Func{
 		Name: "r.analyze",
@@ -212,7 +213,7 @@ var rMethods = []method{
 		Example: `r.analyze(probe.metric("http://prometheus:9090", "errors", below = 1), interval = "30s", count = 10)`,
 	}, func(_ *Replay, c *call) *api.Op {
 		return &api.Op{
-			Kind: api.OpAnalyze, Probe: c.judging("probe"), Interval: c.duration("interval"),
+			Kind: api.OpAnalyze, Probe: c.passFailProbe("probe"), Interval: c.duration("interval"),
 			Count: int32(c.int("count")), FailLimit: int32(c.int("fail_limit")),
 		}
 	}),
@@ -228,7 +229,7 @@ var rMethods = []method{
 		},
 		Example: `r.wait_signal("promote", timeout = "1h")`,
 	}, func(_ *Replay, c *call) *api.Op {
-		if name := c.str("name"); !validServiceName(name) {
+		if name := c.str("name"); !isServiceName(name) {
 			c.errorf("name", wantName, name)
 		}
 		return &api.Op{Kind: api.OpWaitSignal, Text: c.str("name"), Timeout: c.duration("timeout")}
@@ -251,7 +252,9 @@ var rMethods = []method{
 		},
 		Example: `r.event("half of the tasks are new")`,
 	}, func(_ *Replay, c *call) *api.Op {
-		if text := c.str("text"); c.has("text") && text == "" || len(text) > maxEventText {
+		text := c.str("text")
+		isEmpty := c.has("text") && text == "" // a missing text has been reported already
+		if isEmpty || len(text) > maxEventText {
 			c.errorf("text", "text must have 1 to %d bytes, not %d", maxEventText, len(text))
 		}
 		return &api.Op{Kind: api.OpEvent, Text: c.str("text")}
@@ -291,20 +294,25 @@ func init() {
 	}
 }
 
-// group reads the name of a surge; with known, a surge that the rollout had.
-func (p *Replay) group(c *call, known bool) string {
+// surgeName reads the name of a surge that need not exist yet.
+func (c *call) surgeName() string {
 	name := c.str("name")
-	switch {
-	case c.bad:
-	case known:
-		p.knownGroup(c, "name", name)
-	case !validServiceName(name):
+	if !c.bad && !isServiceName(name) {
 		c.errorf("name", wantName, name)
 	}
 	return name
 }
 
-func (p *Replay) knownGroup(c *call, arg, name string) {
+// existingSurgeName reads the name of a surge that the rollout has started.
+func (p *Replay) existingSurgeName(c *call) string {
+	name := c.str("name")
+	if !c.bad {
+		p.checkSurgeExists(c, "name", name)
+	}
+	return name
+}
+
+func (p *Replay) checkSurgeExists(c *call, arg, name string) {
 	if !slices.Contains(p.groups, name) {
 		message := fmt.Sprintf("%s: there was no surge %q", c.fn.Name, name)
 		c.problem(Problem{Arg: arg, Index: 1, Message: message, Hint: Suggest(name, p.groups)})

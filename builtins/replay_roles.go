@@ -23,7 +23,9 @@ r.replace([slot for slot in r.slots() if slot not in primaries])`,
 
 // holders journals no op for a service without roles, so older engines never meet one.
 func (p *Replay) holders(c *call) (starlark.Value, error) {
-	role, from, to := c.str("role"), p.rollout.From.GetTask(), p.rollout.To.GetTask()
+	role := c.str("role")
+	from := p.rollout.From.GetTask()
+	to := p.rollout.To.GetTask()
 	if role == "" && len(from.GetRoles())+len(to.GetRoles()) == 0 {
 		return StringList(nil), nil
 	}

@@ -127,8 +127,8 @@ func (p *Replay) batches(c *call) (starlark.Value, error) {
 	slots := slices.Clone(p.slots)
 	if c.has("slots") {
 		slots = slots[:0]
-		for _, id := range p.slotsOf(c, "slots", false) {
-			slots = append(slots, short(id))
+		for _, id := range p.slotsOf(c, "slots", regularSlots) {
+			slots = append(slots, shortSlotName(id))
 		}
 	}
 	if c.bad {
@@ -182,8 +182,16 @@ func (p *Replay) slotsBy(c *call) (starlark.Value, error) {
 	return groups, nil
 }
 
-// slotsOf reads a list of slots as ids. With surges, slots of surges are allowed.
-func (p *Replay) slotsOf(c *call, param string, surges bool) []string {
+// slotScope says which slots an argument may name.
+type slotScope int
+
+const (
+	regularSlots slotScope = iota
+	regularAndSurgeSlots
+)
+
+// slotsOf reads a list of slots as ids.
+func (p *Replay) slotsOf(c *call, param string, scope slotScope) []string {
 	given := c.strings(param)
 	if p.known == nil {
 		p.known = make(map[string]bool, len(p.slots))
@@ -197,12 +205,13 @@ func (p *Replay) slotsOf(c *call, param string, surges bool) []string {
 		seen = make(map[string]bool, len(given))
 	}
 	for i, s := range given {
+		isInScope := p.known[s] || (scope == regularAndSurgeSlots && p.surged[s])
 		switch {
 		case seen[s]:
 			c.errorf(param, "%q is listed twice", s)
-		case !p.known[s] && !(surges && p.surged[s]):
+		case !isInScope:
 			known := p.slots
-			if surges {
+			if scope == regularAndSurgeSlots {
 				known = append(slices.Clip(known), sortedKeys(p.surged)...)
 			}
 			c.problem(Problem{

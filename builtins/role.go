@@ -53,10 +53,12 @@ var roleCheckKind = Kind{Name: "health", Stub: "health_", read: func(v starlark.
 func roleCheck(v *Value) *api.HealthCheck {
 	h := proto.CloneOf(v.spec.(*api.HealthCheck))
 	isDefault := func(param string) bool {
-		return !slices.ContainsFunc(v.kept, func(k kept) bool { return k.param == v.fn.index[param] && k.value != nil })
+		isGiven := func(k givenArgument) bool { return k.param == v.fn.index[param] && k.value != nil }
+		return !slices.ContainsFunc(v.passed, isGiven)
 	}
 	if isDefault("interval") {
-		if h.Interval = durationpb.New(500 * time.Millisecond); h.Type == api.HealthCmd {
+		h.Interval = durationpb.New(500 * time.Millisecond)
+		if h.Type == api.HealthCmd {
 			h.Interval = durationpb.New(time.Second)
 		}
 	}

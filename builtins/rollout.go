@@ -1,17 +1,13 @@
 package builtins
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.starlark.net/starlark"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 )
 
 // Library is the strategy of a rollout() without one. engine/control/rollout has the same
@@ -28,7 +24,9 @@ func partKind(least int, want string) Kind {
 			}
 		case starlark.String:
 			num, percent := strings.CutSuffix(string(v), "%")
-			if n, err := strconv.Atoi(num); err == nil && n >= least && (!percent || n <= 100) {
+			n, err := strconv.Atoi(num)
+			isInRange := n >= least && (!percent || n <= 100)
+			if err == nil && isInRange {
 				return string(v), nil
 			}
 		}
@@ -133,7 +131,9 @@ func (c *call) rollout() *Value {
 		if c.has("params") {
 			c.errorf("params", "params are arguments of a strategy: add strategy = FUNCTION")
 		}
-		r.Strategy, r.Parallelism, r.Delay = Library, c.str("parallelism"), c.duration("delay")
+		r.Strategy = Library
+		r.Parallelism = c.str("parallelism")
+		r.Delay = c.duration("delay")
 		r.MaxFailureRatio = get[float64](c, "max_failure_ratio")
 	}
 	v := c.made("rollout", r.Order, r, nil)
@@ -141,7 +141,7 @@ func (c *call) rollout() *Value {
 		v.attrs = starlark.StringDict{"params": frozenJSON(r.ParamsJson)}
 	}
 	if c.has("on_failure") {
-		v.of = starlark.String(r.OnFailure)
+		v.of = starlark.String(r.OnFailure) // so that rollbackPolicy can tell an explicit "rollback" from the default
 	}
 	return v
 }
@@ -167,146 +167,4 @@ func (c *call) volumeNames(param string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// rollbackPolicy refuses and clears the fields that a rollback policy can't have:
-// the engine itself rolls back, without a strategy.
-func (c *call) rollbackPolicy(given *Value, r *api.RolloutPolicy) {
-	for _, field := range []struct {
-		name  string
-		given bool
-	}{
-		{"strategy", r.ParamsJson != ""},
-		{"before", len(r.Before) > 0},
-		{"after", len(r.After) > 0},
-		{"supersede", r.Supersede != ""},
-		{"snapshot", len(r.Snapshot) > 0},
-	} {
-		if field.given {
-			c.errorf("rollback", "a rollback takes no %s (%s): the engine itself carries it out", field.name, given.at)
-		}
-	}
-	r.Strategy, r.ParamsJson, r.Before, r.After, r.Supersede, r.Snapshot = "", "", nil, nil, "", nil
-	if r.OnFailure == api.OnFailureRollback {
-		if given.of != nil {
-			c.errorf("rollback", `a rollback is never rolled back: use on_failure = "pause" or "continue"`)
-		}
-		r.OnFailure = api.OnFailurePause
-	}
-}
-
-// rolloutOf returns the service's policy for "update" or "rollback", with its
-// order decided.
-func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
-	fixed := len(s.Task.HostPorts) > 0
-	v := get[*Value](c, name)
-	if v == nil && name == "rollback" {
-		return rollbackOf(s.Update)
-	}
-	order := "start-first"
-	if fixed || s.AtMostOne || spec.WhyExclusive(s.Task) != "" {
-		order = "stop-first"
-	}
-	mayOverlap := order == api.OrderStopFirst && !fixed && !s.AtMostOne && s.Labels[spec.ComposeSemanticsLabel] != ""
-	if v == nil && mayOverlap {
-		r := proto.CloneOf(sharedRollouts[order])
-		r.OverlapIfUnwritten = true
-		return r
-	} else if v == nil {
-		return sharedRollouts[order]
-	}
-	g := v.spec.(*api.RolloutPolicy)
-	r := &api.RolloutPolicy{
-		Strategy: g.Strategy, ParamsJson: g.ParamsJson, Before: g.Before, After: g.After, Snapshot: g.Snapshot,
-		Parallelism: g.Parallelism, Delay: g.Delay, Order: g.Order, Monitor: g.Monitor, Deadline: g.Deadline,
-		MinAvailable: g.MinAvailable, MaxSurge: g.MaxSurge, MaxFailureRatio: g.MaxFailureRatio,
-		OnFailure: g.OnFailure, Supersede: g.Supersede, Origin: g.Origin,
-	}
-	if name == "rollback" {
-		c.rollbackPolicy(v, r)
-	}
-	if part, err := spec.Amount(r.MaxSurge, 100); r.MaxSurge != "" && err == nil && part == 0 {
-		if r.Order == api.OrderStartFirst {
-			c.errorf(name, "max_surge = %s leaves no room for a new task beside the old one, which order = "+
-				"\"start-first\" requires: use \"stop-first\", or allow 1", r.MaxSurge)
-		}
-		order, mayOverlap = "stop-first", false
-	}
-	if r.Order == orderIfServing {
-		if r.Order = api.OrderStopFirst; isServing(s) {
-			r.Order, r.OverlapIfUnwritten = order, mayOverlap
-		}
-	}
-	switch {
-	case r.Order == "" && name == "rollback":
-		r.Order, r.OverlapIfUnwritten = s.Update.Order, s.Update.OverlapIfUnwritten && mayOverlap
-	case r.Order == "":
-		r.Order, r.OverlapIfUnwritten = order, mayOverlap
-	case r.Order == api.OrderStartFirst && fixed:
-		why := `it has ports with mode = "host"`
-		if s.Task.Runtime == api.RuntimeProcess {
-			why = "a process listens on its host's own ports"
-		}
-		c.errorf(name, `order = "start-first" can't work here: %s, so port %d stays taken until the old task has `+
-			`stopped; use "stop-first"`, why, s.Task.HostPorts[0].Port)
-	}
-	c.keepsAll(name, s, r)
-	return r
-}
-
-// isServing reports whether a service shows any sign of having clients.
-func isServing(s *api.ServiceSpec) bool {
-	return len(s.Ports)+len(s.Routes) > 0 || s.Task.Health != nil && s.Task.Health.Type != api.HealthNone
-}
-
-// keepsAll refuses the order stop-first if min_available lets no task stop.
-func (c *call) keepsAll(name string, s *api.ServiceSpec, r *api.RolloutPolicy) {
-	if !spec.LetsNoTaskStop(s, r) {
-		return
-	}
-	why := `order = "stop-first"`
-	if exclusive := spec.WhyExclusive(s.Task); exclusive != "" {
-		why = "since " + exclusive + ", it"
-	} else if len(s.Task.HostPorts) > 0 {
-		why = "since it has fixed ports of its host, it"
-	}
-	when := ""
-	if s.Autoscale != nil {
-		when = " when autoscale has lowered the count to " + strconv.Itoa(int(s.Replicas))
-	}
-	c.errorf(name, "min_available = %s lets no task stop%s, but %s stops the old task before the new one starts: "+
-		"allow one less", r.MinAvailable, when, why)
-}
-
-// sharedRollouts has rollout() without arguments, by order, and sharedRollbacks
-// the rollback policies for these. Specs share them, so they must not be changed.
-var sharedRollouts, sharedRollbacks = map[string]*api.RolloutPolicy{}, map[string]*api.RolloutPolicy{}
-
-// strategyRollback is the parallelism of rollbacks for a service whose update has
-// a strategy, and so no parallelism.
-const strategyRollback = "25%"
-
-// rollbackOf returns the default rollback policy: in the order and the batches of
-// the update, without monitoring tasks of a version that is known to be good.
-func rollbackOf(update *api.RolloutPolicy) *api.RolloutPolicy {
-	if update == sharedRollouts[update.Order] {
-		return sharedRollbacks[update.Order]
-	}
-	return &api.RolloutPolicy{
-		Parallelism: cmp.Or(update.Parallelism, strategyRollback), Delay: durationpb.New(0), Order: update.Order,
-		Monitor: durationpb.New(0), OnFailure: api.OnFailurePause, OverlapIfUnwritten: update.OverlapIfUnwritten,
-	}
-}
-
-func init() {
-	for _, order := range []string{"start-first", "stop-first"} {
-		sharedRollouts[order] = &api.RolloutPolicy{
-			Strategy: Library, Parallelism: "1", Delay: durationpb.New(0), Order: order,
-			Monitor: durationpb.New(10e9), OnFailure: api.OnFailureRollback,
-		}
-		sharedRollbacks[order] = &api.RolloutPolicy{
-			Parallelism: "1", Delay: durationpb.New(0), Order: order,
-			Monitor: durationpb.New(0), OnFailure: api.OnFailurePause,
-		}
-	}
 }

@@ -162,56 +162,70 @@ var routeFunc = &Func{
 			Timeout: c.duration("timeout"), AccessLog: uint32(c.int("access_log")), Origin: c.origin(),
 			ShareWith: c.strings("share_with"),
 		}
-		if start, ok := strings.CutSuffix(r.Path, "*"); ok && start != "" {
-			r.Path, r.Prefix = start, !strings.HasSuffix(start, "/")
-		}
-		if clean := path.Clean("/" + r.Path); strings.TrimSuffix(r.Path, "/") != strings.TrimSuffix(clean, "/") ||
-			strings.ContainsAny(r.Path, "?#% ") {
-			c.errorf("path", `path must look like "/shop", not %q`, c.str("path"))
-		} else {
-			r.Path = clean
-		}
+		c.normalizeRoutePath(r)
 		for _, name := range c.strings("redirect_from") {
 			r.RedirectFrom = append(r.RedirectFrom, c.routeHost("redirect_from", name))
 		}
-		wanted := &routeValue{spec: r}
-		switch tls := get[any](c, "tls").(type) {
-		case string:
-			r.Tls = tls
-		case *Value:
-			r.Tls = api.TLSSecret
-			if pair, ok := tls.spec.([]*Value); ok {
-				r.Certificate, r.Key = pair[0].name, pair[1].name
-				wanted.secrets = pair
-			}
-		}
-		if users := get[*Value](c, "auth"); users != nil {
-			r.Auth = users.name
-			wanted.secrets = append(slices.Clip(wanted.secrets), users)
-		}
-		r.ForwardAuth, r.Cors = specOf[*api.ForwardAuth](c, "forward_auth"), specOf[*api.Cors](c, "cors")
-		r.RateLimit = specOf[*api.RateLimit](c, "rate_limit")
-		if ca := get[*Value](c, "client_ca"); ca != nil {
-			r.ClientCa = ca.name
-			wanted.secrets = append(slices.Clip(wanted.secrets), ca)
-		}
-		c.routeTransfer(wanted)
-		if r.TakeOver = c.str("take_over"); r.TakeOver != "" && !spec.IsName(r.TakeOver) {
+		route := &routeValue{spec: r}
+		c.setRouteSecurity(route)
+		c.routeTransfer(route)
+		r.TakeOver = c.str("take_over")
+		if r.TakeOver != "" && !spec.IsName(r.TakeOver) {
 			c.errorf("take_over", "take_over must be the name of a stack, not %q", r.TakeOver)
 		}
-		wanted.configs = c.errorPages(r)
-		c.routeRules(r)
+		route.configs = c.errorPages(r)
+		c.checkRoute(r)
 		switch port := get[any](c, "port").(type) {
 		case int:
 			r.Port = uint32(port)
 		case string:
-			wanted.port = port
+			route.port = port
 		}
-		return c.made("route", r.Host, wanted, starlark.StringDict{
+		return c.made("route", r.Host, route, starlark.StringDict{
 			"host": starlark.String(r.Host), "path": starlark.String(r.Path),
 			"url": starlark.String(spec.RouteURL(r, 80, 443)),
 		}), nil
 	},
+}
+
+// setRouteSecurity sets a route's certificate and the options that restrict its clients, and notes their secrets.
+func (c *call) setRouteSecurity(route *routeValue) {
+	r := route.spec
+	switch tls := get[any](c, "tls").(type) {
+	case string:
+		r.Tls = tls
+	case *Value:
+		r.Tls = api.TLSSecret
+		if pair, ok := tls.spec.([]*Value); ok {
+			r.Certificate, r.Key = pair[0].name, pair[1].name
+			route.secrets = pair
+		}
+	}
+	if users := get[*Value](c, "auth"); users != nil {
+		r.Auth = users.name
+		route.secrets = append(slices.Clip(route.secrets), users)
+	}
+	r.ForwardAuth, r.Cors = specOf[*api.ForwardAuth](c, "forward_auth"), specOf[*api.Cors](c, "cors")
+	r.RateLimit = specOf[*api.RateLimit](c, "rate_limit")
+	if ca := get[*Value](c, "client_ca"); ca != nil {
+		r.ClientCa = ca.name
+		route.secrets = append(slices.Clip(route.secrets), ca)
+	}
+}
+
+// normalizeRoutePath checks the path of a route, and removes a star or a slash from its end.
+func (c *call) normalizeRoutePath(r *api.RouteSpec) {
+	if start, ok := strings.CutSuffix(r.Path, "*"); ok && start != "" {
+		r.Path = start
+		r.Prefix = !strings.HasSuffix(start, "/") // "/admin/*" means the same as "/admin"
+	}
+	clean := path.Clean("/" + r.Path)
+	isClean := strings.TrimSuffix(r.Path, "/") == strings.TrimSuffix(clean, "/")
+	if !isClean || strings.ContainsAny(r.Path, "?#% ") {
+		c.errorf("path", `path must look like "/shop", not %q`, c.str("path"))
+		return
+	}
+	r.Path = clean
 }
 
 // routeValue is what a route() returns; its service completes it.
@@ -231,8 +245,8 @@ func (c *call) routeHost(param, name string) string {
 	return ascii
 }
 
-// routeRules reports arguments that contradict each other.
-func (c *call) routeRules(r *api.RouteSpec) {
+// checkRoute reports arguments that contradict each other.
+func (c *call) checkRoute(r *api.RouteSpec) {
 	if r.Tls == api.TLSPassthrough {
 		for _, name := range []string{
 			"forward_auth", "cors", "rate_limit",
@@ -245,27 +259,31 @@ func (c *call) routeRules(r *api.RouteSpec) {
 		}
 		return
 	}
-	switch {
-	case r.ClientCa == "":
-	case r.Tls == api.TLSOff:
-		c.errorf("client_ca", `client_ca: the route has no HTTPS, as tls is "off"`)
-	case r.Plain:
+	if r.Tls == api.TLSOff {
+		c.servePlainHTTP(r)
+	} else if r.ClientCa != "" && r.Plain {
 		c.errorf("client_ca", "client_ca: http:// requests have no client certificate; remove https_only = False")
-	}
-	switch {
-	case r.Tls != api.TLSOff:
-	case c.has("https_only") && !r.Plain:
-		c.errorf("https_only", `https_only: the route has no HTTPS, as tls is "off"`)
-	case r.Hsts != nil:
-		c.errorf("hsts", `hsts: the route has no HTTPS, as tls is "off"`)
-	default:
-		r.Plain = true
 	}
 	if strings.HasPrefix(r.Host, "*.") && len(r.RedirectFrom) > 0 {
 		c.errorf("redirect_from", "redirect_from: requests can't be redirected to %q", r.Host)
 	}
 	if slices.Contains(r.RedirectFrom, r.Host) {
 		c.errorf("redirect_from", "redirect_from: %q would be redirected to itself", r.Host)
+	}
+}
+
+// servePlainHTTP lets a route with tls = "off" serve http:// requests, and reports the arguments that need HTTPS.
+func (c *call) servePlainHTTP(r *api.RouteSpec) {
+	if r.ClientCa != "" {
+		c.errorf("client_ca", `client_ca: the route has no HTTPS, as tls is "off"`)
+	}
+	switch {
+	case c.has("https_only") && !r.Plain:
+		c.errorf("https_only", `https_only: the route has no HTTPS, as tls is "off"`)
+	case r.Hsts != nil:
+		c.errorf("hsts", `hsts: the route has no HTTPS, as tls is "off"`)
+	default:
+		r.Plain = true
 	}
 }
 
@@ -278,6 +296,9 @@ func (c *call) routes(ports []*api.PortSpec) (all []*api.RouteSpec) {
 		}
 		r := proto.CloneOf(v.spec)
 		all = append(all, r)
+		if r.Port > 0 {
+			continue // route() has the port's number
+		}
 		var streams []*api.PortSpec
 		for _, p := range ports {
 			if p.Protocol != api.ProtocolUDP && (v.port == "" || p.Name == v.port) {
@@ -285,7 +306,6 @@ func (c *call) routes(ports []*api.PortSpec) (all []*api.RouteSpec) {
 			}
 		}
 		switch {
-		case r.Port > 0:
 		case len(streams) > 0 && (len(streams) == 1 || v.port != ""):
 			r.Port = streams[0].Target
 		case v.port != "":
@@ -305,11 +325,14 @@ func (c *call) routes(ports []*api.PortSpec) (all []*api.RouteSpec) {
 var headersKind = checkedKeys(headerValuesKind, checkHeaderName)
 
 var headerValuesKind = dict(checked(scalarKind, func(value string) error {
-	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+	if strings.ContainsFunc(value, isForbiddenInHeader) {
 		return hinted{fmt.Sprintf(" must be one line of text, not %q", value), ""}
 	}
 	return nil
 }))
+
+// isForbiddenInHeader reports whether r is an ASCII control character other than a tab.
+func isForbiddenInHeader(r rune) bool { return (r < ' ' && r != '\t') || r == 0x7f }
 
 // checkHeaderName returns an error unless a playbook may set a header field of that name.
 func checkHeaderName(name string) error {

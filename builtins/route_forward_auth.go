@@ -30,7 +30,7 @@ func readAuthService(v starlark.Value) (any, error) {
 			return nil, wrongHint(want, v, "for a server outside the cluster, write url = "+v.String())
 		case spec.IsInOtherStack(name):
 			return serviceIDKind.read(v)
-		case validServiceName(name):
+		case isServiceName(name):
 			return name, nil
 		}
 	}

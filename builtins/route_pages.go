@@ -55,22 +55,27 @@ func readErrorPages(v starlark.Value) (any, error) {
 func (c *call) errorPages(r *api.RouteSpec) (configs []*Value) {
 	pages := get[map[string]*Value](c, "error_pages")
 	for _, key := range slices.Sorted(maps.Keys(pages)) {
-		page, problem := pages[key], spec.PageKeyProblem(key)
-		switch {
-		case problem != "":
-		case page.spec.(*content).spec == nil:
-			problem = fmt.Sprintf("config %q is a folder; a page is one file", page.name)
-		default:
-			problem = spec.PageProblem(page.config())
-		}
-		if problem != "" {
+		page := pages[key]
+		if problem := errorPageProblem(key, page); problem != "" {
 			c.errorf("error_pages", "error_pages: %s", problem)
 			continue
 		}
 		if r.ErrorPages == nil {
 			r.ErrorPages = map[string]string{}
 		}
-		r.ErrorPages[key], configs = page.name, append(configs, page)
+		r.ErrorPages[key] = page.name
+		configs = append(configs, page)
 	}
 	return configs
+}
+
+// errorPageProblem returns what is wrong with an entry of error_pages, or "".
+func errorPageProblem(key string, page *Value) string {
+	if problem := spec.PageKeyProblem(key); problem != "" {
+		return problem
+	}
+	if page.spec.(*content).spec == nil {
+		return fmt.Sprintf("config %q is a folder; a page is one file", page.name)
+	}
+	return spec.PageProblem(page.config())
 }

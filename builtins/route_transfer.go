@@ -145,14 +145,14 @@ func switched[T any](c *call, name string, usual *T) *T {
 }
 
 // routeTransfer sets a route's compress, sticky and task_tls.
-func (c *call) routeTransfer(wanted *routeValue) {
-	r := wanted.spec
+func (c *call) routeTransfer(route *routeValue) {
+	r := route.spec
 	r.Compress = switched(c, "compress", &api.Compression{Encodings: defaultEncodings, MinSize: defaultMinCompressed})
 	r.Sticky = switched(c, "sticky", &api.Sticky{SameSite: "lax"})
 	if o := switched(c, "task_tls", &taskTLSValue{spec: &api.TaskTls{}}); o != nil {
 		r.TaskTls = o.spec
 		if o.ca != nil {
-			wanted.secrets = append(slices.Clip(wanted.secrets), o.ca)
+			route.secrets = append(slices.Clip(route.secrets), o.ca)
 		}
 	}
 	for _, p := range spec.TransferProblems(r) {

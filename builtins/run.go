@@ -131,7 +131,7 @@ func (r *Run) Finish() {
 		}
 	}
 	for _, m := range r.made {
-		if s, ok := m.value.(*Service); ok && s.reached.Load() || r.reached[m.value] {
+		if r.isReached(m.value) {
 			continue
 		}
 		p := problemAt(declaredAt(m.value), fmt.Sprintf("%s %q is not part of the stack", m.kind, m.name))
@@ -140,6 +140,14 @@ func (r *Run) Finish() {
 	}
 }
 
+func (r *Run) isReached(v starlark.Value) bool {
+	if s, ok := v.(*Service); ok {
+		return s.reached.Load()
+	}
+	return r.reached[v]
+}
+
+// reach marks a value as used, so that Finish doesn't warn about it.
 func (r *Run) reach(v starlark.Value) {
 	if s, ok := v.(*Service); ok {
 		s.reached.Store(true)

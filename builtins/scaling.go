@@ -85,14 +85,14 @@ func (s *Scaling) value(c *call) (starlark.Value, error) {
 	if probe.GetType() == api.ProbeCompare {
 		c.errorf("probe", "probe.compare compares the two versions of a rollout: use probe.traffic")
 	}
-	was, err := s.Replay.recorded(c, &api.Op{Kind: api.OpCheck, Probe: probe})
+	journaled, err := s.Replay.recorded(c, &api.Op{Kind: api.OpCheck, Probe: probe})
 	if err != nil {
 		return nil, err
 	}
-	if len(was.Samples) != 1 || was.Samples[0].Value == nil {
+	if len(journaled.Samples) != 1 || journaled.Samples[0].Value == nil {
 		return nil, errors.New("the journal has no value for the probe")
 	}
-	return starlark.Float(*was.Samples[0].Value), nil
+	return starlark.Float(*journaled.Samples[0].Value), nil
 }
 
 func (s *Scaling) during(c *call) (starlark.Value, error) {

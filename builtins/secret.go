@@ -82,26 +82,17 @@ web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@
 		s := &api.SecretSpec{
 			Name: c.objectName(), Generate: int32(c.int("generate")), External: c.bool("external"), Origin: c.origin(),
 		}
+		// A sentence in rotate reads as False, so it forbids rotation, too.
 		s.FixedAdvice = get[string](c, "rotate")
 		s.Fixed = !get[bool](c, "rotate")
-		ways := 0
-		for _, p := range []string{"generate", "from_env", "from_file", "encrypted"} {
-			if c.has(p) && c.values[c.indexOf(p)] != nil {
-				ways++
-			}
-		}
-		for _, given := range []bool{s.External, len(c.strings("from_command")) > 0} {
-			if given {
-				ways++
-			}
-		}
-		if !c.bad && ways != 1 {
+		if !c.bad && c.countSecretSources() != 1 {
 			c.errorf("", "where does the value come from? Use one of generate, external, encrypted, from_env, "+
 				"from_file and from_command")
 		}
-		if source := (&api.SecretSource{
+		source := &api.SecretSource{
 			Env: c.str("from_env"), File: c.str("from_file"), Command: c.strings("from_command"),
-		}); source.Env+source.File != "" || len(source.Command) > 0 {
+		}
+		if source.Env != "" || source.File != "" || len(source.Command) > 0 {
 			s.Source = source
 		}
 		if s.Source != nil && strings.HasPrefix(c.at.Filename(), "@") {
@@ -121,15 +112,29 @@ web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@
 	},
 }
 
+// countSecretSources returns how many arguments of secret() say where its value comes from.
+func (c *call) countSecretSources() int {
+	n := c.countGiven("generate", "from_env", "from_file", "encrypted")
+	if c.bool("external") {
+		n++
+	}
+	if len(c.strings("from_command")) > 0 {
+		n++
+	}
+	return n
+}
+
 // encryptedFile adds the file with a secret's value to the bundle.
 func (c *call) encryptedFile() *api.EncryptedFile {
 	f := &api.EncryptedFile{Path: c.str("encrypted"), Key: c.str("key")}
 	text, ok := c.readFile("encrypted", f.Path)
 	f.Digest = fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
+	if !ok {
+		return f
+	}
 	age := strings.HasPrefix(text, "age-encryption.org/") ||
 		strings.HasPrefix(strings.TrimSpace(text), "-----BEGIN AGE ENCRYPTED FILE-----")
 	switch {
-	case !ok:
 	case age && f.Key != "":
 		c.errorf("key", "%s is an age file, which has one value: leave key out", f.Path)
 	case !age && !strings.Contains(text, "ENC[AES256_GCM,"): // before the cluster gets it

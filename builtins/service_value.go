@@ -131,7 +131,7 @@ func (s *Service) listensOn(port int) bool {
 func (s *Service) with(
 	t *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple,
 ) (starlark.Value, error) {
-	c := s.again(t, args, kwargs)
+	c := s.beginWith(t, args, kwargs)
 	c.run.reach(s) // it was used, even if no stack has it
 	return c.finish(c.service(), nil)
 }

@@ -9,9 +9,15 @@ import (
 	"orch/engine/api"
 )
 
-// shared returns the parameters of that name which services and jobs have, too.
-func shared(names ...string) []Param {
-	return slices.DeleteFunc(slices.Clone(running), func(p Param) bool { return !slices.Contains(names, p.Name) })
+// taskParamsNamed returns some of the parameters that services and jobs share.
+func taskParamsNamed(names ...string) []Param {
+	var params []Param
+	for _, p := range taskParams {
+		if slices.Contains(names, p.Name) {
+			params = append(params, p)
+		}
+	}
+	return params
 }
 
 var sidecarFunc = &Func{
@@ -39,7 +45,7 @@ var sidecarFunc = &Func{
 			Doc: "Health check: the task receives traffic only while the sidecar is healthy. A sidecar that fails " +
 				"the check `retries` times in a row is restarted. None means the image's HEALTHCHECK, if it has one, " +
 				"which never causes a restart."},
-	}, shared("entrypoint", "env", "user", "workdir", "resources", "stop_signal", "stop_grace")),
+	}, taskParamsNamed("entrypoint", "env", "user", "workdir", "resources", "stop_signal", "stop_grace")),
 	Elsewhere: map[string]string{
 		"ports":    "give the ports to the service: its tasks share their network with their sidecars",
 		"networks": "a sidecar has the networks of its task",
@@ -66,7 +72,7 @@ var sidecarFunc = &Func{
 			},
 		}
 		s.Task.Image, s.Task.Build = c.taskImage()
-		if c.has("name") && !validServiceName(s.Name) {
+		if c.has("name") && !isServiceName(s.Name) {
 			c.errorf("name", wantName, s.Name)
 		}
 		return c.made("sidecar", s.Name, s, nil), nil
@@ -78,7 +84,8 @@ func (c *call) sidecars(t *api.TaskSpec) []*api.Sidecar {
 	var all []*api.Sidecar
 	for _, v := range c.valuesOf("sidecars") {
 		s := proto.CloneOf(v.spec.(*api.Sidecar))
-		if s.Task.Runtime, s.Task.Pull = t.Runtime, t.Pull; t.Runtime == api.RuntimeProcess {
+		s.Task.Runtime, s.Task.Pull = t.Runtime, t.Pull
+		if t.Runtime == api.RuntimeProcess {
 			s.Task.Image, s.Task.Build = "", nil
 		}
 		s.Task.StopSignal = stopSignal(s.Task.StopSignal, t.Runtime)

@@ -10,40 +10,40 @@ import (
 	"orch/engine/spec"
 )
 
-// suspicions warns about declarations that are allowed, but rarely intended.
-func (b *stackBuilder) suspicions() {
-	needing := map[string][]*api.ServiceSpec{}
+// warnAboutLikelyMistakes warns about declarations that are allowed, but rarely intended.
+func (b *stackBuilder) warnAboutLikelyMistakes() {
+	dependents := map[string][]*api.ServiceSpec{}
 	for _, s := range b.spec.Services {
 		for _, name := range spec.Needs(s) {
-			needing[name] = append(needing[name], s)
+			dependents[name] = append(dependents[name], s)
 		}
 	}
 	for _, s := range b.spec.Services {
-		b.sideBySide(s, "update", s.Update)
+		b.warnIfUnsafeOverlap(s, "update", s.Update)
 		if s.Rollback.GetOrigin() != "" {
-			b.sideBySide(s, "rollback", s.Rollback)
+			b.warnIfUnsafeOverlap(s, "rollback", s.Rollback)
 		}
-		b.neverGivesUp(s)
-		b.steersNothing(s)
-		b.cannotGuard(s)
-		b.neverSleeps(s, needing[s.Name])
+		b.warnIfNeverGivesUp(s)
+		b.warnIfNoTraffic(s)
+		b.warnIfCannotGuard(s)
+		b.warnIfNeverSleeps(s, dependents[s.Name])
 	}
 	for _, n := range b.spec.Networks {
-		b.crowded(n)
+		b.warnIfSubnetTooSmall(n)
 	}
 }
 
-// sideBySide warns about an explicit order that lets two tasks use at the same
+// warnIfUnsafeOverlap warns about an explicit order that lets two tasks use at the same
 // time what each needs exclusively.
-func (b *stackBuilder) sideBySide(s *api.ServiceSpec, when string, p *api.RolloutPolicy) {
+func (b *stackBuilder) warnIfUnsafeOverlap(s *api.ServiceSpec, when string, p *api.RolloutPolicy) {
 	if why := spec.WhyExclusive(s.Task); why != "" && p.GetOrder() == api.OrderStartFirst && s.Mode != api.ModeJob {
 		b.warn(p.Origin, `service %q: order = "start-first" (%s) runs an old and a new task side by side, `+
 			`but %s: leave out the order, or set shared = True if both may use it`, s.Name, when, why)
 	}
 }
 
-// neverGivesUp warns about a max_attempts that can't be reached within its window.
-func (b *stackBuilder) neverGivesUp(s *api.ServiceSpec) {
+// warnIfNeverGivesUp warns about a max_attempts that can't be reached within its window.
+func (b *stackBuilder) warnIfNeverGivesUp(s *api.ServiceSpec) {
 	r := s.Restart
 	why := VoidAttempts(r.GetDelay().AsDuration(), r.GetMaxDelay().AsDuration(), r.GetWindow().AsDuration(),
 		int(r.GetMaxAttempts()))
@@ -52,10 +52,10 @@ func (b *stackBuilder) neverGivesUp(s *api.ServiceSpec) {
 	}
 }
 
-// steersNothing warns about a strategy of @orch//traffic.star for a service without
+// warnIfNoTraffic warns about a strategy of @orch//traffic.star for a service without
 // routes or the published ports that it needs: weighted_canary would always fail, or see no HTTP
 // error, and dark_launch would copy nothing.
-func (b *stackBuilder) steersNothing(s *api.ServiceSpec) {
+func (b *stackBuilder) warnIfNoTraffic(s *api.ServiceSpec) {
 	strategy, ok := strings.CutPrefix(s.Update.GetStrategy(), "@orch//traffic.star:")
 	if !ok || slices.ContainsFunc(s.Routes, spec.SeesRequests) {
 		return
@@ -70,6 +70,7 @@ func (b *stackBuilder) steersNothing(s *api.ServiceSpec) {
 		b.warn(s.Update.Origin, "service %q publishes only ports with a role, so its strategy has no requests to "+
 			"distribute", s.Name)
 	case slices.ContainsFunc(s.Ports, http):
+		return // the ingress sees each request, which is all that these strategies need
 	case strategy == "weighted_canary", strategy == "guarded":
 		b.warn(s.Update.Origin, missing+"its strategy compares how tasks accept connections, and never sees an "+
 			"HTTP error: write port(..., protocol = \"http\") if it serves HTTP", s.Name)
@@ -78,9 +79,9 @@ func (b *stackBuilder) steersNothing(s *api.ServiceSpec) {
 	}
 }
 
-// cannotGuard warns about the strategy guarded for a service whose new tasks can't all run beside the old ones. A plan
-// would only show that at the first update.
-func (b *stackBuilder) cannotGuard(s *api.ServiceSpec) {
+// warnIfCannotGuard warns about the strategy guarded for a service whose new tasks can't all run beside the old
+// ones. A plan would only show that at the first update.
+func (b *stackBuilder) warnIfCannotGuard(s *api.ServiceSpec) {
 	if s.Update.GetStrategy() != "@orch//traffic.star:guarded" {
 		return
 	}
@@ -114,8 +115,8 @@ func mirrors(p *api.RolloutPolicy) bool {
 // of the hosts, and broadcast.
 const hostAddresses = 3
 
-// crowded warns about a subnet that is too small for its services and their tasks.
-func (b *stackBuilder) crowded(n *api.NetworkSpec) {
+// warnIfSubnetTooSmall warns about a subnet that is too small for its services and their tasks.
+func (b *stackBuilder) warnIfSubnetTooSmall(n *api.NetworkSpec) {
 	p, err := netip.ParsePrefix(n.Subnet)
 	if err != nil || !p.Addr().Is4() {
 		return

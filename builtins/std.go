@@ -118,7 +118,7 @@ var Predeclared = sync.OnceValue(func() starlark.StringDict {
 		"time":  timeModule,
 		"task":  taskModule(),
 	}
-	for _, name := range throughAll {
+	for _, name := range iteratingBuiltins {
 		env[name] = countElements(name)
 	}
 	modules := map[string]starlark.StringDict{}

@@ -69,14 +69,15 @@ var volumeFunc = &Func{
 		if err := spec.CheckRenamedFrom(v); err != nil {
 			c.errorf("renamed_from", "%v", err)
 		}
-		c.steadyName("name", v.Name)
+		c.checkStableName("name", v.Name)
 		if v.External && v.OnRemove == api.OnRemoveDelete {
 			c.errorf("on_remove", "orch never deletes an external volume")
 		}
 		if v.External && v.Owner != "" {
 			c.errorf("owner", "orch never changes an external volume")
 		}
-		if v.Replica && (v.External || v.Unpinned || v.Copies == api.CopiesOne) {
+		canBeReplica := !v.External && !v.Unpinned && v.Copies != api.CopiesOne
+		if v.Replica && !canBeReplica {
 			c.errorf("replica", "a replica is one of several copies that orch creates, so it can't have external = "+
 				`True, pin = False or copies = "one"`)
 		}
@@ -117,15 +118,15 @@ var mountFunc = &Func{
 		case *Value:
 			vol = v
 		case starlark.String:
-			if !validObjectName(string(v)) {
+			if !isObjectName(string(v)) {
 				c.errorf("volume", "volume name %q: use letters, digits, '.', '_' and '-' (for a host path, use "+
 					"bind(path, target))", string(v))
 			}
-			c.steadyName("volume", string(v))
+			c.checkStableName("volume", string(v))
 			vol = c.made("volume", string(v), &api.VolumeSpec{
 				Name: string(v), Driver: "local", OnRemove: api.OnRemoveKeep, Origin: c.origin(),
 			}, nil)
-			vol.arguments = arguments{volumeFunc, []kept{{0, string(v)}}, c.declared}
+			vol.arguments = arguments{volumeFunc, []givenArgument{{0, string(v)}}, c.declared}
 		}
 		m := &api.Mount{
 			Type: api.MountVolume, Target: c.str("target"), ReadOnly: c.bool("read_only"), Origin: c.origin(),

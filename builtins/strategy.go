@@ -106,7 +106,7 @@ func (c *call) function(r role) (id, params string) {
 		}
 		given = d
 	}
-	if !c.fits(r, f, given) {
+	if !c.checkParamNames(r, f, given) {
 		return id, params
 	}
 	text, err := jsonOf(given, 0)
@@ -114,7 +114,7 @@ func (c *call) function(r role) (id, params string) {
 	case err != nil:
 		h, _ := err.(hinted)
 		p := Problem{Arg: "params", Message: c.fn.Name + ": params" + err.Error(), Hint: h.hint}
-		if p.Hint == strategyRole.wrapHint() {
+		if p.Hint == strategyRole.wrapHint() { // jsonOf words its hint for a strategy, whatever the role
 			p.Hint = r.wrapHint()
 		}
 		c.problem(p)
@@ -135,12 +135,13 @@ func frozenJSON(text string) starlark.Value {
 	return Frozen(v)
 }
 
-// fits checks the names of params against the function's.
-func (c *call) fits(r role, f *starlark.Function, given *starlark.Dict) bool {
+// checkParamNames checks the names of params against the function's.
+func (c *call) checkParamNames(r role, f *starlark.Function, given *starlark.Dict) bool {
 	names, first := keywords(f), ""
 	if len(positionals(f)) > 0 {
 		first, names = names[0], names[1:]
 	}
+	// Clearing bad shows whether these checks find an error, even if an earlier one has been reported.
 	before := c.bad
 	c.bad = false
 	for k := range given.Entries() {

@@ -64,14 +64,19 @@ func Stubs() string {
 	module := ""
 	for _, f := range Funcs {
 		indent, name := "", f.Name
-		if slices.Contains(serviceMethods, f) || f.attribute && !strings.Contains(f.Name, ".") { // methods, values
+		if slices.Contains(serviceMethods, f) {
+			continue // stubClasses has written it
+		}
+		if f.attribute && !strings.Contains(f.Name, ".") { // a value such as task becomes the class of its members
 			continue
 		}
 		if m, n, dotted := strings.Cut(f.Name, "."); dotted {
 			if m != module {
 				fmt.Fprintf(&b, "\nclass %s:\n", m)
 			}
-			module, indent, name = m, "    ", n
+			module = m
+			indent = "    "
+			name = n
 			if f.attribute {
 				fmt.Fprintf(&b, "%s%s: %s\n%s\"\"\"%s\"\"\"\n", indent, name, f.stubReturns(), indent, f.Doc)
 				continue

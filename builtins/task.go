@@ -37,39 +37,7 @@ func (c *call) task() *api.TaskSpec {
 	for _, v := range c.valuesOf("networks") {
 		t.Networks = append(t.Networks, v.name)
 	}
-	targets := map[string]bool{}
-	take := func(arg, path string) {
-		path = strings.TrimSuffix(path, "/")
-		if targets[path] && path != "" {
-			c.errorf(arg, "two things are mounted at %s", path)
-		}
-		targets[path] = true
-	}
-	for _, v := range c.valuesOf("mounts") {
-		m := v.spec.(*api.Mount)
-		take("mounts", m.Target)
-		t.Mounts = append(t.Mounts, m)
-	}
-	for _, v := range c.valuesOf("secrets") {
-		r := v.spec.(*content).ref
-		take("secrets", r.Path)
-		t.Secrets = append(t.Secrets, r)
-	}
-	for _, v := range c.valuesOf("configs") {
-		for i, file := range configFiles(v) {
-			r := file.spec.(*content).ref
-			if i == 0 && r.Folder != "" {
-				take("configs", r.Folder)
-			}
-			if !c.taskConfig(r) {
-				continue
-			}
-			if r.Folder == "" { // a mount may cover a file of a whole folder
-				take("configs", r.Path)
-			}
-			t.Configs = append(t.Configs, r)
-		}
-	}
+	c.addMountsAndFiles(t)
 	for _, arg := range append(t.Command, t.Entrypoint...) {
 		if len(api.Urls(arg)) > 0 {
 			c.errorf("command", "url() and .host work in env and in configs, not in command: pass them through env")
@@ -79,8 +47,45 @@ func (c *call) task() *api.TaskSpec {
 	return t
 }
 
-// withoutReloads makes a change of some files replace the tasks that have them. Other services may share the FileRefs.
-func withoutReloads(files []*api.FileRef, which func(*api.FileRef) bool) {
+// addMountsAndFiles gives a task its mounts, secrets and configs, and reports paths that are used twice.
+func (c *call) addMountsAndFiles(t *api.TaskSpec) {
+	targets := map[string]bool{}
+	claimPath := func(arg, path string) {
+		path = strings.TrimSuffix(path, "/")
+		if targets[path] && path != "" {
+			c.errorf(arg, "two things are mounted at %s", path)
+		}
+		targets[path] = true
+	}
+	for _, v := range c.valuesOf("mounts") {
+		m := v.spec.(*api.Mount)
+		claimPath("mounts", m.Target)
+		t.Mounts = append(t.Mounts, m)
+	}
+	for _, v := range c.valuesOf("secrets") {
+		r := v.spec.(*content).ref
+		claimPath("secrets", r.Path)
+		t.Secrets = append(t.Secrets, r)
+	}
+	for _, v := range c.valuesOf("configs") {
+		for i, file := range configFiles(v) {
+			r := file.spec.(*content).ref
+			if i == 0 && r.Folder != "" {
+				claimPath("configs", r.Folder)
+			}
+			if !c.taskConfig(r) {
+				continue
+			}
+			if r.Folder == "" { // a mount may cover a file of a whole folder
+				claimPath("configs", r.Path)
+			}
+			t.Configs = append(t.Configs, r)
+		}
+	}
+}
+
+// disableReloads makes a change of some files replace the tasks that have them. Other services may share the FileRefs.
+func disableReloads(files []*api.FileRef, which func(*api.FileRef) bool) {
 	for i, f := range files {
 		if f.OnChange != "" && which(f) {
 			files[i] = proto.CloneOf(f)
@@ -89,8 +94,9 @@ func withoutReloads(files []*api.FileRef, which func(*api.FileRef) bool) {
 	}
 }
 
-// stopSignal returns the signal of a playbook, or "", as specifications have it. Theirs was SIGTERM by default before
-// that of the image counted, so it has to stay: another one would be a new version of all services.
+// stopSignal returns a playbook's stop_signal, which may be "", as a specification has it. Stored specifications have
+// SIGTERM for the default, and another value would restart every service. So that value stands for the image's signal,
+// and an explicit SIGTERM for a container has a value of its own.
 func stopSignal(given, runtime string) string {
 	if given == "SIGTERM" && runtime == api.RuntimeDocker {
 		return api.StopByTerm
@@ -104,7 +110,7 @@ func (c *call) addValueSecrets(t *api.TaskSpec) {
 		if !slices.ContainsFunc(t.Secrets, func(r *api.FileRef) bool { return r.Name == name }) {
 			t.Secrets = append(t.Secrets, &api.FileRef{Name: name, ValueOnly: true})
 		}
-		withoutReloads(t.Secrets, func(r *api.FileRef) bool { return r.Name == name })
+		disableReloads(t.Secrets, func(r *api.FileRef) bool { return r.Name == name })
 	}
 }
 
@@ -135,11 +141,13 @@ var dockerOnly = []string{
 	"dns", "dns_search",
 }
 
-// runtimeRules checks the task against the rules of its runtime, and completes it.
-func (c *call) runtimeRules(s *api.ServiceSpec) {
+// applyRuntimeRules checks the task against the rules of its runtime, and completes it.
+func (c *call) applyRuntimeRules(s *api.ServiceSpec) {
 	t := s.Task
-	for _, files := range [][]*api.FileRef{t.Secrets, t.Configs} {
-		withoutReloads(files, func(*api.FileRef) bool { return s.Mode == api.ModeJob })
+	if s.Mode == api.ModeJob {
+		everyFile := func(*api.FileRef) bool { return true }
+		disableReloads(t.Secrets, everyFile)
+		disableReloads(t.Configs, everyFile)
 	}
 	if t.Runtime == api.RuntimeDocker {
 		if t.Image == "" && !c.bad {
@@ -158,7 +166,8 @@ func (c *call) runtimeRules(s *api.ServiceSpec) {
 		c.errorf("", "%s", what)
 	}
 	for _, name := range dockerOnly {
-		if c.has(name) && c.values[c.indexOf(name)] != nil && c.values[c.indexOf(name)] != false {
+		value := c.values[c.indexOf(name)]
+		if c.has(name) && value != nil && value != false { // [], {} and False ask for nothing
 			c.errorf(name, "%s works with runtime \"docker\" only", name)
 		}
 	}
@@ -167,5 +176,10 @@ func (c *call) runtimeRules(s *api.ServiceSpec) {
 			c.errorf("mounts", "tmpfs works with runtime \"docker\" only")
 		}
 	}
-	t.Image, t.Build, t.Networks, t.Pull, t.KeepImageVolumes = "", nil, nil, "", false
+	// These are ignored rather than refused, so that one declaration works with both runtimes.
+	t.Image = ""
+	t.Build = nil
+	t.Networks = nil
+	t.Pull = ""
+	t.KeepImageVolumes = false
 }

@@ -57,8 +57,8 @@ func (p piece) write(b *strings.Builder, indent, width int) {
 	b.WriteString(strings.Repeat(" ", indent) + strings.TrimPrefix(p.end, ","))
 }
 
-// deepest is how many levels of values are written; a list may contain itself.
-const deepest = 20
+// maxTextDepth is how many levels of values are written; a list may contain itself.
+const maxTextDepth = 20
 
 func piecesOf(v starlark.Value, depth int) piece {
 	d := DeclarationOf(v)
@@ -68,7 +68,7 @@ func piecesOf(v starlark.Value, depth int) piece {
 		return piece{start: strings.ReplaceAll(service.spec.Name, "-", "_")}
 	case d != nil:
 		return d.pieces(depth)
-	case depth > deepest:
+	case depth > maxTextDepth:
 		return piece{start: "..."}
 	}
 	switch v := v.(type) {
@@ -124,6 +124,7 @@ func (d *Declaration) pieces(depth int) piece {
 		given, ok := d.Given[p.Name]
 		switch {
 		case !ok:
+			continue
 		case p.Position && i == len(call.parts): // all before it are given, too
 			call.parts = append(call.parts, piecesOf(given.Value, depth+1))
 		default:

@@ -14,6 +14,13 @@ import (
 
 // Value is the value that all constructors but service and job return. It is
 // immutable, and knows where it was created.
+//
+// The meaning of the field "of" depends on the constructor:
+//   - mount: its volume; bind: the argument copies, if given
+//   - volume: its backup; backup: the job that verifies it
+//   - started, ready and done: the service or job to wait for
+//   - notify: its secret or job
+//   - rollout: the argument on_failure, if given
 type Value struct {
 	arguments // of the call that created it
 
@@ -46,7 +53,7 @@ func (v *Value) Hash() (uint32, error) { return hashText(v.kind + v.name), nil }
 func (v *Value) AttrNames() []string {
 	names := slices.Collect(maps.Keys(v.attrs))
 	for i := range v.fn.Params {
-		if p := &v.fn.Params[i]; p.readable() && v.attrs[p.Name] == nil {
+		if p := &v.fn.Params[i]; p.isReadable() && v.attrs[p.Name] == nil {
 			names = append(names, p.Name)
 		}
 	}

@@ -44,7 +44,10 @@ const verbatimHint = "if it is meant for the program, write verbatim(TEXT), or x
 // checkTemplates reports a template in the argument x that its author may expect orch to fill in. That is a warning
 // where a program may read the template, and an error where all tasks would share one host name, volume or folder.
 func (c *call) checkTemplates(p *Param, x any, position int) error {
-	if !p.PerTask || c.run.Stored || p.Name == "content" || p.Name == "text" { // of config() and verbatim()
+	if !p.PerTask || c.run.Stored {
+		return nil
+	}
+	if p.Name == "content" || p.Name == "text" { // the texts of config() and verbatim() are meant for the program
 		return nil
 	}
 	isVolume := p.Name == "name" || p.Name == "volume"
@@ -56,7 +59,10 @@ func (c *call) checkTemplates(p *Param, x any, position int) error {
 		for _, template := range braces.FindAllString(text, -1) {
 			suspect := p.Name == "hostname" || swarmTemplate.MatchString(template)
 			declared := !isVolume && c.run.verbatim[strings.Trim(template, "{}")]
-			if suspect && !declared && (found == "" || template < found) { // the same one in any order of a dict
+			if !suspect || declared {
+				continue
+			}
+			if found == "" || template < found { // the smallest, so that the order of a map doesn't change the message
 				found = template
 			}
 		}

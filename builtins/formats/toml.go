@@ -58,7 +58,7 @@ func plainTOML(x any) (any, error) {
 			}
 		}
 	}
-	if !finite(x) {
+	if !isFinite(x) {
 		return nil, fmt.Errorf("%v is not a number that a playbook can use", x)
 	}
 	return x, nil
@@ -78,8 +78,8 @@ func tomlLayout(t time.Time) string {
 	return time.RFC3339Nano
 }
 
-// finite reports whether x is anything but an infinite number or NaN.
-func finite(x any) bool {
+// isFinite reports whether x is anything but an infinite number or NaN.
+func isFinite(x any) bool {
 	f, ok := x.(float64)
-	return !ok || !math.IsNaN(f) && !math.IsInf(f, 0)
+	return !ok || (!math.IsNaN(f) && !math.IsInf(f, 0))
 }

@@ -68,7 +68,7 @@ func plainYAML(n *yaml.Node) error {
 		if err != nil {
 			return err
 		}
-		if _, large := x.(uint64); large || !finite(x) {
+		if _, large := x.(uint64); large || !isFinite(x) {
 			return fmt.Errorf("line %d: %s is not a number that a playbook can use", n.Line, n.Value)
 		}
 	}
