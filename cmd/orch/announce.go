@@ -87,8 +87,10 @@ var announcers = []struct {
 // announce is the root's PersistentPreRun. A command without an entry in announcers counts as one that changes the
 // cluster.
 func announce(cmd *cobra.Command, args []string) {
+	if cmd.HasSubCommands() {
+		return // a group only prints its help or an error
+	}
 	switch a, known := announcerOf(cmd); {
-	case cmd.HasSubCommands():
 	case !known:
 		announceCurrent(cmd, args)
 	case a != nil:
@@ -157,7 +159,11 @@ func isDeploying(cmd *cobra.Command, _ []string) bool {
 // hasSettings reports whether `orch route settings` has a flag that sets something.
 func hasSettings(cmd *cobra.Command, _ []string) bool {
 	found := false
-	cmd.Flags().Visit(func(f *pflag.Flag) { found = found || f.Name != "output" && f.Name != "context" })
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != "output" && f.Name != "context" {
+			found = true
+		}
+	})
 	return found
 }
 

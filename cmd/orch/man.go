@@ -49,18 +49,27 @@ func writeManPages(root *cobra.Command, dir string) error {
 		}
 		date = time.Unix(seconds, 0).UTC()
 	}
-	for todo := []*cobra.Command{root}; len(todo) > 0; todo = append(todo[1:], documented(todo[0])...) {
-		path := filepath.Join(dir, manName(todo[0])+".1")
-		if err := os.WriteFile(path, []byte(manPage(todo[0], date)), 0o644); err != nil {
+	queue := []*cobra.Command{root}
+	for len(queue) > 0 {
+		cmd := queue[0]
+		path := filepath.Join(dir, manName(cmd)+".1")
+		if err := os.WriteFile(path, []byte(manPage(cmd, date)), 0o644); err != nil {
 			return err
 		}
+		queue = append(queue[1:], documented(cmd)...)
 	}
 	return nil
 }
 
 // documented returns the subcommands that have a page.
 func documented(c *cobra.Command) []*cobra.Command {
-	return slices.DeleteFunc(slices.Clone(c.Commands()), func(c *cobra.Command) bool { return !c.IsAvailableCommand() })
+	var available []*cobra.Command
+	for _, sub := range c.Commands() {
+		if sub.IsAvailableCommand() {
+			available = append(available, sub)
+		}
+	}
+	return available
 }
 
 func manName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
@@ -118,13 +127,20 @@ func manText(help string) (text string) {
 	indented, bold := false, false
 	for line := range strings.Lines(help) {
 		line = strings.ReplaceAll(strings.TrimRight(line, "\n"), `\`, `\\`)
-		if was := indented; was != strings.HasPrefix(line, "  ") {
-			indented = !was
-			text += map[bool]string{true: ".EX\n", false: ".EE\n"}[indented]
+		wasIndented := indented
+		indented = strings.HasPrefix(line, "  ")
+		if indented && !wasIndented {
+			text += ".EX\n" // starts an example
+		} else if wasIndented && !indented {
+			text += ".EE\n" // ends it
 		}
 		for !indented && strings.Contains(line, "`") {
+			font := `\fB`
+			if bold {
+				font = `\fP` // the previous font
+			}
+			line = strings.Replace(line, "`", font, 1)
 			bold = !bold
-			line = strings.Replace(line, "`", map[bool]string{true: `\fB`, false: `\fP`}[bold], 1)
 		}
 		switch {
 		case line == "":

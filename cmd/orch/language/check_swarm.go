@@ -40,12 +40,13 @@ func checkSwarm(cmd *cobra.Command, only string) error {
 		}
 		for _, s := range stack.Services {
 			name := compose.StackName(stack.Name) + "/" + s.As
-			in, with, where := tasks(s.Running, s.Image), "none", "in the Swarm only"
+			orchTasks := "none"
+			where := "in the Swarm only"
 			if service := inOrch[name]; service != nil {
-				with = tasks(int(service.Ready), service.Image)
+				orchTasks = tasks(int(service.Ready), service.Image)
 				where = runsWhere(s.Running, int(service.Ready), int(service.Want))
 			}
-			t.Add(name, in, with, where)
+			t.Add(name, tasks(s.Running, s.Image), orchTasks, where)
 		}
 	}
 	return t.Print(cmd, "table")

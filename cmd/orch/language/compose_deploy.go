@@ -60,9 +60,11 @@ func (p *Projects) PrintNotes(cmd *cobra.Command) {
 }
 
 func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
-	p.Files, p.Unset = append(p.Files, f), append(p.Unset, made.Unset...)
+	p.Files = append(p.Files, f)
+	p.Unset = append(p.Unset, made.Unset...)
 	p.Writable = append(p.Writable, made.Writable...)
-	p.Fixed, p.Buildable = append(p.Fixed, made.Variables...), append(p.Buildable, made.Buildable...)
+	p.Fixed = append(p.Fixed, made.Variables...)
+	p.Buildable = append(p.Buildable, made.Buildable...)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())
 	}

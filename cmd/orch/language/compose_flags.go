@@ -143,19 +143,11 @@ func shell() map[string]string {
 // were read, and named is the value of COMPOSE_FILE.
 func mergeNotes(f ProjectFile, files []string, named string) (notes []string) {
 	names := cli.Texts(files, filepath.Base)
-	isChosen := len(f.Files) > 0
-	switch {
-	case len(names) < 2:
-	case isChosen:
-		notes = append(notes, "Merging "+prose.List(files)+".")
-	case f.Module:
-		notes = append(notes, fmt.Sprintf("Merging %s. To leave the override out, give compose() a file that only has "+
-			"`include: [%s]`.", prose.List(names), names[0]))
-	default:
-		notes = append(notes, fmt.Sprintf("Merging %s. To leave the override out, use `-f %s`.",
-			prose.List(names), shellwords.Quote(f.Path)))
+	if len(files) > 1 {
+		notes = append(notes, describeMerge(f, files))
 	}
-	if named != "" && !isChosen && !f.Module && named != strings.Join(names, ":") {
+	isArgument := len(f.Files) == 0 && !f.Module // as in `orch deploy compose.yml`
+	if isArgument && named != "" && named != strings.Join(names, ":") {
 		notes = append(notes, fmt.Sprintf("Ignoring COMPOSE_FILE=%s, because the command names a file: name none to "+
 			"use it.", named))
 	}
@@ -164,4 +156,18 @@ func mergeNotes(f ProjectFile, files []string, named string) (notes []string) {
 			"COMPOSE_FILE.")
 	}
 	return notes
+}
+
+// describeMerge names the files of a project, and says how to omit an override file that orch has added by itself.
+func describeMerge(f ProjectFile, files []string) string {
+	if len(f.Files) > 0 {
+		return "Merging " + prose.List(files) + "."
+	}
+	names := cli.Texts(files, filepath.Base)
+	if f.Module {
+		return fmt.Sprintf("Merging %s. To leave the override out, give compose() a file that only has "+
+			"`include: [%s]`.", prose.List(names), names[0])
+	}
+	return fmt.Sprintf("Merging %s. To leave the override out, use `-f %s`.",
+		prose.List(names), shellwords.Quote(f.Path))
 }

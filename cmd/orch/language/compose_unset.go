@@ -30,7 +30,8 @@ func (p *Projects) RefuseUnset(cmd *cobra.Command, stack *api.StackSpec, kept st
 			all.Problems = append(all.Problems, u.Problem())
 		}
 	}
-	if p.Unset = nil; len(all.Problems) == 0 {
+	p.Unset = nil
+	if len(all.Problems) == 0 {
 		return nil
 	}
 	all.Sort()

@@ -70,6 +70,7 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
 	}
+	// compose() has read the project without the shell's variables, but they do supply the values of secrets.
 	for i, s := range made.Secrets {
 		if value := os.Getenv(s.Variable); f.Module && value != "" && im.given[s.Variable] == nil {
 			made.Secrets[i].Value, made.Secrets[i].Known = value, true
@@ -86,7 +87,8 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 			im.todos = append(im.todos, n)
 		}
 	}
-	if im.projects.add(f, made); o.Run {
+	im.projects.add(f, made)
+	if o.Run {
 		im.projects.FormerName = compose.StackName(p.FormerName)
 	}
 	return made, nil
@@ -123,20 +125,28 @@ func (im *importer) replacePlaybook(ctx context.Context, f ProjectFile, o *eval.
 	for _, name := range p.Variables { // their values are in the playbook
 		delete(o.Params, name)
 	}
-	for _, param := range p.Params { // the release records what was set, for --keep
+	setParamsFromVariables(o, p)
+	return nil
+}
+
+// setParamsFromVariables passes the variables that the shell or a flag sets as params, so that the release records
+// them for --keep.
+func setParamsFromVariables(o *eval.Options, p *compose.Playbook) {
+	for _, param := range p.Params {
 		value, inShell := os.LookupEnv(param.Name)
-		if !inShell && o.Params[param.Name] == nil {
+		isGiven := o.Params[param.Name] != nil
+		if !inShell && !isGiven {
 			continue
-		} else if o.Params == nil {
+		}
+		if o.Params == nil {
 			o.Params = map[string]any{}
 		}
 		if param.Variable {
-			o.Params[param.Name] = param.Default
-		} else if o.Params[param.Name] == nil {
+			o.Params[param.Name] = param.Default // the import has already made the variable's value the default
+		} else if !isGiven {
 			o.Params[param.Name] = value
 		}
 	}
-	return nil
 }
 
 // setProfiles sets the params of the profiles that --profile names, so that the release records them for --keep.

@@ -82,7 +82,9 @@ func paramsCommand() *cobra.Command {
 				if p.Required {
 					value = "(required)"
 				}
-				typ, doc, limits := p.Type, p.Doc, p.Limits()
+				typ := p.Type
+				doc := p.Doc
+				limits := p.Limits()
 				if p.Of != "" {
 					typ += " of " + p.Of
 				}

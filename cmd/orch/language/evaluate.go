@@ -45,7 +45,8 @@ func (in *ParamFlags) evaluateInChild(cmd *cobra.Command, path string, flags ...
 	for _, s := range in.Set {
 		args = append(args, "--set="+s)
 	}
-	if args = append(args, in.Selection.flags()...); len(in.Files) == 0 {
+	args = append(args, in.Selection.flags()...)
+	if len(in.Files) == 0 {
 		args = append(args, "--", path)
 	}
 	var out bytes.Buffer
@@ -56,7 +57,8 @@ func (in *ParamFlags) evaluateInChild(cmd *cobra.Command, path string, flags ...
 	var a answer
 	r := &Evaluated{Result: &eval.Result{}}
 	err := json.Unmarshal(out.Bytes(), &a)
-	if r.Projects = a.Projects; err == nil {
+	if err == nil {
+		r.Projects = a.Projects
 		err = r.UnmarshalBinary(a.Result)
 	}
 	if err != nil {
@@ -76,7 +78,8 @@ func (in *ParamFlags) evaluateHere(cmd *cobra.Command, path string, im *importer
 	}
 	r, err := eval.Eval(cmd.Context(), o)
 	if err != nil {
-		if im.projects.PrintNotes(cmd); in.isCompose(path) {
+		im.projects.PrintNotes(cmd)
+		if in.isCompose(path) {
 			showSources(filepath.Dir(path), err)
 		}
 		return nil, reportPlaybookError(cmd, err)
@@ -143,7 +146,8 @@ func (in *ParamFlags) Flags(cmd *cobra.Command) {
 
 // Given reports whether any parameter was set.
 func (in *ParamFlags) Given() bool {
-	return len(in.Set) > 0 || len(in.Params) > 0 || in.Env != "" || len(in.EnvFiles)+len(in.Profiles) > 0
+	hasParams := len(in.Set) > 0 || len(in.Params) > 0 || in.Env != ""
+	return hasParams || len(in.EnvFiles) > 0 || len(in.Profiles) > 0
 }
 
 // read returns the parameters that the flags set for a playbook.

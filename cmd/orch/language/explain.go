@@ -105,12 +105,12 @@ func printWords(out io.Writer, words []string) {
 	fmt.Fprintln(out, line)
 }
 
-// longestValue is how many characters of a value fit into a table.
-const longestValue = 60
+// maxValueWidth is how many characters of a value fit into a table.
+const maxValueWidth = 60
 
 func shortened(value string) string {
-	if r := []rune(value); len(r) > longestValue {
-		return string(r[:longestValue-3]) + "..."
+	if r := []rune(value); len(r) > maxValueWidth {
+		return string(r[:maxValueWidth-3]) + "..."
 	}
 	return value
 }

@@ -90,27 +90,17 @@ other notes go to standard error.`,
 			if err != nil {
 				return playbookError(err)
 			}
-			if noteUnlinted(cmd, args); len(in.Files) > 0 {
-				files = in.Files[:1]
+			noteUnlinted(cmd, args)
+			if len(in.Files) > 0 {
+				files = in.Files[:1] // the files of -f are one project, for which the first one stands
 			}
 			all := []eval.Diagnostic{}
 			for _, path := range files {
-				if in.isCompose(path) {
-					found, err := in.lintCompose(cmd, path)
-					if err != nil {
-						return err
-					}
-					all = append(all, found...)
-					continue
-				}
-				diagnostics, err := eval.Lint(path)
+				found, err := in.lintFile(cmd, path)
 				if err != nil {
-					return playbookError(err)
+					return err
 				}
-				all = append(all, diagnostics...)
-				for _, w := range place.GroupsOf(eval.Sketch(path)).Warnings(nil) {
-					fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", w.Origin, w)
-				}
+				all = append(all, found...)
 			}
 			if output == "json" {
 				if err := cli.PrintJSON(cmd, all); err != nil {
@@ -136,4 +126,20 @@ other notes go to standard error.`,
 	}
 	cli.OutputFlag(cmd, &output)
 	return cmd
+}
+
+// lintFile returns the findings in a playbook or a Compose file. Warnings about placement are only printed, so they
+// don't affect the exit code.
+func (in *ParamFlags) lintFile(cmd *cobra.Command, path string) ([]eval.Diagnostic, error) {
+	if in.isCompose(path) {
+		return in.lintCompose(cmd, path)
+	}
+	found, err := eval.Lint(path)
+	if err != nil {
+		return nil, playbookError(err)
+	}
+	for _, w := range place.GroupsOf(eval.Sketch(path)).Warnings(nil) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", w.Origin, w)
+	}
+	return found, nil
 }

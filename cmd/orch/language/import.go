@@ -109,7 +109,7 @@ func (f *composeFlags) run(cmd *cobra.Command) error {
 	for _, n := range playbook.Notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), n)
 	}
-	if err := evaluated(cmd, playbook); err != nil {
+	if err := checkImported(cmd, playbook); err != nil {
 		return err
 	}
 	if f.output == "" {
@@ -120,8 +120,8 @@ func (f *composeFlags) run(cmd *cobra.Command) error {
 	return err
 }
 
-// evaluated evaluates the playbook, so that a mistake shows here and not when it is deployed.
-func evaluated(cmd *cobra.Command, p *compose.Playbook) error {
+// checkImported evaluates the playbook, so that a mistake shows here and not when it is deployed.
+func checkImported(cmd *cobra.Command, p *compose.Playbook) error {
 	dir, err := os.Getwd()
 	if err != nil {
 		return err

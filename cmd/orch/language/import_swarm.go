@@ -83,7 +83,7 @@ func importStack(cmd *cobra.Command, s *swarm.Stack, output string) error {
 	for _, n := range slices.Concat(s.Notes, playbook.Notes) {
 		fmt.Fprintln(cmd.ErrOrStderr(), n)
 	}
-	if err := evaluated(cmd, playbook); err != nil {
+	if err := checkImported(cmd, playbook); err != nil {
 		return err
 	}
 	file := playbook.Name + ".star"
@@ -100,27 +100,37 @@ func importStack(cmd *cobra.Command, s *swarm.Stack, output string) error {
 
 // readSwarm asks the command docker for all objects of the Swarm: it knows contexts, SSH and TLS.
 func readSwarm(ctx context.Context) (*swarm.Cluster, error) {
-	c := &swarm.Cluster{}
-	var err error
-	if c.Services, err = inspected(ctx, "service"); err == nil && len(c.Services) > 0 {
-		if c.Networks, err = inspected(ctx, "network", "--filter", "scope=swarm"); err == nil {
-			c.Configs, err = inspected(ctx, "config")
-		}
-		if err == nil {
-			c.Nodes, err = inspected(ctx, "node")
-		}
-		if err == nil {
-			c.Tasks, err = runningTasks(ctx, c.Services)
-		}
-	}
+	c, err := inspectSwarm(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the Swarm: %w", err)
 	}
 	return c, nil
 }
 
-// inspected returns all objects of a kind, as `docker KIND ls` lists them with these flags.
-func inspected(ctx context.Context, kind string, flags ...string) ([]map[string]any, error) {
+func inspectSwarm(ctx context.Context) (*swarm.Cluster, error) {
+	services, err := inspectAll(ctx, "service")
+	if err != nil {
+		return nil, err
+	}
+	c := &swarm.Cluster{Services: services}
+	if len(services) == 0 {
+		return c, nil // there is nothing to import, and `docker service ps` needs a service
+	}
+	if c.Networks, err = inspectAll(ctx, "network", "--filter", "scope=swarm"); err != nil {
+		return nil, err
+	}
+	if c.Configs, err = inspectAll(ctx, "config"); err != nil {
+		return nil, err
+	}
+	if c.Nodes, err = inspectAll(ctx, "node"); err != nil {
+		return nil, err
+	}
+	c.Tasks, err = runningTasks(ctx, services)
+	return c, err
+}
+
+// inspectAll returns all objects of a kind, as `docker KIND ls` lists them with these flags.
+func inspectAll(ctx context.Context, kind string, flags ...string) ([]map[string]any, error) {
 	ids, err := docker(ctx, append([]string{kind, "ls", "-q"}, flags...)...)
 	if err != nil || len(bytes.Fields(ids)) == 0 {
 		return nil, err
@@ -141,11 +151,11 @@ func runningTasks(ctx context.Context, services []map[string]any) ([]map[string]
 	return inspect(ctx, []string{"inspect", "--type", "task"}, strings.Fields(string(ids)))
 }
 
-// atOnce is how many objects one command inspects, as the length of its arguments is limited.
-const atOnce = 1000
+// inspectBatchSize is how many objects one command inspects, as the length of its arguments is limited.
+const inspectBatchSize = 1000
 
 func inspect(ctx context.Context, command, ids []string) (all []map[string]any, err error) {
-	for some := range slices.Chunk(ids, atOnce) {
+	for some := range slices.Chunk(ids, inspectBatchSize) {
 		out, err := docker(ctx, append(slices.Clone(command), some...)...)
 		if err != nil {
 			return nil, err
@@ -168,10 +178,13 @@ func docker(ctx context.Context, args ...string) ([]byte, error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "docker", args...)
 	var out, problem bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &problem, time.Second
+	cmd.Stdout = &out
+	cmd.Stderr = &problem
+	cmd.WaitDelay = time.Second
 	err := cmd.Run()
 	switch text := strings.TrimSpace(problem.String()); {
 	case errors.Is(err, exec.ErrWaitDelay): // it has succeeded, and left an ssh behind
+		return out.Bytes(), nil
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("docker %s %s: %w", args[0], args[1], context.Cause(ctx))
 	case errors.Is(err, exec.ErrNotFound):

@@ -61,21 +61,23 @@ func projectManual(cmd *cobra.Command, name string) (string, error) {
 	project := eval.ProjectManual{Dir: ".", Program: Program()}
 	text, err := Manual(name)
 	var own string
-	var unread error
+	var readErr error
 	switch {
 	case err != nil && eval.IsModuleName(name):
 		return project.Doc(name)
 	case err != nil:
-		if own, unread = project.Find(name); own != "" {
+		own, readErr = project.Find(name)
+		if own != "" {
 			text, err = own, nil
 		}
 	case name == "":
-		if own, unread = project.List(); own != "" {
+		own, readErr = project.List()
+		if own != "" {
 			text += "\nIn this folder and its packages:\n" + own
 		}
 	}
-	if unread != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the functions of some files are left out:\n%v\n", unread)
+	if readErr != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the functions of some files are left out:\n%v\n", readErr)
 	}
 	return text, err
 }

@@ -36,8 +36,10 @@ func (c *completer) at(pending, line string, pos int) (insert string, from int, 
 			found = append(found, item)
 		}
 	}
-	if unlikely := slices.IndexFunc(found, func(x analysis.Completion) bool { return x.Rank >= 0 }); from == pos &&
-		unlikely > 0 { // without a first letter, only the parameters or values that fit
+	// Without a first letter, every name matches. So only the parameters or values that fit here are offered, if there
+	// are any. They have negative ranks, and come first.
+	unlikely := slices.IndexFunc(found, func(x analysis.Completion) bool { return x.Rank >= 0 })
+	if from == pos && unlikely > 0 {
 		found = found[:unlikely]
 	}
 	if len(found) == 0 {

@@ -103,7 +103,9 @@ func (e *lineEditor) key(line string, pos int, key rune) (newLine string, newPos
 	if key != '\t' {
 		return "", 0, false
 	}
-	insert, from, choices := "    ", pos, []string(nil)
+	insert := "    "
+	from := pos
+	var choices []string
 	if strings.TrimSpace(line[:pos]) != "" {
 		insert, from, choices = e.complete.at(e.pending, line, pos)
 	}
@@ -123,17 +125,21 @@ type keyReader struct {
 	interrupted bool
 }
 
-const ctrlC = 3
+const (
+	ctrlC = 3
+	ctrlE = 5
+	ctrlU = 21
+)
 
-// emptied are the keys that go to the end of the line, delete all before the cursor, and enter the rest.
-var emptied = []byte{5, 21, '\r'}
+// clearLineKeys are the keys that go to the end of the line, delete all before the cursor, and enter the rest.
+var clearLineKeys = []byte{ctrlE, ctrlU, '\r'}
 
 // Read implements io.Reader.
 func (r *keyReader) Read(p []byte) (int, error) {
 	n, err := r.in.Read(p)
-	if i := bytes.IndexByte(p[:n], ctrlC); i >= 0 && len(p) >= len(emptied) {
+	if i := bytes.IndexByte(p[:n], ctrlC); i >= 0 && len(p) >= len(clearLineKeys) {
 		r.interrupted = true
-		return copy(p, emptied), err
+		return copy(p, clearLineKeys), err
 	}
 	return n, err
 }

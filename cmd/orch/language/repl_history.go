@@ -20,8 +20,8 @@ type lineHistory struct {
 	file  *os.File // to append to; nil if it can't be written
 }
 
-// mostLines is how many lines of earlier sessions are kept.
-const mostLines = 1000
+// maxHistoryLines is how many lines of earlier sessions are kept.
+const maxHistoryLines = 1000
 
 // openHistory reads the history file. Without a folder for it, the history is that of the session alone.
 func openHistory() (*lineHistory, error) {
@@ -38,8 +38,8 @@ func openHistory() (*lineHistory, error) {
 	for line := range strings.Lines(string(text)) {
 		h.lines = append(h.lines, strings.TrimSuffix(line, "\n"))
 	}
-	if len(h.lines) > 2*mostLines {
-		h.lines = slices.Clone(h.lines[len(h.lines)-mostLines:])
+	if len(h.lines) > 2*maxHistoryLines { // the slack saves rewriting the file in every session
+		h.lines = slices.Clone(h.lines[len(h.lines)-maxHistoryLines:])
 		if err := atomicfile.WriteFile(path, []byte(strings.Join(h.lines, "\n")+"\n"), 0o600); err != nil {
 			return nil, fmt.Errorf("cannot shorten the history: %w", err)
 		}
@@ -59,7 +59,8 @@ func (h *lineHistory) close() {
 
 // Add implements term.History. Empty lines and repetitions are left out.
 func (h *lineHistory) Add(line string) {
-	if strings.TrimSpace(line) == "" || len(h.lines) > 0 && h.lines[len(h.lines)-1] == line {
+	isRepetition := len(h.lines) > 0 && h.At(0) == line
+	if strings.TrimSpace(line) == "" || isRepetition {
 		return
 	}
 	h.lines = append(h.lines, line)

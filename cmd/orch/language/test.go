@@ -109,6 +109,7 @@ func (f *testFlags) options() (playtest.Options, error) {
 	return o, nil
 }
 
+// covers reports whether any flag needs coverage to be measured.
 func (f *testFlags) covers() bool {
 	return f.cover || f.coverOwn || f.coverMin > 0 || f.coverHTML != ""
 }
@@ -138,15 +139,15 @@ func (f *testFlags) run(cmd *cobra.Command, only []string, watch *testWatch) (pr
 	if err := r.end(); err != nil {
 		return nil, err
 	}
-	text := ""
+	coverProblem := ""
 	switch {
 	case f.covers() && covered == nil:
-		text = "orch: no coverage: a test exceeded the limits of its process"
+		coverProblem = "orch: no coverage: a test exceeded the limits of its process"
 	case f.covers():
 		if f.coverOwn {
 			covered.keepOwn()
 		}
-		text = printCoverage(cmd, covered.Files, f.output, f.coverMin)
+		coverProblem = printCoverage(cmd, covered.Files, f.output, f.coverMin)
 		if page != nil {
 			if err := writeCoverage(page, covered.Sources); err != nil {
 				return nil, err
@@ -156,8 +157,8 @@ func (f *testFlags) run(cmd *cobra.Command, only []string, watch *testWatch) (pr
 	if f.match != "" && r.passed+r.failed == 0 {
 		return cli.Exit(1, fmt.Sprintf("orch: no test's name matches --run %q", f.match)), nil
 	}
-	if r.failed > 0 || text != "" {
-		return cli.Exit(1, text), nil
+	if r.failed > 0 || coverProblem != "" {
+		return cli.Exit(1, coverProblem), nil
 	}
 	return nil, nil
 }

@@ -79,15 +79,15 @@ func testInChildren(
 		switch {
 		case last.End != nil && last.End.Err != "":
 			return nil, playbookError(errors.New(last.End.Err))
-		case last.End != nil && after.File == "":
+		case last.End != nil && after.File == "": // the first child has run all tests
 			return last.End.Covered, nil
-		case last.End != nil:
+		case last.End != nil: // the coverage of the earlier children was lost with them
 			return nil, nil
-		case ctx.Err() != nil, last.Next == nil && last.Result == nil:
+		case ctx.Err() != nil, last.Next == nil && last.Result == nil: // another child would get no further
 			return nil, cmp.Or(err, errors.New("the tests ended without a result"))
-		case last.Result != nil:
+		case last.Result != nil: // the child has exited after a test, as it does if it can't stop one
 			after = playtest.Place{File: last.Result.File, Test: last.Result.Test}
-		default:
+		default: // the child has died during a test, for example at its memory limit
 			after = *last.Next
 		}
 	}
@@ -110,7 +110,8 @@ func testInChild(
 		ended <- err
 	}()
 	started := time.Now()
-	for records := json.NewDecoder(out); ; {
+	records := json.NewDecoder(out)
+	for {
 		var r testRecord
 		if records.Decode(&r) != nil {
 			break
@@ -135,6 +136,7 @@ func testInChild(
 	}
 	out.Close()
 	err = <-ended
+	// A child that dies during a test can't report that test's failure itself.
 	if last.Next != nil && err != nil && ctx.Err() == nil {
 		report.result(playtest.Result{
 			File: last.Next.File, Test: last.Next.Test, Elapsed: time.Since(started), Err: err, Failure: err.Error(),

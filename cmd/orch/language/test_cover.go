@@ -80,7 +80,11 @@ func coverageText(f eval.CoveredFile) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %d of %d lines, %.0f%%", f.File, f.Reached, f.Lines, f.Percent)
 	for i, m := range f.Missed {
-		b.WriteString([]string{"; not reached: ", ", "}[min(i, 1)] + strconv.Itoa(m.From))
+		separator := ", "
+		if i == 0 {
+			separator = "; not reached: "
+		}
+		b.WriteString(separator + strconv.Itoa(m.From))
 		if m.To > m.From {
 			b.WriteString("-" + strconv.Itoa(m.To))
 		}

@@ -52,7 +52,9 @@ func (r *eventReport) write(e testEvent) {
 func (r *eventReport) start(p playtest.Place) {
 	if p.File != r.file { // a file is evaluated again if a test used up its process
 		_ = r.end()
-		r.file, r.started, r.outcome = p.File, r.now(), "skip"
+		r.file = p.File
+		r.started = r.now()
+		r.outcome = "skip"
 		r.write(testEvent{Action: "start"})
 	}
 	if p.Test != "" {

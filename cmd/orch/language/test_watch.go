@@ -40,20 +40,19 @@ type fileChange struct {
 // affected returns those of the test files that must run again after some changes. A test that failed may have missed a
 // file that was created since.
 func (w *testWatch) affected(files []string, changes []fileChange) []string {
-	var again []string
+	var toRun []string
 	for _, file := range files {
 		reads, known := w.reads[file]
-		if !known || slices.ContainsFunc(changes, func(c fileChange) bool {
-			return slices.Contains(reads, c.path) || c.moved && w.failed[file]
-		}) {
-			again = append(again, file)
+		affectsFile := func(c fileChange) bool { return slices.Contains(reads, c.path) || (c.moved && w.failed[file]) }
+		if !known || slices.ContainsFunc(changes, affectsFile) {
+			toRun = append(toRun, file)
 		}
 	}
-	return again
+	return toRun
 }
 
-// quiet is how long no file must change before the tests run: editors and git change several at once.
-const quiet = 100 * time.Millisecond
+// debounceDelay is how long no file must change before the tests run: editors and git change several at once.
+const debounceDelay = 100 * time.Millisecond
 
 // watchTests runs the tests, and those that a change affects, until ctx ends.
 func (f *testFlags) watchTests(cmd *cobra.Command, paths []string) error {
@@ -71,14 +70,16 @@ func (f *testFlags) watchTests(cmd *cobra.Command, paths []string) error {
 	defer watcher.Close()
 	w := &testWatch{reads: map[string][]string{}, failed: map[string]bool{}}
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	for again := files; ctx.Err() == nil; {
+	toRun := files
+	for ctx.Err() == nil {
 		if err := w.follow(watcher, paths); err != nil { // before the run, so that no change is missed
 			return err
 		}
-		if len(again) > 0 {
-			if err := w.run(f, cmd, again); err != nil && ctx.Err() == nil {
+		if len(toRun) > 0 {
+			if err := w.run(f, cmd, toRun); err != nil && ctx.Err() == nil {
 				return err
 			}
+			// The run has shown which files the tests read, and those may be in other folders.
 			if err := w.follow(watcher, paths); err != nil {
 				return err
 			}
@@ -89,7 +90,8 @@ func (f *testFlags) watchTests(cmd *cobra.Command, paths []string) error {
 		if ctx.Err() == nil {
 			fmt.Fprintln(out, "Waiting for changes; press Ctrl-C to stop.")
 		}
-		for again = nil; len(again) == 0 && ctx.Err() == nil; {
+		toRun = nil
+		for len(toRun) == 0 && ctx.Err() == nil {
 			changes, err := f.nextChanges(ctx, watcher)
 			if err != nil {
 				return err
@@ -97,9 +99,10 @@ func (f *testFlags) watchTests(cmd *cobra.Command, paths []string) error {
 			if files, err = eval.Files(paths, "_test.star"); err != nil {
 				return playbookError(err)
 			}
-			if again = w.affected(files, changes); len(again) > 0 {
+			toRun = w.affected(files, changes)
+			if len(toRun) > 0 {
 				fmt.Fprintf(out, "\n%s changed: running %d of %d test files\n",
-					relative(changes[0].path), len(again), len(files))
+					relative(changes[0].path), len(toRun), len(files))
 			}
 		}
 	}
@@ -164,17 +167,17 @@ func (f *testFlags) nextChanges(ctx context.Context, watcher *fsnotify.Watcher) 
 		case err := <-watcher.Errors:
 			return nil, fmt.Errorf("cannot watch files: %w", err)
 		case e := <-watcher.Events:
-			if e.Op == fsnotify.Chmod || f.writes(e.Name) || temporary(e.Name) {
+			if e.Op == fsnotify.Chmod || f.isReport(e.Name) || isEditorFile(e.Name) {
 				continue
 			}
 			all = append(all, fileChange{e.Name, !e.Has(fsnotify.Write)})
-			settled = time.After(quiet)
+			settled = time.After(debounceDelay)
 		}
 	}
 }
 
-// writes reports whether a file is a report of the tests themselves.
-func (f *testFlags) writes(path string) bool {
+// isReport reports whether a file is a report of the tests themselves.
+func (f *testFlags) isReport(path string) bool {
 	for _, report := range []string{f.junit, f.coverHTML} {
 		if abs, err := filepath.Abs(report); report != "" && err == nil && abs == path {
 			return true
@@ -183,8 +186,8 @@ func (f *testFlags) writes(path string) bool {
 	return false
 }
 
-// temporary reports whether a file is one that editors write beside another while it is edited.
-func temporary(path string) bool {
+// isEditorFile reports whether a file is one that editors write beside another while it is edited.
+func isEditorFile(path string) bool {
 	name := filepath.Base(path)
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || name == "4913" // Vim's test of a folder
 }

@@ -3,7 +3,6 @@
 package reference
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +23,8 @@ func (p *page) block(format string, args ...any) { fmt.Fprintf(p, format+"\n\n",
 
 // code adds a block of code, unless it is empty.
 func (p *page) code(language, text string) {
-	if text = strings.Trim(text, "\n"); text != "" {
+	text = strings.Trim(text, "\n")
+	if text != "" {
 		p.block("```%s\n%s\n```", language, dedent(text))
 	}
 }
@@ -70,14 +70,20 @@ func (p *page) table(header []string, rows [][]string) {
 // options adds a table of flags or parameters under a heading. Where several of its rows stand under one earlier
 // heading already, it only names them.
 func (p *page) options(heading string, header []string, rows [][]string) {
-	first := func(row []string) string { return p.firstIn[strings.Join(row, "|")] }
-	shared := map[string][]string{}
+	const minSharedRows = 3 // fewer are easier to read again than to look up
+	key := func(row []string) string { return strings.Join(row, "|") }
+	shared := map[string][]string{} // the names of options, by the earlier heading that has them
 	for _, row := range rows {
-		p.firstIn[strings.Join(row, "|")] = cmp.Or(first(row), heading)
-		shared[first(row)] = append(shared[first(row)], row[0])
+		if p.firstIn[key(row)] == "" {
+			p.firstIn[key(row)] = heading
+		}
+		if first := p.firstIn[key(row)]; first != heading {
+			shared[first] = append(shared[first], row[0])
+		}
 	}
-	maps.DeleteFunc(shared, func(in string, names []string) bool { return in == heading || len(names) < 3 })
-	p.table(header, slices.DeleteFunc(rows, func(row []string) bool { return shared[first(row)] != nil }))
+	maps.DeleteFunc(shared, func(_ string, names []string) bool { return len(names) < minSharedRows })
+	isShared := func(row []string) bool { return shared[p.firstIn[key(row)]] != nil }
+	p.table(header, slices.DeleteFunc(rows, isShared))
 	for _, in := range slices.Sorted(maps.Keys(shared)) {
 		p.block("As in %s: %s.", link("`"+in+"`", in), strings.Join(shared[in], ", "))
 	}
