@@ -136,7 +136,9 @@ func run(ctx context.Context, orch string, rounds int, only string) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "WHAT\tORCH\tPEER OR LIMIT\tRATIO\tGOAL\tNOTE")
 	for _, r := range b.rows {
-		got, peer, ratio := short(r.got), "", ""
+		got := short(r.got)
+		peer := ""
+		ratio := ""
 		if r.peer > 0 {
 			peer = short(r.peer) + " " + r.than
 			ratio = fmt.Sprintf("%.2f", float64(r.got)/float64(r.peer))

@@ -91,7 +91,8 @@ func (r *Run) terminate(ctx context.Context) {
 		for _, pid := range pids {
 			syscall.Kill(pid, syscall.SIGTERM) // as above
 		}
-		if !used && len(pids) == 0 || !pause(ctx) {
+		isGone := !used && len(pids) == 0
+		if isGone || !pause(ctx) {
 			return
 		}
 	}

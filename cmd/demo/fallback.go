@@ -98,7 +98,8 @@ func watchServices(ctx context.Context, home string) (last []*api.ServiceStatus)
 	}
 	defer stream.Close()
 	for stream.Receive() && !stream.Msg().Stopped {
-		if last = stream.Msg().Services; stream.Msg().Failed {
+		last = stream.Msg().Services
+		if stream.Msg().Failed {
 			break
 		}
 	}

@@ -77,7 +77,8 @@ func run(args []string, out io.Writer, interrupts <-chan os.Signal) error {
 	s := search{properties: properties, runner: r, workers: runtime.GOMAXPROCS(0), out: out}
 	fmt.Fprintf(out, "Searching for %s. Properties: %d. Cores: %d.\n", length, len(properties), s.workers)
 	s.run(length, interrupts)
-	if s.summarize(); len(s.repeats) > 0 {
+	s.summarize()
+	if len(s.repeats) > 0 {
 		return errFound
 	}
 	return nil

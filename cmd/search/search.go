@@ -29,7 +29,10 @@ type search struct {
 func (s *search) run(length time.Duration, interrupts <-chan os.Signal) {
 	ctx, kill := context.WithCancel(context.Background())
 	defer kill()
-	began, results, running, isStopping := time.Now(), make(chan result), 0, false
+	began := time.Now()
+	results := make(chan result)
+	running := 0
+	isStopping := false
 	for {
 		p := next(s.properties, s.workers, time.Since(began) >= length)
 		if p != nil && running < s.workers && !isStopping {
@@ -43,7 +46,8 @@ func (s *search) run(length time.Duration, interrupts <-chan os.Signal) {
 		}
 		select {
 		case r := <-results:
-			if running--; ctx.Err() == nil {
+			running--
+			if ctx.Err() == nil {
 				s.record(r)
 			}
 		case <-interrupts:
@@ -59,7 +63,9 @@ func (s *search) run(length time.Duration, interrupts <-chan os.Signal) {
 
 func (s *search) record(r result) {
 	p := r.property
-	p.finished, p.spent, p.isSkipped = p.finished+1, p.spent+r.took, r.isSkipped()
+	p.finished++
+	p.spent += r.took
+	p.isSkipped = r.isSkipped()
 	if r.err == nil {
 		return
 	}

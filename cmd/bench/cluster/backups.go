@@ -58,7 +58,8 @@ func backupSpeed(ctx context.Context, db *database.Database, rounds int, f *figu
 	if err == nil {
 		err = backupPause(ctx, db, p, rounds, f)
 	}
-	if db.Close(); err == nil {
+	db.Close()
+	if err == nil {
 		_, err = db.Query(ctx, "CHECKPOINT")
 	}
 	if err != nil {

@@ -26,13 +26,15 @@ func backupFaults(ctx context.Context, db *database.Database, f *figures) error 
 			for _, victim := range database.BackupVictims {
 				fault := database.Fault{Victim: victim, Step: step}
 				after, outcome, err := try(fault)
-				if count++; after.Stopped != nil {
+				count++
+				if after.Stopped != nil {
 					stopped++
 				}
 				if err = errors.Join(err, after.Stopped); err != nil {
 					return fmt.Errorf("%s, %v: %w", what, fault, err)
 				}
-				if last = after; after.Step != step {
+				last = after
+				if after.Step != step {
 					late++
 				}
 				fmt.Fprintf(os.Stderr, "bench:   %s, %v: %d rows lost, no writes for %s; it %s\n", what, fault,

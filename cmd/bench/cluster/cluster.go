@@ -122,7 +122,8 @@ func (c Config) skips(ctx context.Context, missing error, parts ...string) bool 
 	if !c.has(parts...) || ctx.Err() != nil {
 		return true
 	}
-	if missing = errors.Join(testhosts.Missing(), missing); missing != nil {
+	missing = errors.Join(testhosts.Missing(), missing)
+	if missing != nil {
 		fmt.Fprintf(os.Stderr, "bench: skipping %s: %v\n", parts[0], missing)
 	}
 	return missing != nil

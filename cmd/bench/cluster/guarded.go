@@ -48,7 +48,8 @@ func (m *rollbackMeter) measureGuarded(ctx context.Context, rounds int, f *figur
 			return errors.Join(errors.New("the failing version wasn't rolled back for its errors"), err)
 		}
 		err = m.settle(ctx, image2)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			return err
 		}
 		_, lost, _ := tally.Result()
@@ -57,7 +58,9 @@ func (m *rollbackMeter) measureGuarded(ctx context.Context, rounds int, f *figur
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "bench:   %d failed; orch %s, Docker alone %s\n", len(lost), short(took), short(bare))
-		failed, ours, theirs = append(failed, len(lost)), append(ours, took), append(theirs, bare)
+		failed = append(failed, len(lost))
+		ours = append(ours, took)
+		theirs = append(theirs, bare)
 	}
 	f.add("guarded: failed requests of a version that fails all, worst round", fmt.Sprint(slices.Max(failed)),
 		fmt.Sprintf("%d requests per second", guardedRate), "at most 10")

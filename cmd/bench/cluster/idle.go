@@ -30,7 +30,9 @@ func (m *meter) idle(ctx context.Context, t column) error {
 func (m *meter) work() (cpu time.Duration, wakeups int64, err error) {
 	for _, h := range m.Hosts {
 		c, w, failed := h.Work(m.processes()...)
-		cpu, wakeups, err = cpu+c, wakeups+w, errors.Join(err, failed)
+		cpu += c
+		wakeups += w
+		err = errors.Join(err, failed)
 	}
 	return cpu, wakeups, err
 }
@@ -52,7 +54,9 @@ func (m *meter) weigh(before uint64, t column) error {
 func memory(w *world, processes ...string) (all, private uint64, err error) {
 	for _, h := range w.Hosts {
 		own, mapped, failed := h.Memory(processes...)
-		all, private, err = all+own+mapped, private+own, errors.Join(err, failed)
+		all += own + mapped
+		private += own
+		err = errors.Join(err, failed)
 	}
 	return all / uint64(len(w.Hosts)), private / uint64(len(w.Hosts)), err
 }

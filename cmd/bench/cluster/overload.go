@@ -82,7 +82,8 @@ func (m *rollbackMeter) measureThrottled(ctx context.Context, f *figures) error 
 func (o *orch) progress(ctx context.Context) (attempts int, ready time.Time, err error) {
 	tasks, err := o.ps(ctx, "bench")
 	for _, t := range tasks {
-		if attempts = max(attempts, t.Attempt); t.Status.ReadySince.After(ready) {
+		attempts = max(attempts, t.Attempt)
+		if t.Status.ReadySince.After(ready) {
 			ready = t.Status.ReadySince
 		}
 	}

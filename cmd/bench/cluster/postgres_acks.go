@@ -62,7 +62,9 @@ func (a *acks) read(h *testhosts.Host, offset int64) int64 {
 	for line := range strings.Lines(text) {
 		id, hex, _ := strings.Cut(strings.TrimSpace(line), "|")
 		if timeline, err := strconv.ParseInt(hex, 16, 64); err == nil {
-			a.rows, a.newest, a.times[h] = append(a.rows, id), max(a.newest, timeline), append(a.times[h], time.Now())
+			a.rows = append(a.rows, id)
+			a.newest = max(a.newest, timeline)
+			a.times[h] = append(a.times[h], time.Now())
 		}
 	}
 	return int64(len(text))

@@ -52,7 +52,8 @@ func (p *patroni) faults(ctx context.Context, rounds int, f *figures) error {
 			if err != nil {
 				return fmt.Errorf("%v on %s: %w", fault, h.Name, err)
 			}
-			if count++; isPrimary && (fault.what == "crash" || fault.what == "cut") {
+			count++
+			if isPrimary && (fault.what == "crash" || fault.what == "cut") {
 				hostLost = max(hostLost, gap)
 			} else {
 				others = max(others, gap)
@@ -146,7 +147,8 @@ func (p *patroni) askDoctor(ctx context.Context, h *testhosts.Host) (stop func()
 			// The writers may need a moment to reconnect to a primary that is back.
 			wake.Sleep(ctx, time.Second)
 			if _, after := p.acks.last(nil); after.Equal(before) && ctx.Err() == nil {
-				if p.asked++; err == nil {
+				p.asked++
+				if err == nil {
 					p.missed++
 				}
 			}

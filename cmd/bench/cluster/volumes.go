@@ -102,11 +102,13 @@ func faults(ctx context.Context, db *database.Database, f *figures) error {
 			if err != nil {
 				return fmt.Errorf("%v: %w", fault, err)
 			}
-			if count++; after.Stopped != nil {
+			count++
+			if after.Stopped != nil {
 				stopped++
 				return fmt.Errorf("%v: %w", fault, after.Stopped)
 			}
-			if last, longest = after, max(longest, after.Pause); after.Step != step {
+			last, longest = after, max(longest, after.Pause)
+			if after.Step != step {
 				late++
 			}
 			if after.Operation.Outcome == api.OutcomeSucceeded {
@@ -154,7 +156,9 @@ func moves(ctx context.Context, o *orch, db *database.Database, rounds int, f *f
 			return err
 		}
 		first, last := passes[0], passes[len(passes)-1]
-		restarts, stops, changed = append(restarts, restart), append(stops, stop), append(changed, last.Read)
+		restarts = append(restarts, restart)
+		stops = append(stops, stop)
+		changed = append(changed, last.Read)
 		firsts, sizes = append(firsts, first.Took.AsDuration()), append(sizes, first.Size)
 		rsyncs, synced = append(rsyncs, took), append(synced, withSync)
 		fmt.Fprintf(os.Stderr, "bench:   stop %s with a last pass of %s, restart %s; first copy %s, rsync %s\n",

@@ -114,7 +114,9 @@ http {
 
 // compare adds the rows for one file.
 func (b *bench) compare(ctx context.Context, r *rig, file, what string) error {
-	rates, costs, sizes := map[string][]float64{}, map[string][]float64{}, map[string]float64{}
+	rates := map[string][]float64{}
+	costs := map[string][]float64{}
+	sizes := map[string]float64{}
 	for range b.Rounds {
 		for _, who := range []string{"nginx gzip", "orch gzip", "orch zstd"} {
 			proxy, encoding, _ := strings.Cut(who, " ")
@@ -127,7 +129,9 @@ func (b *bench) compare(ctx context.Context, r *rig, file, what string) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", who, err)
 			}
-			rates[who], costs[who], sizes[who] = append(rates[who], rate), append(costs[who], cost), float64(size)
+			rates[who] = append(rates[who], rate)
+			costs[who] = append(costs[who], cost)
+			sizes[who] = float64(size)
 		}
 	}
 	for _, encoding := range []string{"gzip", "zstd"} {

@@ -49,7 +49,8 @@ func Run(ctx context.Context, c Config) error {
 		{"proxy", b.proxies}, {"compress", b.compression}, {"idle", b.idle}, {"start", b.start},
 		{"convergence", b.convergence},
 	} {
-		if c.Only != "" && !slices.Contains(strings.Split(c.Only, ","), part.name) || ctx.Err() != nil {
+		isSelected := c.Only == "" || slices.Contains(strings.Split(c.Only, ","), part.name)
+		if !isSelected || ctx.Err() != nil {
 			continue
 		}
 		fmt.Fprintf(os.Stderr, "bench: %s …\n", part.name)

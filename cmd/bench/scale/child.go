@@ -91,7 +91,8 @@ func (c *Child) Engine(a EngineArgs, url *string) (err error) {
 func (c *Child) Released(stack string, done *bool) error {
 	v := c.engine.View()
 	r := v.Release(stack, v.Stack(stack).GetRelease())
-	if *done = r.GetOutcome() != ""; *done && r.Outcome != api.OutcomeSucceeded {
+	*done = r.GetOutcome() != ""
+	if *done && r.Outcome != api.OutcomeSucceeded {
 		return errors.New(r.Reason)
 	}
 	return nil
@@ -111,7 +112,8 @@ func (c *Child) CPU(profile string, used *time.Duration) error {
 	var u syscall.Rusage
 	err := syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	*used = time.Duration(u.Utime.Nano() + u.Stime.Nano())
-	if pprof.StopCPUProfile(); err != nil || profile == "" {
+	pprof.StopCPUProfile()
+	if err != nil || profile == "" {
 		return err
 	}
 	f, err := os.Create(profile) // closed with the process
@@ -127,7 +129,8 @@ func (c *Child) Heap(profile string, used *float64) error {
 	runtime.GC() // also what sync.Pool still has
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	if *used = float64(m.HeapAlloc); profile == "" {
+	*used = float64(m.HeapAlloc)
+	if profile == "" {
 		return nil
 	}
 	f, err := os.Create(profile)

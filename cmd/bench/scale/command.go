@@ -62,7 +62,8 @@ func (c *cluster) median(do func() error) time.Duration {
 
 // percentile returns a percentile, from 0 to 100, or 0 without values.
 func percentile(all []time.Duration, p int) time.Duration {
-	if slices.Sort(all); len(all) == 0 {
+	slices.Sort(all)
+	if len(all) == 0 {
 		return 0
 	}
 	return all[(len(all)-1)*p/100]

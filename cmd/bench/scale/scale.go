@@ -119,7 +119,8 @@ func (c *cluster) measure(s shape) result {
 	e.kill()
 	r.restart = c.start(e)
 	_, r.resync = c.cost(e, "resync", c.awaitSessions)
-	if r.resent = c.seen(false); r.resent.Touched > 0 {
+	r.resent = c.seen(false)
+	if r.resent.Touched > 0 {
 		c.check(fmt.Errorf("%d tasks were started or stopped after the engine's restart", r.resent.Touched))
 	}
 	r.writes = c.snapshot(e) // last, as it would spare the restart its replay of the log

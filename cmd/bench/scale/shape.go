@@ -66,7 +66,8 @@ func (evaluator) Evaluate(ctx context.Context, b *api.Bundle, params string) (*a
 		if s.Networks > 0 {
 			svc.Task.Runtime, svc.Task.Image = api.RuntimeDocker, "web:1"
 			svc.Task.Networks = []string{st.Networks[i%s.Networks].Name}
-			if svc.Ports = []*api.PortSpec{{Target: 80, Protocol: api.ProtocolHTTP}}; i == 0 {
+			svc.Ports = []*api.PortSpec{{Target: 80, Protocol: api.ProtocolHTTP}}
+			if i == 0 {
 				svc.Ports[0].Publish = 8080
 			}
 		}

@@ -112,7 +112,8 @@ func (c *cluster) leader() *engine {
 		states := map[string]int{}
 		for _, s := range r.Engines {
 			i := slices.IndexFunc(c.engines, func(e *engine) bool { return e.Address == s.Address })
-			if states[s.State]++; s.State == api.EngineLeader && i >= 0 {
+			states[s.State]++
+			if s.State == api.EngineLeader && i >= 0 {
 				leader = c.engines[i]
 			}
 		}

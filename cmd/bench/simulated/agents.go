@@ -116,7 +116,9 @@ func (f *Fleet) Seen(reset bool) Seen {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	seen := f.seen
-	seen.Missing, seen.Synced, seen.Bytes = len(f.crashed), len(f.synced), f.bytes.Load()
+	seen.Missing = len(f.crashed)
+	seen.Synced = len(f.synced)
+	seen.Bytes = f.bytes.Load()
 	seen.Connections = f.connections.Load()
 	if reset {
 		f.connections.Store(0)

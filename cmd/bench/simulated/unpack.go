@@ -58,7 +58,8 @@ func (f *Fleet) unpack(m *api.EngineMessage) (_ *api.EngineMessage, err error) {
 	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.seen.Endpoints += rows; !table.Full && rows > 0 {
+	f.seen.Endpoints += rows
+	if !table.Full && rows > 0 {
 		f.seen.Updates++
 	}
 	return &api.EngineMessage{Kind: &api.EngineMessage_Endpoints{Endpoints: table}}, err

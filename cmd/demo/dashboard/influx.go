@@ -93,7 +93,9 @@ func (in *Influx) Read(ctx context.Context, window time.Duration) (*Readings, er
 	for _, s := range results[2].Series {
 		if i, ok := index[s.Tags["host"]]; ok && len(s.Values) > 0 {
 			h := &r.Hosts[i]
-			h.Load1, h.Cores, h.Uptime = s.or0(0, "last"), int(s.or0(0, "n_cpus")), int64(s.or0(0, "uptime"))
+			h.Load1 = s.or0(0, "last")
+			h.Cores = int(s.or0(0, "n_cpus"))
+			h.Uptime = int64(s.or0(0, "uptime"))
 		}
 	}
 	return r, nil
