@@ -75,6 +75,9 @@ func (l paramLimits) dict(d *starlark.Dict, source valueSource) (starlark.Value,
 		if err != nil {
 			errs = append(errs, fmt.Errorf("key %s: %w", k, err))
 		}
+		if x == nil {
+			x = Zero(typ) // the playbook continues with an invalid default, and Starlark panics on a nil value
+		}
 		typed.SetKey(k, x)
 	}
 	return typed, errors.Join(errs...)
