@@ -40,11 +40,11 @@ func TestListOfUnreadableHistory(t *testing.T) {
 }
 
 func TestInterruptedSwitchSaysThatItContinues(t *testing.T) {
-	_, messages, err := newSandbox(t).run(`load restore
+	_, messages, err := newSandbox(t).run(`load switch
 		find_servers() { :; }
 		on_server() { echo ok; }
 		sleep() { kill $$; }
-		switch db old`)
+		switch db old 7`)
 	require.Error(t, err)
 	require.Contains(t, messages, "doesn't stop the switch")
 }
@@ -52,7 +52,7 @@ func TestInterruptedSwitchSaysThatItContinues(t *testing.T) {
 // Deleting an old base backup can take minutes, and must not make a restore fail.
 func TestCommandWaitsForPruning(t *testing.T) {
 	out := newSandbox(t).must(`load
-		exec 7>$run/lock; flock 7
+		exec 7>$RUN/lock; flock 7
 		flock() { # the pruning ends after a minute
 			if [ "$1" = -w ] && [ "$2" -gt 60 ]; then command flock -u 7; fi
 			command flock -n "${3:-$2}"

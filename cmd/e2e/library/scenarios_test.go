@@ -1,6 +1,6 @@
 package library
 
-const resume = "load partial resume; ask_primary && resume"
+const resume = `load wal partial compare resume; primary=$(describe_primary) && resume "$primary"`
 
 var scenarios = []scenario{
 	{
@@ -66,7 +66,7 @@ var scenarios = []scenario{
 	{
 		name:    "second names of partial segments",
 		prepare: "write_files 1/wal/A 1/open/A 1/wal/B.partial",
-		action:  "load partial; history=$archive/1; secure_partials && echo >tmp/confirmed",
+		action:  "load partial; secure_partials $ARCHIVE/1 && echo >tmp/confirmed",
 		result:  "ls volume/1/open",
 		want:    "B",
 
@@ -86,7 +86,7 @@ var scenarios = []scenario{
 	{
 		name:    "pitr finds the latest history",
 		prepare: "make_history 1 1; make_history 2 2",
-		action:  `load when replay; locate latest; echo "$number ${base##*/}" >tmp/found`,
+		action:  `load when; point=$(locate latest) || exit; set -- $point; echo "$1 ${2##*/}" >tmp/found`,
 		result:  "cat tmp/found",
 		want:    "2 base-2",
 
@@ -98,9 +98,9 @@ var scenarios = []scenario{
 			archive_after 'query "CREATE TABLE t AS SELECT 1 n"; now >target; query "UPDATE t SET n = 2"'
 			mv volume/1/base-* base`,
 		action: `load replay; read -r target <target
-			trap 'PATH=$REAL_PATH; discard "$work"' EXIT
+			trap 'PATH=$REAL_PATH; discard "$WORK"' EXIT
 			replay 1 "$top/base" "$target"
-			PATH=$REAL_PATH; psql -XAt -h "$work" -p 5433 -c 'TABLE t' >tmp/found`,
+			PATH=$REAL_PATH; psql -XAt -h "$WORK" -p 5433 -c 'TABLE t' >tmp/found`,
 		result: "cat tmp/found",
 		want:   "1",
 

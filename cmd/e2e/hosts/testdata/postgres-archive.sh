@@ -7,26 +7,27 @@ export TMPDIR="$here" PGUSER=app PGDATABASE=postgres ORCH_PG_ARCHIVE="$here/arch
 export ORCH_PG_HOST="$here/primary" ORCH_PG_LOGIN=app ORCH_PG_PASSWORD_FILE=/dev/null ORCH_PG_MEMBERS=db
 # shellcheck source=/dev/null
 for part in common when replay prune; do . "./$part.sh"; done
-trap 'kill $receiver; for one in a b "$work/data"; do pg_ctl stop -s -m immediate -D "$one" 2>/dev/null || :; done' EXIT
+trap 'kill $receiver; for one in a b "$WORK/data"; do pg_ctl stop -s -m immediate -D "$one" 2>/dev/null || :; done' EXIT
 
 await() {
 	for _ in $(seq 900); do ! "$@" || return 0; sleep 0.1; done
 	refuse "It never came to pass: $*"
 }
-sql() { ask "$ORCH_PG_HOST" "$1"; }
+sql() { run_sql "$ORCH_PG_HOST" "$1"; }
 answers() { [ "$(sql "$2")" = "$1" ]; }
 start() { mkdir -p "$1.socket" && pg_ctl start -s -D "$1" -l "$1.log" -o "-k $here/$1.socket"; }
 lead() { ln -sfn "$1.socket" primary; }
 receive() { sh ./receive.sh & receiver=$!; }
 pause() { kill "$receiver" && wait "$receiver"; }
-has() { [ -n "$(bases "$1")" ] && [ "$(last_of "$1")" -gt "$2" ]; }
+has() { [ -n "$(bases "$1")" ] && [ "$(last_commit_time "$1")" -gt "$2" ]; }
 fill() { for _ in 1 2 3; do sql 'INSERT INTO r VALUES (0); SELECT pg_switch_wal()' >/dev/null; done; }
 fails() { ! sh ./pitr.sh verify 2>said && cat said && grep -q "$1" said; }
 sum_at() (
 	set +e
-	locate "$1"
-	replay "$number" "$base" "$target"
-	[ "$(psql -h "$work" -p 5433 -XAtc 'SELECT sum(n) FROM r')" = "$2" ] || refuse "The sum at $1 isn't $2."
+	point=$(locate "$1") || exit
+	# shellcheck disable=SC2086 # its words are the arguments
+	replay $point
+	[ "$(psql -h "$WORK" -p 5433 -XAtc 'SELECT sum(n) FROM r')" = "$2" ] || refuse "The sum at $1 isn't $2."
 )
 
 initdb -N -D a -U app -A trust --wal-segsize=1 >/dev/null
@@ -38,7 +39,7 @@ mkdir archive
 start a; start b; lead a; receive
 sql 'CREATE TABLE r AS SELECT 1 AS n'
 await has 1 "$(now)"
-first=$(show "$(now)")
+first=$(format_time "$(now)")
 
 echo "The lost primary has sent the archive several segments that its successor lacks."
 await answers 2 'SELECT count(*) FROM pg_stat_replication WHERE write_lsn >= pg_current_wal_lsn()'
@@ -56,7 +57,7 @@ echo "A database comes back with its last commit, although its drop is the next 
 sql 'CREATE DATABASE victim'
 pause
 psql -h "$ORCH_PG_HOST" -d victim -Xqc 'CREATE TABLE r AS SELECT 5 AS n'
-before=$(show "$(now)")
+before=$(format_time "$(now)")
 sql 'DROP DATABASE victim'
 receive
 await has 1 "$(now)"

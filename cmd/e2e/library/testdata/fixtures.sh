@@ -85,7 +85,7 @@ archive_after() (
 	eval "$1"
 	await is_archived "$(now)"
 )
-is_archived() { [ "$(last_of 1)" -gt "$1" ]; }
+is_archived() { [ "$(last_commit_time 1)" -gt "$1" ]; }
 
 # shrink_bases deletes the files of base backups that only a replay reads, as the volume is copied for each failure.
 shrink_bases() { find volume/*/base-*/data -mindepth 1 ! -name 'backup_*' -delete; }
@@ -167,9 +167,10 @@ skip_replays() {
 	cp "$scripts"/archive/* quick
 	cat >>quick/replay.sh <<-'END'
 		locate() { :; }
+		describe_target() { :; }
 		replay() (
 			PATH=$REAL_PATH
-			mkdir "$work" && cp -a "$PGDATA" "$work/data" && echo 'local all all trust' >"$work/hba" && serve "$work"
+			mkdir "$WORK" && cp -a "$PGDATA" "$WORK/data" && echo 'local all all trust' >"$WORK/hba" && serve "$WORK"
 		)
 	END
 }

@@ -7,17 +7,19 @@ as_superuser
 export PGCONNECT_TIMEOUT=3 PGOPTIONS="$PGOPTIONS -c statement_timeout=3s"
 exec="orch exec $1"
 
+# warn TEXT prints its first two lines, which are a problem and advice, and ends the check.
 warn() {
 	printf 'orch-warning: %s\n' "$*" | sed -n 1,2p
 	exit 0
 }
 
-# look gives psql 5 seconds.
-look() {
+# query_warnings CONNECTION runs warnings.sql, and kills psql after 5 seconds.
+query_warnings() {
 	psql --no-password --no-psqlrc -qAt -d "$1" -v exec="$exec" -v db="$POSTGRES_DB" -f "$here/warnings.sql" &
 	tenths=0
 	while kill -0 $!; do
-		[ $((tenths += 1)) -lt 50 ] || kill -KILL $!
+		tenths=$((tenths + 1))
+		[ $tenths -lt 50 ] || kill -KILL $!
 		sleep 0.1
 	done
 	wait $!
@@ -27,10 +29,10 @@ look() {
 free some space on its node, or enlarge the disk"
 
 # Connections for replication can run SQL too, and have a limit of their own.
-for way in dbname=postgres 'dbname=template1 replication=database' dbname=template1; do
-	said=$(look "$way") && break
+for connection in dbname=postgres 'dbname=template1 replication=database' dbname=template1; do
+	warnings=$(query_warnings "$connection") && break
 done
-[ -z "$said" ] || warn "$said"
+[ -z "$warnings" ] || warn "$warnings"
 
 [ ! -e /tmp/orch-setup-failed ] || warn "database $(cat /tmp/orch-setup-failed) may lack its owner or its extensions
 to see why, and to try again, run \`$exec sh /opt/orch/setup.sh\`"

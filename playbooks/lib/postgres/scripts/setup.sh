@@ -9,6 +9,7 @@ here=${0%/*}
 as_superuser
 export PGOPTIONS="$PGOPTIONS -c lock_timeout=5s"
 
+# create DATABASE OWNER PASSWORD_FILE creates what is missing, and sets the password. It copies template0, because
 # template1 may have connections, or collations that have changed.
 create() {
 	sql -d template1 -v db="$1" -v owner="$2" -v file="$3" <<'END'
@@ -25,6 +26,7 @@ SELECT format('CREATE DATABASE %I TEMPLATE template0', :'db'), format('REVOKE AL
 END
 }
 
+# extend DATABASE creates the extensions.
 extend() {
 	for extension in $ORCH_PG_EXTENSIONS; do
 		PGDATABASE=$1 sql -c 'SET search_path = public' -c "CREATE EXTENSION IF NOT EXISTS \"$extension\" CASCADE" ||
@@ -32,15 +34,23 @@ extend() {
 	done
 }
 
+# set_up DATABASE OWNER PASSWORD_FILE
+set_up() {
+	create "$1" "$2" "$3" || return
+	sql -d "$1" -v owner="$2" -f "$here/hand-over.sql" || return
+	extend "$1"
+}
+
 failed=
 for entry in $ORCH_PG_DATABASES; do
 	IFS=: read -r database owner file <<END
 $entry
 END
-	create "$database" "$owner" "$file" && sql -d "$database" -v owner="$owner" -f "$here/hand-over.sql" &&
-		extend "$database" || failed=$database
+	set_up "$database" "$owner" "$file" || failed=$database
 done
-[ -n "$ORCH_PG_DATABASES" ] || extend "$POSTGRES_DB" || failed=$POSTGRES_DB
+if [ -z "$ORCH_PG_DATABASES" ]; then
+	extend "$POSTGRES_DB" || failed=$POSTGRES_DB
+fi
 
 if [ -n "$failed" ]; then
 	printf '%s\n' "$failed" >/tmp/orch-setup-failed # for check.sh

@@ -5,23 +5,33 @@ set -e
 . "${0%/*}/common.sh"
 . "${0%/*}/private.sh"
 
-[ ! -e "$volume/member" ] || refuse "This volume belongs to one of three instances, so it may lack the newest" \
+[ ! -e "$VOLUME_FOLDER/member" ] || refuse "This volume belongs to one of three instances, so it may lack the newest" \
 	"commits. Deploy instances = 3 again, or fill it from a backup with \`orch volume restore\`."
-for other in "$volume/PG_VERSION" "$volume"/*/PG_VERSION "$volume"/*/docker/PG_VERSION; do
+for other in "$VOLUME_FOLDER/PG_VERSION" "$VOLUME_FOLDER"/*/PG_VERSION "$VOLUME_FOLDER"/*/docker/PG_VERSION; do
 	[ ! -e "$other" ] || [ -e "$PGDATA/PG_VERSION" ] || refuse "This volume has a database in ${other%/*}, but" \
 		"postgres() uses $PGDATA. Move the files there, or fill the volume from a dump with \`orch volume restore\`."
 done
 
-# set_password gives the user $password while no server runs. Its last argument is the database in which it works.
-set_password() {
-	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$password" | postgres --single "$@" >/dev/null
+# set_password PASSWORD DATABASE OPTIONS... gives the user a password, which is escaped for SQL, while no server runs.
+set_password() (
+	escaped=$1 database=$2
+	shift 2
+	# shellcheck disable=SC2086 # a list of options
+	printf "ALTER ROLE \"%s\" PASSWORD E'%s'\n" "$POSTGRES_USER" "$escaped" |
+		postgres --single "$@" $SESSION_OPTIONS -c exit_on_error=on "$database" >/dev/null
+)
+
+refuse_password() {
+	! is_disk_full || refuse "The disk of this volume is full: free some space on its node, or enlarge the disk."
+	refuse "Cannot set the password of $POSTGRES_USER in database $POSTGRES_DB. If you have changed user," \
+		"database or settings in postgres(), change them back: users and databases are only created once."
 }
 
 # The file "database" has the name of the last start. If that database is missing, it was dropped, and check.sh reports
 # it. If another one is missing, the playbook has changed.
 previous=''
-if [ -e "$volume/database" ]; then
-	previous=$(cat "$volume/database")
+if [ -e "$VOLUME_FOLDER/database" ]; then
+	previous=$(cat "$VOLUME_FOLDER/database")
 fi
 
 if [ -s "$PGDATA/PG_VERSION" ]; then
@@ -33,16 +43,16 @@ if [ -s "$PGDATA/PG_VERSION" ]; then
 	password=$(sed "s/[\\\\']/&&/g" "$POSTGRES_PASSWORD_FILE")
 	chmod 700 "$PGDATA"
 	rm -f "$PGDATA/postmaster.pid" # its id is from another container, and may belong to any process in this one
-	# shellcheck disable=SC2086 # a list of options
-	if ! set_password "$@" $session -c exit_on_error=on "$POSTGRES_DB" && {
-		[ "${previous:-$POSTGRES_DB}" != "$POSTGRES_DB" ] || ! set_password "$@" $session -c exit_on_error=on template1
-	}; then
-		! is_disk_full || refuse "The disk of this volume is full: free some space on its node, or enlarge the disk."
-		refuse "Cannot set the password of $POSTGRES_USER in database $POSTGRES_DB. If you have changed user," \
-			"database or settings in postgres(), change them back: users and databases are only created once."
+	if ! set_password "$password" "$POSTGRES_DB" "$@"; then
+		if [ -n "$previous" ] && [ "$previous" != "$POSTGRES_DB" ]; then
+			refuse_password # the playbook names another database than before
+		fi
+		set_password "$password" template1 "$@" || refuse_password # the database may have been dropped
 	fi
 fi
-[ "$previous" = "$POSTGRES_DB" ] || printf '%s\n' "$POSTGRES_DB" >"$volume/database" || :
+if [ "$previous" != "$POSTGRES_DB" ]; then
+	printf '%s\n' "$POSTGRES_DB" >"$VOLUME_FOLDER/database" || : # the server can run without this file
+fi
 
 if [ -n "$ORCH_PG_DATABASES$ORCH_PG_EXTENSIONS" ]; then
 	start_privately "$@"
@@ -56,5 +66,5 @@ fi
 set +e
 docker-entrypoint.sh postgres "$@" &
 server=$!
-trap 'stop_privately; exit 0' INT TERM
+trap 'stop_postgres $server; exit 0' INT TERM
 wait $server
