@@ -133,11 +133,18 @@ def postgres(
         # A new image would replace the tasks of every database, so the scripts aren't in it.
         image = build("postgres/image", args = {"BASE": image})
 
+    # This is the VOLUME of the official image, which has moved in version 18.
     folder = "/var/lib/postgresql" if version >= 18 else "/var/lib/postgresql/data"
     host = name if instances == 1 else "primary." + name
     owned = declare_databases(databases, name, user, host)
-    dumps = backup and _dumps(backup, name, image, database, owned, None if instances == 1 else host)
-    data = volume(name + "-data-" + ("1" if instances == 1 else task.slot), backup = dumps, replica = instances == 3)
+    if instances == 1:
+        dumps = backup and _dumps(backup, name, image, database, owned, host = None)
+        data = volume(name + "-data-1", backup = dumps, replica = False)
+    else:
+        dumps = backup and _dumps(backup, name, image, database, owned, host = host)
+        data = volume(name + "-data-" + task.slot, backup = dumps, replica = True)
+
+    # These are arguments of service(). The servers, etcd and the archive all get the common ones.
     common = dict(
         image = image,
         user = "postgres",
@@ -196,35 +203,36 @@ def _single(name, server, settings, publish):
     )]
 
 def _three(name, common, server, settings, publish, folder, secret_name):
-    private = network(name + "-etcd", internal = True)
+    """Returns the service of the three members, and the service of their etcd."""
+    etcd_network = network(name + "-etcd", internal = True)
 
     # A standby can't be promoted while it looks up its former primary, so that must not take long.
     env = {"ORCH_PG_SERVICE": name, "ORCH_PG_SLOT": task.slot, "ORCH_PG_STACK": task.stack, "RES_OPTIONS": "timeout:1"}
-    trio = dict(replicas = 3, max_per_node = 1, update = rollout(min_available = 2, monitor = "5s"))
+    one_per_node = dict(replicas = 3, max_per_node = 1, update = rollout(min_available = 2, monitor = "5s"))
     etcd = service(
         name + "-etcd",
         entrypoint = ["python3", "-B", _SCRIPTS + "/start_etcd.py"],
         env = env | {"ORCH_PG_ETCD_DATA": folder + "/etcd"},
-        networks = [private],
+        networks = [etcd_network],
         mounts = [mount(volume(name + "-etcd-" + task.slot, replica = True), folder)],  # at the image's VOLUME
         health = health.http("/health", port = 2379, interval = "2s", start_period = "2m"),
-        **(common | trio)
+        **(common | one_per_node)
     )
-    internal = secret(
+    replication_password = secret(
         secret_name,
         generate = 32,
         rotate = "the members of the database log in to each other with it, so all must get a new one at once: " +
                  "stop the stack, give postgres() a new name in replication_secret, and deploy it",
     )
-    own = dict(
+    overrides = dict(
         env = server["env"] | env | {
             "ORCH_PG_ETCD": etcd.host,
-            "ORCH_PG_PASSWORD_FILE": internal.path,
+            "ORCH_PG_PASSWORD_FILE": replication_password.path,
             "ORCH_PG_SETTINGS": json.encode(settings),
             "PATRONICTL_CONFIG_FILE": "/tmp/patroni.yml",
         },
-        secrets = server["secrets"] + [internal],
-        networks = (server["networks"] or [network("default")]) + [private],
+        secrets = server["secrets"] + [replication_password],
+        networks = (server["networks"] or [network("default")]) + [etcd_network],
     )
     is_primary = health.http("/primary", port = _MEMBER_PORT, interval = "1s", retries = 2)
     members = service(
@@ -235,7 +243,7 @@ def _three(name, common, server, settings, publish, folder, secret_name):
         ports = [port(5432, publish = publish, role = "primary") if publish else 5432],
         liveness = health.http("/alive", port = _MEMBER_PORT, interval = "5s", start_period = "1m"),
         roles = {"primary": role(is_primary, single = True)},
-        **(server | trio | own)
+        **(server | one_per_node | overrides)
     )
     return [members, etcd]
 
@@ -303,11 +311,13 @@ def _settings(given, instances):
         key = key.lower()
         if value == None:
             continue
-        if key in _RESERVED or instances == 3 and key in _RESERVED_FOR_THREE:
+        if key in _RESERVED or (instances == 3 and key in _RESERVED_FOR_THREE):
             fail("postgres: the library manages the setting %s: leave it out" % key)
         if type(value) not in ("string", "int", "float", "bool") or "\n" in str(value):
             fail("postgres: the setting %s must be a number, a bool or one line of text, not %r" % (key, value))
-        text = ("on" if value else "off") if type(value) == "bool" else str(value)
+        text = str(value)
+        if type(value) == "bool":
+            text = "on" if value else "off"
         if instances == 3:
             _check_replicated(key, text)
         settings[key] = text

@@ -9,7 +9,11 @@ _EVERY = "2m"
 _WAL_KEEP_SIZE = "1GB"
 
 def with_archive(services, archive, dumps, host, folder, common):
-    """Returns a database's services, and its archive if it has one. The servers come first."""
+    """Returns a database's services, and its archive if it has one. The servers come first.
+
+    dumps is the backup of the servers, host is the primary's name, folder is where the image expects its volume, and
+    common has the arguments that all services of the database share.
+    """
     if type(archive) != "bool":
         fail("postgres: archive must be True or False, not %r" % (archive,))
     if not archive:
@@ -17,12 +21,12 @@ def with_archive(services, archive, dumps, host, folder, common):
     servers = services[0]
     settings = _settings(servers)
     _check_arguments(servers, dumps, settings)
-    more = {} if "wal_keep_size" in settings else {"wal_keep_size": _WAL_KEEP_SIZE}
+    defaults = {} if "wal_keep_size" in settings else {"wal_keep_size": _WAL_KEEP_SIZE}
     if _is_single(servers):
-        options = [word for key, value in more.items() for word in ("-c", key + "=" + value)]
+        options = [word for key, value in defaults.items() for word in ("-c", key + "=" + value)]
         servers = servers.with_(entrypoint = ["sh", _SCRIPTS + "/supervise.sh"] + servers.entrypoint + options)
     else:
-        servers = servers.with_(env = servers.env | {"ORCH_PG_SETTINGS": json.encode(settings | more)})
+        servers = servers.with_(env = servers.env | {"ORCH_PG_SETTINGS": json.encode(settings | defaults)})
     return [servers] + services[1:] + [_archive(servers, settings, dumps, host, folder, common)]
 
 def _archive(servers, settings, dumps, host, folder, common):
@@ -96,6 +100,7 @@ def _is_single(servers):
     return "ORCH_PG_SETTINGS" not in servers.env
 
 def _settings(servers):
+    """Returns PostgreSQL's settings. Three instances have them in a variable, and one as options "-c KEY=VALUE"."""
     if not _is_single(servers):
         return json.decode(servers.env["ORCH_PG_SETTINGS"])
     words = servers.entrypoint
@@ -109,6 +114,6 @@ def _check_arguments(servers, dumps, settings):
     if settings.get("wal_level", "").lower() == "minimal":
         fail("postgres: with archive, the setting wal_level must be replica or logical")
     senders = settings.get("max_wal_senders", "10")
-    least = 2 if _is_single(servers) else 6  # the archive and its base backup, and two for each standby's clone
-    if not senders.isdigit() or int(senders) < least:
-        fail("postgres: with archive, the setting max_wal_senders must be a number from %d on" % least)
+    min_senders = 2 if _is_single(servers) else 6  # the archive and its base backup, and two for each standby's clone
+    if not senders.isdigit() or int(senders) < min_senders:
+        fail("postgres: with archive, the setting max_wal_senders must be a number from %d on" % min_senders)

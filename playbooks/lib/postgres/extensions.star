@@ -27,8 +27,14 @@ def shm_size_for(names, settings):
     mebibytes = 256  # parallel queries outgrow Docker's 64 MiB
     if "vector" in names:
         # A parallel build of an HNSW index reserves all of maintenance_work_mem there. Sessions often raise that.
-        text = settings.get("maintenance_work_mem", "0").replace(" ", "")
-        number = text.rstrip("kMGTB")
-        is_known = number.replace(".", "", 1).isdigit() and text[len(number):] in _UNITS
-        mebibytes += max(1024, int(float(number) * _UNITS[text[len(number):]]) >> 20 if is_known else 0)
+        mebibytes += max(1024, _to_mebibytes(settings.get("maintenance_work_mem", "0")))
     return "%dMi" % mebibytes
+
+def _to_mebibytes(setting):
+    """Returns a value of maintenance_work_mem, such as "1.5GB", in whole MiB, or 0 if it has another form."""
+    text = setting.replace(" ", "")
+    number = text.rstrip("kMGTB")
+    unit = text[len(number):]
+    if not number.replace(".", "", 1).isdigit() or unit not in _UNITS:
+        return 0
+    return int(float(number) * _UNITS[unit]) >> 20

@@ -14,7 +14,13 @@ A member's state has these keys:
   led         the newest timeline on which it was the primary, or 0
 """
 
-RUN, CREATE, FOUND, FOLLOW, RETURN, WAIT = "run", "create", "found", "follow", "return", "wait"
+# What a member does next.
+RUN = "run"  # start Patroni on its data
+CREATE = "create"  # create an empty database
+FOUND = "found"  # make its data a new generation
+FOLLOW = "follow"  # set its data aside, and join the generation of the record
+RETURN = "return"  # make its own, earlier generation the current one again
+WAIT = "wait"
 
 # orch shows 200 characters of a reason.
 _CHOOSE = "may lack commits. To use its data anyway, run `orch exec {slot} sh /opt/orch/choose.sh`."
@@ -46,8 +52,11 @@ def decide(slot, own, record, peers, is_known):
 def _is_overtaken(slot, replaces, record):
     """Reports whether a choice has ended. The chosen member may fail to start, and come back weeks later."""
     if record["id"] != replaces["id"]:
-        return record["origin"] != slot
-    return record["leader"] != f"member{slot}" and replaces.get("status", record["status"]) != record["status"]
+        return record["origin"] != slot  # its own record means that it was interrupted before it stored the id
+    if record["leader"] == f"member{slot}":
+        return False
+    # If it was chosen for lack of a primary, another status shows that there has been one since.
+    return "status" in replaces and replaces["status"] != record["status"]
 
 
 def _without_record(slot, own, peers):
@@ -64,7 +73,9 @@ def _without_record(slot, own, peers):
     # so any two know that timeline.
     newest = max((m["timeline"] for m in holders), default=0)
     last = [m for m in holders if m["led"] == newest]
-    if len(holders) < 2 or len({m["generation"] for m in holders}) > 1 or len(last) != 1:
+    generations = {m["generation"] for m in holders}
+    is_last_primary_known = len(holders) >= 2 and len(generations) == 1 and len(last) == 1
+    if not is_last_primary_known:
         if own["has_data"]:
             return WAIT, "etcd has lost its data, and this member " + _CHOOSE
         return WAIT, ("etcd has lost its data, and this member has none. `orch ps` shows how to use another one's. If "

@@ -11,7 +11,8 @@ from cluster import SLOT, Unavailable, say, slot_id
 from pace import Pace
 from session import call_patroni, connect, query
 
-CHECK_SECONDS, SAMPLE_SECONDS = 10, 0.5
+CHECK_SECONDS = 10  # between two runs of check.sh
+SAMPLE_SECONDS = 0.5  # between two samples of the standbys' positions
 
 # With this setting, Patroni prefers a standby that is ahead. It would do so all the time, so it is only set briefly.
 LAG = "maximum_lag_on_syncnode"
@@ -24,9 +25,10 @@ class Guard:
     def __init__(self, watch):
         self.synchronous = None  # on the primary, the id of the synchronous standby
         self._watch = watch
-        self._pace, self._slow = Pace(), None
+        self._pace = Pace()
+        self._slow = None  # the id of the synchronous standby, while it is slow
         self._is_swapping = None  # whether Patroni has the setting LAG, which an earlier primary may have left
-        self._checked = b""
+        self._check_output = b""
         for target in self._check, self._relieve:
             threading.Thread(target=target, daemon=True).start()
 
@@ -35,13 +37,13 @@ class Guard:
         if slow := self._slow:
             return (f"orch-warning: commits wait for the synchronous standby {slow}, which is slow\n"
                     "check the disk, the load and the network of its node\n").encode()
-        return self._checked
+        return self._check_output
 
     def _check(self):
         while not self._watch.stopped.wait(CHECK_SECONDS):
             with contextlib.suppress(OSError):
                 command = ["sh", server.HERE + "/check.sh", slot_id(SLOT)]
-                self._checked = subprocess.run(command, capture_output=True).stdout
+                self._check_output = subprocess.run(command, capture_output=True).stdout
 
     def _relieve(self):
         while not self._watch.stopped.wait(SAMPLE_SECONDS):
@@ -55,6 +57,7 @@ class Guard:
     def _swap_slow_standby(self, connection):
         if not self._watch.is_primary:
             return
+        # Subtracting '0/0' turns an LSN into a number. A member's name ends with its slot.
         position, standbys, name = query(connection, f"""SELECT pg_current_wal_flush_lsn() - '0/0',
             json_object_agg(application_name, {CONFIRMED} - '0/0'),
             min(application_name) FILTER (WHERE sync_state = 'sync') FROM pg_stat_replication

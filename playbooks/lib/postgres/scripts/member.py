@@ -28,21 +28,25 @@ class Member:
         self.etcd = Etcd([SLOT] + PEERS)
         self.stopping = threading.Event()
         self.patroni = self.watch = self.scope = None  # all are set while Patroni runs
-        self.waiting = "Waiting for etcd."
-        self.patient_until = None
+        self.wait_reason = "Waiting for etcd."
+        self.head_start_ends = None
 
     def problem(self):
         """Returns why the member isn't ready, or None."""
         watch = self.watch
-        problem = watch.problem() if watch else self.waiting
+        problem = watch.problem() if watch else self.wait_reason
         return volume.FULL if problem and volume.is_full() else problem
 
     def respond(self, path):
-        watch, problem = self.watch, self.problem()
+        """Returns whether the check at an HTTP path passes, and the body of the response."""
+        watch = self.watch  # the main thread may clear the attribute meanwhile
+        problem = self.problem()
         if path == "/ready":
             return not problem, problem
         if path == "/alive":
-            return not (watch and watch.failure), watch and watch.guard.warning()
+            if not watch:
+                return True, None
+            return not watch.failure, watch.guard.warning()
         is_primary = bool(watch and watch.is_primary)
         if path == "/primary":  # Patroni also knows whether it still has the lock
             with contextlib.suppress(Unavailable):
@@ -61,81 +65,103 @@ class Member:
             try:
                 self.step()
             except Unavailable as error:
+                # A new etcd only forms while no Patroni runs; see join in start_etcd.py.
                 if self.patroni and all(map(is_etcd_empty, SLOTS)):
                     self.stop()
-                self.waiting = f"Waiting, because {error}."
+                self.wait_reason = f"Waiting, because {error}."
             say(self.problem() or f"Ready as {'the primary' if self.watch.is_primary else 'a standby'}.")
             self.stopping.wait(1 if self.patroni else 0.3)
         self.stop()
 
     def step(self):
-        text = self.etcd.get(RECORD)
-        record = text and json.loads(text)
-        if volume.read("chosen"):
+        """Takes one step toward running Patroni on the current generation. See generation.py for the terms."""
+        record_text = self.etcd.get(RECORD)
+        record = record_text and json.loads(record_text)
+        if volume.read("chosen"):  # by choose.py or by pitr
             self.stop()
             volume.return_to_chosen(record)
         own = volume.state()
         if self.patroni:
             if record and record["id"] == own["generation"] == self.scope:
                 return
-            self.stop()
+            self.stop()  # the database has other data, or etcd has lost its record
             own = volume.state()
         if record:
-            status, sync = (self.etcd.get(f"/service/{record['id']}/{key}") for key in ("status", "sync"))
+            status = self.etcd.get(f"/service/{record['id']}/status")
+            sync = self.etcd.get(f"/service/{record['id']}/sync")
             record |= {"status": status, "leader": json.loads(sync or "{}").get("leader")}
         peers = [] if record else [member_state(slot) for slot in PEERS]
         is_known = bool(self.etcd.get(f"/service/{own['generation']}/sync"))
         action, why = generation.decide(SLOT, own, record, peers, is_known)
-        self.waiting = why.format(slot=slot_id(SLOT)) or self.waiting
-        say(self.waiting)
+        self.wait_reason = why.format(slot=slot_id(SLOT)) or self.wait_reason
+        say(self.wait_reason)
         if action == generation.CREATE:
             server.create()
         elif action == generation.FOUND:
-            if own["generation"] or not own["replaces"]:
-                volume.forget_generation(record)
-            server.adopt()
-            if self.publish(text, new := secrets.token_hex(6)):
-                volume.write("generation", new)
+            self.begin_generation(own, record, record_text)
         elif action == generation.RETURN:
             server.check_version(volume.version())
-            self.publish(text, own["generation"])
+            self.publish(record_text, own["generation"])
         elif action == generation.FOLLOW:
             volume.follow(record["id"])
         elif action == generation.RUN:
             self.start(record)
 
+    def begin_generation(self, own, record, record_text):
+        """Makes this member's data a new generation. If the record has changed meanwhile, the next step decides."""
+        is_marked_as_new = not own["generation"] and own["replaces"]
+        if not is_marked_as_new:
+            volume.forget_generation(record)
+        server.adopt()
+        new_id = secrets.token_hex(6)
+        if self.publish(record_text, new_id):
+            volume.write("generation", new_id)
+
     def publish(self, old, new_id):
+        """Replaces etcd's record if it still has the text old, and reports whether it did."""
         return self.etcd.swap(RECORD, old, json.dumps({"id": new_id, "origin": SLOT, "version": volume.version()}))
 
     def start(self, record):
+        """Starts Patroni, unless the member has to wait. The next step then tries again."""
         server.check_version(record["version"])
         volume.prepare()
         keys = f"/service/{record['id']}/"
         if not volume.has_data() and self.etcd.get(keys + "leader") in (None, server.NAME):
             # If the lock has this member's name, it belongs to a predecessor, and Patroni would release it too early.
-            self.waiting = ("This member has no data, and waits for a primary to copy. If no member has any, restore "
-                            "a backup with `orch volume restore`.")
+            self.wait_reason = ("This member has no data, and waits for a primary to copy. If no member has any, "
+                                "restore a backup with `orch volume restore`.")
             return
         if self.yields_to(record["leader"]) and not self.etcd.get(keys + "leader"):
-            self.waiting = "Waiting for the last primary, which may have logical replication slots."
+            self.wait_reason = "Waiting for the last primary, which may have logical replication slots."
             return
         check_secret()
         if not volume.has_data():
             volume.remove_incomplete()  # the clone may need its room
-        # The member that starts last has the current version of the playbook, after an update or a rollback.
-        old = self.etcd.get(keys + "config")
-        config = json.loads(old or "{}")
-        if config | server.shared_config() != config:
-            if not self.etcd.swap(keys + "config", old, json.dumps(config | server.shared_config())):
-                return
-        self.scope, self.watch = record["id"], Watch()
+        if not self.update_shared_config(keys + "config"):
+            return
+        self.scope = record["id"]
+        self.watch = Watch()
         self.patroni = server.start_patroni(self.scope)
+
+    def update_shared_config(self, key):
+        """Writes this member's settings to etcd. Returns false if another member has changed them meanwhile.
+
+        The member that starts last has the current version of the playbook, after an update or a rollback.
+        """
+        old = self.etcd.get(key)
+        config = json.loads(old or "{}")
+        wanted = config | server.shared_config()
+        if wanted == config:
+            return True
+        return self.etcd.swap(key, old, json.dumps(wanted))
 
     def yields_to(self, leader):
         """Reports whether the last primary still has its head start. A failover would lose its logical slots."""
-        self.patient_until = self.patient_until or time.monotonic() + HEAD_START_SECONDS
-        return (server.SETTINGS.get("wal_level") == "logical" and leader not in (None, server.NAME) and
-                time.monotonic() < self.patient_until)
+        if not self.head_start_ends:
+            self.head_start_ends = time.monotonic() + HEAD_START_SECONDS
+        if server.SETTINGS.get("wal_level") != "logical" or leader in (None, server.NAME):
+            return False
+        return time.monotonic() < self.head_start_ends
 
     def stop(self):
         """Stops Patroni, which stops PostgreSQL and then hands over."""
@@ -199,6 +225,7 @@ if __name__ == "__main__":
     try:
         main()
     except (OSError, subprocess.CalledProcessError, SystemExit) as error:
-        if getattr(error, "code", True) and volume.is_full():
+        is_clean_exit = isinstance(error, SystemExit) and not error.code
+        if not is_clean_exit and volume.is_full():
             sys.exit(f"{error}\n{volume.FULL}")  # orch shows the last line
         raise

@@ -25,13 +25,17 @@ SECRET_NAME = os.path.basename(os.environ["ORCH_PG_PASSWORD_FILE"])
 SETTINGS = json.loads(os.environ["ORCH_PG_SETTINGS"])
 OPTIONS = [word for name, value in SETTINGS.items() for word in ("-c", f"{name}={value}")]
 
-# Patroni only takes these from etcd. A standby can't have less of a limit than its primary, by pg_controldata's names.
+# A standby can't have less of these settings than its primary. The values are their names in pg_controldata's output.
 LIMITS = {
     "max_connections": "max_connections", "max_locks_per_transaction": "max_locks_per_xact",
     "max_prepared_transactions": "max_prepared_xacts", "max_wal_senders": "max_wal_senders",
     "max_worker_processes": "max_worker_processes",
 }
-USUAL = dict(zip(LIMITS, (100, 64, 0, 10, 8)))  # Patroni's defaults
+DEFAULT_LIMITS = {  # Patroni's
+    "max_connections": 100, "max_locks_per_transaction": 64, "max_prepared_transactions": 0, "max_wal_senders": 10,
+    "max_worker_processes": 8,
+}
+# Patroni only takes these settings from etcd.
 SHARED = [*LIMITS, "max_replication_slots", "track_commit_timestamp", "wal_keep_size", "wal_level"]
 DEFAULTS = {
     "max_slot_wal_keep_size": "2GB",  # a member that is away must not fill the primary's disk
@@ -145,7 +149,7 @@ SESSION = ["-c", "log_statement=none", "-c", "log_min_error_statement=panic", "-
            "-c", "default_transaction_read_only=off", "-c", "statement_timeout=0", "-c", "synchronous_commit=local"]
 
 
-def _run_alone(data, *statements):
+def _run_single_user(data, *statements):
     command = ["postgres", "--single", "-D", data, *OPTIONS, *SESSION, "-c", "exit_on_error=on", "template1"]
     if subprocess.run(command, input="\n".join(statements) + "\n", text=True, stdout=subprocess.DEVNULL).returncode:
         sys.exit("PostgreSQL cannot prepare the data; its own message is above.")
@@ -166,7 +170,7 @@ def create():
         subprocess.run(["initdb", "-D", new, "--username=" + USER, "--data-checksums", "--auth=trust"], check=True,
                        stdout=subprocess.DEVNULL)
         if DATABASE != "postgres":
-            _run_alone(new, "CREATE DATABASE " + _identifier(DATABASE))
+            _run_single_user(new, "CREATE DATABASE " + _identifier(DATABASE))
     volume.move(new, volume.DATA)
 
 
@@ -183,11 +187,16 @@ def adopt():
     for name in "standby.signal", "postmaster.pid", "patroni.dynamic.json":
         with contextlib.suppress(FileNotFoundError):
             os.remove(f"{volume.DATA}/{name}")
-    _run_alone(
+    _run_single_user(
         volume.DATA,
         f"DO $$ BEGIN IF to_regrole('{ADMIN}') IS NULL THEN CREATE ROLE {ADMIN}; END IF; END $$",
         f"ALTER ROLE {ADMIN} LOGIN SUPERUSER REPLICATION PASSWORD {_literal(secret('ORCH_PG_PASSWORD_FILE'))}",
     )
+
+
+def declared_limit(name):
+    """Returns the value that one of LIMITS should have according to the playbook."""
+    return int(SETTINGS.get(name, DEFAULT_LIMITS[name]))
 
 
 def has_lower_limits(running):

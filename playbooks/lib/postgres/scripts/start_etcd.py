@@ -27,6 +27,8 @@ def join():
             return "new"
         say("This member of etcd has no data, and waits for the other two.")
         return None
+    # Joining takes up to three calls: one removes this slot's former identity, one adds a new one, and the last finds
+    # that. An entry only has client URLs once its member has started.
     entries = [m for members in lists for m in members if url(SLOT, ETCD_PEER_PORT) in m["peerURLs"]]
     started = [m for m in entries if m.get("clientURLs")]
     if entries and not started:
@@ -37,7 +39,8 @@ def join():
         else:
             Etcd(PEERS).call("cluster/member/add", {"peerURLs": [url(SLOT, ETCD_PEER_PORT)]})
     except Unavailable:
-        if len(holders := [slot for slot in PEERS if not is_etcd_empty(slot)]) == 1:
+        holders = [slot for slot in PEERS if not is_etcd_empty(slot)]
+        if len(holders) == 1:
             say("Two members of etcd have lost their data, so empty the third one too: "
                 f"`orch exec {slot_id(holders[0], '-etcd')} sh /opt/orch/reset-etcd.sh`.")
         else:

@@ -99,15 +99,20 @@ def note_primary():
 
 
 def set_aside(name):
+    """Moves the data, if there is any, to previous/NAME. It deletes what had that name before."""
     if files.exists(DATA):
         os.makedirs(PREVIOUS, exist_ok=True)
         shutil.rmtree(f"{PREVIOUS}/{name}", ignore_errors=True)
-        os.utime(DATA)
+        os.utime(DATA)  # expire counts from this time
         move(DATA, f"{PREVIOUS}/{name}")
 
 
 def follow(generation):
-    set_aside((read("generation") or "overtaken") if has_data() else "incomplete")
+    """Sets the data aside, and makes the volume belong to another generation."""
+    if has_data():
+        set_aside(read("generation") or "overtaken")  # data without an id was chosen, but never became the database
+    else:
+        set_aside("incomplete")
     write("generation", generation)
 
 
@@ -133,8 +138,11 @@ def set_aside_at(name):
 
 
 def return_to_chosen(record):
-    if files.exists(earlier := f"{PREVIOUS}/{read('chosen')}"):
-        set_aside(has_data() and read("generation") or "incomplete")
+    """Exchanges the data for the chosen one, which then counts as new."""
+    earlier = f"{PREVIOUS}/{read('chosen')}"
+    if files.exists(earlier):  # an interrupted attempt may have moved it already
+        generation = read("generation") if has_data() else None
+        set_aside(generation or "incomplete")
         move(earlier, DATA)
     forget_generation(record)
     remove("chosen")
@@ -144,7 +152,8 @@ def prepare():
     """Brings back the data of the volume's generation if it was set aside, or else makes room for a clone."""
     if not has_data():
         set_aside("incomplete")
-        if files.exists(earlier := f"{PREVIOUS}/{read('generation')}"):
+        earlier = f"{PREVIOUS}/{read('generation')}"
+        if files.exists(earlier):
             move(earlier, DATA)
 
 
@@ -153,10 +162,11 @@ def remove_incomplete():
 
 
 def expire():
+    """Deletes the data that was set aside more than KEEP_SECONDS ago, and with it previous/incomplete."""
     for name in files.names(PREVIOUS):
         path = f"{PREVIOUS}/{name}"
         if time.time() - os.stat(path).st_mtime > KEEP_SECONDS:
             remove_incomplete()
-            if files.exists(path):
+            if files.exists(path):  # it may have been "incomplete" itself
                 move(path, PREVIOUS + "/incomplete")  # so that half of it can never come back
                 shutil.rmtree(PREVIOUS + "/incomplete")

@@ -13,11 +13,18 @@ from cluster import PATRONI_PORT, PEERS, SLOT, Unavailable, ask, member_host, me
 from guard import Guard
 from session import call_patroni, connect, connect_briefly, query
 
-PRIMARY_SECONDS, STANDBY_SECONDS = 3, 5  # how long a successful check counts; they are a second apart
+PRIMARY_SECONDS = 3  # how long a successful check of a primary counts; the checks are a second apart
+STANDBY_SECONDS = 5  # the same for a standby
 MAX_FAILED_STARTS = 3  # in a row, after which Patroni isn't expected to repair anything
 MAX_LAG = 16 << 20  # bytes that a standby may be behind when it becomes ready
 MAX_TIMEOUTS = 4  # in a row, of 3 seconds each, after which a process counts as hung
 CHORE_SECONDS = 10
+
+
+def _is_own_turn():
+    """Reports whether this standby may restart. Commits need one of the two, so the slots take turns by the clock."""
+    turn = int(time.time() / CHORE_SECONDS / 2)  # each lasts for two rounds of chores
+    return turn % 3 + 1 == SLOT
 
 
 class Watch:
@@ -27,7 +34,8 @@ class Watch:
         self.stopped = threading.Event()
         self.failure = None  # why the member has to exit
         self.is_primary = False  # and has its password
-        self._problem, self._checked_at = "PostgreSQL is starting.", time.monotonic()
+        self._problem = "PostgreSQL is starting."
+        self._checked_at = time.monotonic()
         self._connection = None
         self._has_caught_up = False
         self._segment = None  # that a standby wanted during the last chores
@@ -48,11 +56,15 @@ class Watch:
 
     def _watch_start(self):
         """Gives up on a PostgreSQL that exits whenever it starts. Patroni would try for ever."""
-        state, count = None, 0
+        state = None
+        failed_starts = 0
         while not self._connection and not self.stopped.wait(0.25):
-            before, state = state, (ask("127.0.0.1", PATRONI_PORT, "/patroni") or {}).get("state", state)
-            count += before == "starting" and state == "start failed"
-            if count >= MAX_FAILED_STARTS:
+            before = state
+            response = ask("127.0.0.1", PATRONI_PORT, "/patroni") or {}
+            state = response.get("state", before)
+            if before == "starting" and state == "start failed":
+                failed_starts += 1
+            if failed_starts >= MAX_FAILED_STARTS:
                 self.failure = ("PostgreSQL doesn't start; its own message is above. If you have changed settings in "
                                 "postgres(), correct them.")
                 return
@@ -67,7 +79,9 @@ class Watch:
 
     def _is_patroni_hung(self):
         try:
-            return call_patroni("/liveness") != 200 and not self.stopped.wait(3)
+            if call_patroni("/liveness") == 200:
+                return False
+            return not self.stopped.wait(3)  # so that a quick failure takes as long as a timeout
         except Unavailable as error:  # it doesn't listen while it waits for etcd
             return isinstance(error.__cause__, TimeoutError)
 
@@ -87,10 +101,13 @@ class Watch:
                 self._problem = "PostgreSQL isn't available: " + " ".join(str(error).split())
                 if not os.path.exists(server.SOCKETS + "/.s.PGSQL.5432"):
                     self._problem = "PostgreSQL doesn't run yet: Patroni is cloning, rewinding or starting it."
-                self._connection, self.is_primary, self._has_caught_up = None, False, False
+                self._connection = None
+                self.is_primary = False
+                self._has_caught_up = False
             self._checked_at = time.monotonic()
 
     def _check(self):
+        """Returns why the server isn't ready, or None. The first check of a primary also sets it up."""
         is_standby, exists, lag = query(self._connection, """SELECT pg_is_in_recovery(),
             EXISTS (SELECT FROM pg_roles, pg_database WHERE rolname = %s AND datname = %s),
             (SELECT latest_end_lsn - flushed_lsn FROM pg_stat_wal_receiver WHERE status = 'streaming')""",
@@ -99,7 +116,11 @@ class Watch:
             return (f"There is no user {server.USER} or no database {server.DATABASE}. They are only created once, so "
                     "change them back in postgres(), or create them.")
         if is_standby:
-            self._has_caught_up = lag is not None and (self._has_caught_up or lag < MAX_LAG)
+            # Once a standby has caught up, it stays ready for as long as it streams, however far it falls behind.
+            if lag is None:
+                self._has_caught_up = False
+            elif lag < MAX_LAG:
+                self._has_caught_up = True
             return None if self._has_caught_up else "This standby doesn't stream from a primary, or is far behind."
         if not self.is_primary:
             volume.note_primary()
@@ -130,9 +151,9 @@ class Watch:
 
     def _restart_if_pending(self, connection):
         """Applies lower limits. A standby starts with its primary's, so the update itself leaves them all pending."""
-        running = dict(zip(server.LIMITS, query(connection, "SELECT " + ", ".join(
-            f"current_setting('{name}')::int" for name in server.LIMITS))))
-        if not any(running[name] > int(server.SETTINGS.get(name, default)) for name, default in server.USUAL.items()):
+        columns = ", ".join(f"current_setting('{name}')::int" for name in server.LIMITS)
+        running = dict(zip(server.LIMITS, query(connection, "SELECT " + columns)))
+        if not any(running[name] > server.declared_limit(name) for name in server.LIMITS):
             return
         if not self.is_primary and not server.has_lower_limits(running):
             query(connection, "CHECKPOINT")  # pg_controldata only shows what has been written
@@ -140,14 +161,15 @@ class Watch:
         peers = {slot: member_state(slot) or {} for slot in PEERS}
         if not all(p.get("ready") and p["settings"] == server.SETTINGS for p in peers.values()):
             return
-        if self.is_primary or int(time.time() / CHORE_SECONDS / 2) % 3 + 1 == SLOT:  # standbys take turns
+        if self.is_primary or _is_own_turn():
             say("Restarting PostgreSQL to apply lower limits.", "chores")
             connection.close()  # PostgreSQL would wait for it if it is one for replication
             call_patroni("/restart", {"restart_pending": True}, timeout=60)
 
     def _clone_if_left_behind(self):
         """Replaces the data of a standby that was away for so long that the primary no longer has the WAL for it."""
-        before, self._segment = self._segment, server.wanted_segment()
+        before = self._segment
+        self._segment = server.wanted_segment()
         if not self._segment or self._segment != before:  # it may still be replaying what it has
             return
         for slot in PEERS:
@@ -157,6 +179,7 @@ class Watch:
             password = server.secret("ORCH_PG_PASSWORD_FILE")
             there = connect_briefly(host=member_host(slot), password=password, tcp_user_timeout=5000)
             with contextlib.closing(there):
+                # The first eight digits of a segment's name are its timeline, and the rest is its number.
                 (is_gone,) = query(there, """SELECT min(substr(name, 9)) > substr(%s, 9)
                     FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'""", self._segment)
             if is_gone:
