@@ -140,10 +140,15 @@ func (p *backupProgress) status(s *api.BackupRunStatus, now time.Time) {
 	} else if w.GetDone() > 0 {
 		bytes = ": " + bytesize.Format(w.Done)
 	}
-	switch line := "  " + term.Line(doing) + bytes + "\n"; {
-	case p.json:
+	if p.json {
 		PrintEvent(p.out, "status", s)
-	case doing == "":
+		return
+	}
+	if doing == "" {
+		return // no progress was reported yet
+	}
+	line := "  " + term.Line(doing) + bytes + "\n"
+	switch {
 	case p.Width > 0:
 		p.Block(line)
 	case doing != p.doing || now.Sub(p.printedAt) >= bytesInterval:
@@ -154,14 +159,22 @@ func (p *backupProgress) status(s *api.BackupRunStatus, now time.Time) {
 
 // end prints the result of a run, and returns what went wrong, or "".
 func (p *backupProgress) end(s *api.BackupRunStatus) (problem string) {
-	run, b := s.Run, s.Backup
-	if p.Width > 0 && !p.json {
-		p.Block("")
+	if p.json {
+		PrintEvent(p.out, s.Run.Outcome, s)
+		return runProblem(s)
 	}
+	if p.Width > 0 {
+		p.Block("") // erases the line of progress
+	}
+	if s.Run.Outcome == api.OutcomeSucceeded {
+		p.printSuccess(s.Run, s.Backup)
+	}
+	return runProblem(s)
+}
+
+// printSuccess prints the result of a run that has created or verified backup b.
+func (p *backupProgress) printSuccess(run *api.BackupRun, b *api.Backup) {
 	switch {
-	case p.json:
-		PrintEvent(p.out, run.Outcome, s)
-	case run.Outcome != api.OutcomeSucceeded:
 	case run.Kind == api.RunVerify && b.GetCheck().GetJob() != "":
 		fmt.Fprintf(p.out, "Backup %s is good: it was restored, and job %s passed. A recovery takes about %s.\n",
 			run.Backup.ShortID(), b.Check.Job, Elapsed(b.Check.Took))
@@ -178,6 +191,11 @@ func (p *backupProgress) end(s *api.BackupRunStatus) (problem string) {
 		fmt.Fprintf(p.out, "Backup %s is complete: %s of data, %s added to the target, in %s%s.\n", b.ShortID(),
 			bytesize.Format(b.GetSize()), bytesize.Format(b.GetAdded()), Elapsed(b.GetTook()), paused)
 	}
+}
+
+// runProblem returns what went wrong in a run that has ended, or "".
+func runProblem(s *api.BackupRunStatus) string {
+	run := s.Run
 	switch {
 	case run.Outcome == api.OutcomeCancelled:
 		return BackupActivity(run) + " was cancelled"

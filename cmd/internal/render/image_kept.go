@@ -23,7 +23,8 @@ func PrintKeptImages(out io.Writer, kept []*api.ListedImage) {
 	columns, counts := term.NewColumns(out), map[string]int{}
 	for _, l := range kept {
 		counts[l.KeptFor]++
-		columns.Row("  "+imagearchive.ShortID(l.Image.Id), l.Image.Stack, bytesize.Short(ImageSize(l.Image)), keeper(l))
+		columns.Row("  "+imagearchive.ShortID(l.Image.Id), l.Image.Stack, bytesize.Short(ImageSize(l.Image)),
+			reasonToKeep(l))
 	}
 	_ = columns.Flush() // like the other lines, it is only a note
 	if n := counts[api.KeptForPush]; n > 0 {
@@ -35,7 +36,7 @@ func PrintKeptImages(out io.Writer, kept []*api.ListedImage) {
 	}
 }
 
-func keeper(l *api.ListedImage) string {
+func reasonToKeep(l *api.ListedImage) string {
 	switch {
 	case l.KeptFor == api.KeptForUse:
 		return "in use"

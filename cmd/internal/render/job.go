@@ -28,32 +28,38 @@ func FollowJob(cmd *cobra.Command, client clients.Cluster, job string, number ui
 	o := &LogOptions{noPrefix: status.Policy.GetCompletions() <= 1}
 	request := &api.LogsRequest{Follow: true, Tail: -1, Run: number}
 	request.Stack, request.Service, _ = strings.Cut(job, "/")
-	var newest atomic.Pointer[timestamppb.Timestamp] // time of the last line that was printed
+	// After a lost connection, the stream resumes just after the last line that was printed. receive calls open.
+	var resumeAt atomic.Pointer[timestamppb.Timestamp]
 	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.LogBatch], error) {
-		request.Since = newest.Load()
+		request.Since = resumeAt.Load()
 		return client.Logs(ctx, connect.NewRequest(request))
 	}
 	batches, ended := receive(ctx, open) // ends with ctx, or with the run
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
-	waits := ""
-	for streaming := true; streaming; {
+	poll := time.NewTicker(time.Second)
+	defer poll.Stop()
+	lastReason := ""
+streaming:
+	for {
 		select {
 		case b, ok := <-batches:
-			if streaming = ok; !ok {
-				continue
+			if !ok {
+				break streaming
 			}
 			if n := len(b.Lines); n > 0 {
-				newest.Store(timestamppb.New(b.Lines[n-1].Time.AsTime().Add(1)))
+				resumeAt.Store(timestamppb.New(b.Lines[n-1].Time.AsTime().Add(time.Nanosecond)))
 			}
 			if err := o.batch(b, cmd.OutOrStdout(), cmd.ErrOrStderr()); err != nil {
 				return nil, err
 			}
-		case <-look.C:
-			if s, _, err := runOf(ctx, client, job, number); err == nil && s.Active != nil && s.Reason != waits {
-				if waits = s.Reason; waits != "" {
-					fmt.Fprintf(cmd.ErrOrStderr(), "orch: run %d: %s\n", number, term.Line(waits))
-				}
+		case <-poll.C:
+			// A run whose task can't start has no output, so the command would seem to hang without the reason.
+			s, _, err := runOf(ctx, client, job, number)
+			if err != nil || s.Active == nil || s.Reason == lastReason {
+				continue
+			}
+			lastReason = s.Reason
+			if s.Reason != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "orch: run %d: %s\n", number, term.Line(s.Reason))
 			}
 		}
 	}

@@ -62,7 +62,9 @@ func (o *LogOptions) Print(cmd *cobra.Command, id string) error {
 	if err := cli.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
 	}
-	if (o.access || o.output == "json") && (o.timestamps || o.noPrefix || o.raw) {
+	printsJSON := o.access || o.output == "json"
+	hasTextFlags := o.timestamps || o.noPrefix || o.raw
+	if printsJSON && hasTextFlags {
 		return cli.Exit(2, "orch: JSON has the time and the task of each line: leave out -t, --no-prefix and --raw")
 	}
 	if since := o.since.Local().Format(time.DateTime); o.since.After(time.Now()) {
@@ -102,7 +104,7 @@ func ReadLogs(
 	for {
 		request.Since, request.Tail = cursor.Open(time.Now())
 		err := readLogs(ctx, client, request, func(b *api.LogBatch) error { cursor.Advance(b); return emit(b) })
-		if !request.Follow || !disconnected(err) || !reachable(ctx, client) {
+		if !request.Follow || !isDisconnected(err) || !awaitLeader(ctx, client) {
 			if ctx.Err() != nil {
 				return nil
 			}
@@ -111,16 +113,23 @@ func ReadLogs(
 	}
 }
 
-// disconnected reports whether a stream has lost its connection or its leader, as opposed to being refused.
-func disconnected(err error) bool {
-	_, remote := errors.AsType[*connect.Error](err)
+// isDisconnected reports whether a stream has lost its connection or its leader, as opposed to being refused.
+func isDisconnected(err error) bool {
+	if _, isRPCError := errors.AsType[*connect.Error](err); !isRPCError {
+		return false // the stream has ended, or its lines could not be printed
+	}
 	code := connect.CodeOf(err)
-	return remote && code != connect.CodeResourceExhausted &&
-		(!connect.IsWireError(err) || code == connect.CodeUnavailable || code == connect.CodeCanceled)
+	if code == connect.CodeResourceExhausted {
+		return false // a new stream would run into the same limit
+	}
+	if !connect.IsWireError(err) {
+		return true // the error is the connection's, and no response of an engine
+	}
+	return code == connect.CodeUnavailable || code == connect.CodeCanceled
 }
 
-// reachable waits until the cluster has a leader again, and reports whether it has one in time.
-func reachable(ctx context.Context, client clients.Cluster) bool {
+// awaitLeader waits until the cluster has a leader again, and reports whether it has one in time.
+func awaitLeader(ctx context.Context, client clients.Cluster) bool {
 	ctx, cancel := context.WithTimeout(ctx, reconnectTimeout)
 	defer cancel()
 	for lost := time.Now(); wake.Sleep(ctx, reconnectInterval); {
@@ -128,7 +137,7 @@ func reachable(ctx context.Context, client clients.Cluster) bool {
 		if err == nil && r.Leader != "" {
 			return true
 		}
-		if goneForGood(lost, err) {
+		if isGoneForGood(lost, err) {
 			break
 		}
 	}
@@ -146,11 +155,15 @@ func readLogs(
 		return err
 	}
 	defer stream.Close()
-	known := !request.Access
+	// An older engine ignores request.Access and sends the logs of tasks. A newer one confirms it in a batch.
+	awaitsConfirmation := request.Access
 	for stream.Receive() {
 		m := stream.Msg()
-		if known = known || m.Access; !known {
-			break // these are the logs of tasks
+		if m.Access {
+			awaitsConfirmation = false
+		}
+		if awaitsConfirmation {
+			break
 		}
 		if request.Filter != nil && len(m.Lines) > 0 && !m.Filtered {
 			return errors.New("the cluster's engines can't filter logs: upgrade them to the version of this command")
@@ -162,7 +175,7 @@ func readLogs(
 	switch {
 	case ctx.Err() != nil:
 		return nil
-	case stream.Err() == nil && !known:
+	case stream.Err() == nil && awaitsConfirmation:
 		return errors.New("the cluster's engines have no access logs: upgrade them to the version of this command")
 	}
 	return stream.Err()

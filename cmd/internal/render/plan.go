@@ -207,6 +207,16 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 	}
 	takes := r.Takes.AsDuration().Truncate(100 * time.Millisecond)
 	fmt.Fprintf(out, "%s, if all goes well (at least %s):\n", by, span.Format(takes))
+	printSteps(out, plannedSteps(r))
+	if r.Outcome != api.OutcomeSucceeded {
+		// Either the outcome or the reason may be empty.
+		end := strings.TrimPrefix(strings.TrimSuffix(inWords(r.Outcome)+": "+r.Reason, ": "), ": ")
+		fmt.Fprintf(out, "  Outcome: %s\n", end)
+	}
+}
+
+// plannedSteps returns a line for each op of a rollout, apart from its bookkeeping and its waits for health.
+func plannedSteps(r *api.PlannedRollout) []string {
 	var lines []string
 	for _, op := range r.Ops {
 		text, note := rollout.Sentence(op, false)
@@ -228,19 +238,20 @@ func printPlannedRollout(out io.Writer, r *api.PlannedRollout, order string) {
 		}
 		lines = append(lines, text)
 	}
-	hidden, first := len(lines)-maxRolloutLines, maxRolloutLines-lastLines
+	return lines
+}
+
+// printSteps prints numbered lines. If there are more than maxRolloutLines, it leaves out some before the last ones.
+func printSteps(out io.Writer, lines []string) {
+	const firstHidden = maxRolloutLines - lastLines
+	hidden := max(len(lines)-maxRolloutLines, 0)
 	for i, line := range lines {
-		if hidden > 0 && i >= first && i < first+hidden {
-			if i == first {
-				fmt.Fprintf(out, "      … %d more …\n", hidden)
-			}
-			continue
+		isShown := i < firstHidden || i >= firstHidden+hidden
+		if isShown {
+			fmt.Fprintf(out, "  %2d. %s\n", i+1, line)
+		} else if i == firstHidden {
+			fmt.Fprintf(out, "      … %d more …\n", hidden)
 		}
-		fmt.Fprintf(out, "  %2d. %s\n", i+1, line)
-	}
-	if r.Outcome != api.OutcomeSucceeded {
-		end := strings.TrimPrefix(strings.TrimSuffix(inWords(r.Outcome)+": "+r.Reason, ": "), ": ")
-		fmt.Fprintf(out, "  Outcome: %s\n", end)
 	}
 }
 

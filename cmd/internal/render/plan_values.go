@@ -51,7 +51,8 @@ func fieldAt(kind, path string) (field protoreflect.FieldDescriptor) {
 		if message == nil {
 			return nil
 		}
-		if field = message.Fields().ByTextName(name); field == nil {
+		field = message.Fields().ByTextName(name)
+		if field == nil {
 			return nil
 		}
 		message = field.Message()
@@ -91,18 +92,7 @@ func valueText(value any, field protoreflect.FieldDescriptor) string {
 		}
 		return "[" + strings.Join(items, ", ") + "]"
 	case string:
-		switch {
-		case field == nil:
-		case field.Kind() == protoreflect.Int64Kind, field.Kind() == protoreflect.Uint64Kind:
-			return value
-		case isParams(field):
-			return "(" + Params(value) + ")"
-		case field.Message() != nil && field.Message().FullName() == "google.protobuf.Duration":
-			if d, err := time.ParseDuration(value); err == nil {
-				value = span.Format(d)
-			}
-		}
-		return strconv.Quote(value)
+		return stringText(value, field)
 	case json.Number:
 		if n, err := value.Int64(); err == nil && field != nil && field.Name() == "mode" { // as for chmod
 			return "0o" + strconv.FormatInt(n, 8)
@@ -112,6 +102,23 @@ func valueText(value any, field protoreflect.FieldDescriptor) string {
 		return strconv.FormatBool(value)
 	}
 	return "None"
+}
+
+// stringText returns a JSON string for people. Protobuf also encodes 64-bit integers and durations as strings.
+func stringText(value string, field protoreflect.FieldDescriptor) string {
+	switch {
+	case field == nil:
+		return strconv.Quote(value)
+	case field.Kind() == protoreflect.Int64Kind, field.Kind() == protoreflect.Uint64Kind:
+		return value
+	case isParams(field):
+		return "(" + Params(value) + ")"
+	case field.Message() != nil && field.Message().FullName() == "google.protobuf.Duration":
+		if d, err := time.ParseDuration(value); err == nil {
+			return strconv.Quote(span.Format(d))
+		}
+	}
+	return strconv.Quote(value)
 }
 
 // objectText returns the fields of a message or the entries of a map, whose keys are a user's.

@@ -149,20 +149,29 @@ func (p *Progress) paint(s *api.StackStatus) {
 
 // stateText returns the state of a service in words.
 func stateText(s *api.ServiceStatus) string {
-	switch isJob := s.Mode == api.ModeJob; {
-	case isJob && s.State == api.ServiceRunning && s.Running == 1 && s.Reason != "":
+	isJob := s.Mode == api.ModeJob
+	hasWaitingTask := s.Running == 1 && s.Reason != ""
+	if isJob && s.State == api.ServiceRunning && hasWaitingTask {
 		return api.ServiceWaiting // a run counts as running before its task has started
-	case !isJob && s.Want > 0 && s.Updated == s.Want && s.State == api.ServiceStarting:
-		return "finishing" // only old tasks have yet to stop
-	case !IsOperatorRollback(s.Rollout):
-	case s.State == api.ServiceUpdating:
-		return api.ServiceRollingBack
-	case s.State == api.ServiceRollingBack:
-		return "undoing the rollback"
-	case s.State == api.OutcomeRolledBack:
-		return "rollback undone"
 	}
-	return inWords(s.State)
+	isFullyUpdated := s.Want > 0 && s.Updated == s.Want
+	if !isJob && s.State == api.ServiceStarting && isFullyUpdated {
+		return "finishing" // only old tasks have yet to stop
+	}
+	if !IsOperatorRollback(s.Rollout) {
+		return inWords(s.State)
+	}
+	// To the engine, an operator's rollback is an update, which is itself rolled back if it fails.
+	switch s.State {
+	case api.ServiceUpdating:
+		return api.ServiceRollingBack
+	case api.ServiceRollingBack:
+		return "undoing the rollback"
+	case api.OutcomeRolledBack:
+		return "rollback undone"
+	default:
+		return inWords(s.State)
+	}
 }
 
 // inWords returns a state or an outcome as people write it: "rolled back".
@@ -201,14 +210,17 @@ func why(stack *api.StackStatus, s *api.ServiceStatus) string {
 	return status.OwnReason(stack, s)
 }
 
-// end prints that the release has converged, and the addresses of published ports. Failures are printed by the caller,
-// except in JSON.
-func (p *Progress) end(s *api.StackStatus, converged bool) {
+// printFailed prints the event for a release that has not converged. As text, the command's error reports that.
+func (p *Progress) printFailed(s *api.StackStatus) {
 	if p.json {
-		PrintEvent(p.out, map[bool]string{true: "converged", false: "failed"}[converged], s)
-		return
+		PrintEvent(p.out, "failed", s)
 	}
-	if !converged {
+}
+
+// printConverged prints that the release has converged, the addresses of its services, and finally their problems.
+func (p *Progress) printConverged(s *api.StackStatus) {
+	if p.json {
+		PrintEvent(p.out, "converged", s)
 		return
 	}
 	where := ""
@@ -220,36 +232,41 @@ func (p *Progress) end(s *api.StackStatus, converged bool) {
 		fmt.Fprintln(p.out, sentence(s.Reason))
 	}
 	for _, svc := range s.Services {
-		if svc.Mode != api.ModeJob && svc.Converged && svc.Reason != "" { // its tasks have exited
-			fmt.Fprintf(p.out, "  %s: %s; to run it again: orch service restart %s/%[1]s\n",
-				svc.Name, svc.Reason, s.Stack)
-		}
-		if text := rollout.LastWatch(svc.Rollout); text != "" && svc.Rollout.Release == s.Release {
-			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, term.Line(text))
-		}
-		if len(svc.Finishing) > 0 {
-			fmt.Fprintf(p.out, "  %s: still finishing requests, for up to an hour: %s\n",
-				svc.Name, prose.FirstFew(svc.Finishing))
-		}
-		if svc.Autoscale != nil {
-			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(s.Stack, svc))
-		}
-		if svc.State == api.ServiceCompleted {
-			continue // nothing answers at its addresses
-		}
-		for _, url := range svc.Urls {
-			if text := svc.HandOvers[url]; text != "" {
-				url += " (" + text + ")"
-			}
-			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, url)
-		}
-		for _, port := range svc.Ports {
-			fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, p.endpoint.address(port))
-		}
+		p.printService(s, svc)
 	}
 	for _, svc := range s.Services {
 		for _, one := range svc.Problems {
 			fmt.Fprintf(p.out, "Warning: %s: %s\n    %s\n", svc.Name, term.Line(one.Text), term.Line(one.Advice))
 		}
+	}
+}
+
+// printService prints the notes and the addresses of a service whose stack has converged.
+func (p *Progress) printService(s *api.StackStatus, svc *api.ServiceStatus) {
+	if svc.Mode != api.ModeJob && svc.Converged && svc.Reason != "" { // its tasks have exited
+		fmt.Fprintf(p.out, "  %s: %s; to run it again: orch service restart %s/%[1]s\n",
+			svc.Name, svc.Reason, s.Stack)
+	}
+	if text := rollout.LastWatch(svc.Rollout); text != "" && svc.Rollout.Release == s.Release {
+		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, term.Line(text))
+	}
+	if len(svc.Finishing) > 0 {
+		fmt.Fprintf(p.out, "  %s: still finishing requests, for up to an hour: %s\n",
+			svc.Name, prose.FirstFew(svc.Finishing))
+	}
+	if svc.Autoscale != nil {
+		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(s.Stack, svc))
+	}
+	if svc.State == api.ServiceCompleted {
+		return // nothing answers at its addresses
+	}
+	for _, url := range svc.Urls {
+		if text := svc.HandOvers[url]; text != "" {
+			url += " (" + text + ")"
+		}
+		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, url)
+	}
+	for _, port := range svc.Ports {
+		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, p.endpoint.address(port))
 	}
 }

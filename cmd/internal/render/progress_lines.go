@@ -29,91 +29,153 @@ type progressLines struct {
 
 // serviceLines is what was printed about a service.
 type serviceLines struct {
-	state, line string // of the last line
-	at          time.Time
-	crashed     bool
-	seen        map[string]bool // states, failures and gists of lines that were printed
-	gist        string          // of the current status
-	since       time.Time       // of gist
+	last      statusLine
+	printedAt time.Time       // of the last line, unless that was about a restart
+	crashed   bool            // a task of this service has failed
+	seen      map[string]bool // the states, failures and gists that were printed
+
+	gist      string // of the current status, whether or not that was printed
+	gistSince time.Time
 }
+
+// statusLine is a line about a service, with the parts by which it is compared to earlier lines.
+type statusLine struct {
+	text   string
+	state  string // such as "web: starting 0/2"
+	reason string
+}
+
+func statusLineOf(s *api.StackStatus, svc *api.ServiceStatus) statusLine {
+	line := statusLine{state: fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc)), reason: why(s, svc)}
+	line.text = withReason(line.state, line.reason)
+	if svc.Ready == 0 && strings.HasPrefix(line.reason, stateText(svc)+" ") { // don't say the state twice
+		line.text = withReason(svc.Name, line.reason)
+	}
+	return line
+}
+
+// gist returns what stays the same in a line from one attempt to the next.
+func (l statusLine) gist() string { return l.state + ": " + withoutDigits(l.reason) }
 
 // next returns the lines to print for a status.
 func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string) {
-	if line := rollbackText(s); line != "" && p.rollback != line {
-		service, cause, _ := strings.Cut(ResultText(s.Reason), ": ")
-		if p.rollback = line; p.crashed || p.services[service].hasJustSaid(cause) { // the failure was printed
-			line = fmt.Sprintf("Rolling back release %d.", s.Release)
-		}
+	// This comes before p.crashed is updated, because it depends on which failures were already printed.
+	if line := p.nextRollbackLine(s); line != "" {
 		lines = append(lines, line)
 	}
 	if p.services == nil {
 		p.services = map[string]*serviceLines{}
 	}
-	restarts := func(s *api.ServiceStatus) bool { return s.LastFailure != "" }
-	p.crashed = p.crashed || slices.ContainsFunc(s.Services, restarts)
-	final := s.Converged || s.Failed && !p.crashed // the command's error sums up a crash loop
+	if slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool { return svc.LastFailure != "" }) {
+		p.crashed = true
+	}
 	for _, svc := range s.Services {
-		l := p.services[svc.Name]
-		if l == nil {
-			l = &serviceLines{seen: map[string]bool{}}
-			p.services[svc.Name] = l
+		if p.services[svc.Name] == nil {
+			p.services[svc.Name] = &serviceLines{seen: map[string]bool{}}
 		}
-		if failure := "failure: " + withoutDigits(svc.LastFailure); svc.LastFailure != "" && !l.seen[failure] {
-			l.crashed, l.seen[failure] = true, true
-			line := svc.Name + ": restarting"
-			if !l.hasJustSaid(term.Line(svc.LastFailure)) { // a rollout reports a failure before the slot restarts
-				line = withReason(line, svc.LastFailure)
-			}
-			l.line = line + " (repeats are not shown)"
-			lines = append(lines, l.line)
+		if line := p.services[svc.Name].nextRestartLine(svc); line != "" {
+			lines = append(lines, line)
 		}
-		if line := l.next(s, svc, final, p.crashed, now); line != "" {
+		if line := p.nextStatusLine(s, svc, now); line != "" {
 			lines = append(lines, line)
 		}
 	}
 	return lines
 }
 
-// next returns the line to print about a service, or "". final is set if no change may be held back. once is set if
-// lines must not repeat: those of a service that waits for one in a crash loop would.
-func (l *serviceLines) next(s *api.StackStatus, svc *api.ServiceStatus, final, once bool, now time.Time) string {
-	why := why(s, svc)
-	state := fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc))
-	line := withReason(state, why)
-	if svc.Ready == 0 && strings.HasPrefix(why, stateText(svc)+" ") { // don't say the state twice
-		line = withReason(svc.Name, why)
-	}
-	if gist := state + ": " + withoutDigits(why); gist != l.gist {
-		l.gist, l.since = gist, now
-	}
-	isAttempt := svc.Ready == 0 &&
-		slices.Contains([]string{api.ServiceWaiting, api.ServiceStarting, api.ServiceFailing}, svc.State)
-	switch {
-	case line == l.line:
+// nextRollbackLine returns the line about a rollback that has not been reported yet, or "".
+func (p *progressLines) nextRollbackLine(s *api.StackStatus) string {
+	line := rollbackText(s)
+	if line == "" || line == p.rollback {
 		return ""
-	case svc.Mode == api.ModeJob && svc.State == api.ServiceWaiting && svc.Ready == svc.Want && why == "":
+	}
+	p.rollback = line
+	service, cause, _ := strings.Cut(ResultText(s.Reason), ": ")
+	if p.crashed || p.services[service].hasJustSaid(cause) { // the failure was printed
+		return fmt.Sprintf("Rolling back release %d.", s.Release)
+	}
+	return line
+}
+
+// nextRestartLine returns the line about a task that has failed in a new way, or "".
+func (l *serviceLines) nextRestartLine(svc *api.ServiceStatus) string {
+	failure := "failure: " + withoutDigits(svc.LastFailure)
+	if svc.LastFailure == "" || l.seen[failure] {
+		return ""
+	}
+	l.crashed = true
+	l.seen[failure] = true
+	line := svc.Name + ": restarting"
+	if !l.hasJustSaid(term.Line(svc.LastFailure)) { // a rollout reports a failure before the slot restarts
+		line = withReason(line, svc.LastFailure)
+	}
+	l.last.text = line + " (repeats are not shown)"
+	return l.last.text
+}
+
+// nextStatusLine returns the line about the state of a service, or "". A line that it holds back is considered again
+// with the next call, which comes within a second.
+func (p *progressLines) nextStatusLine(s *api.StackStatus, svc *api.ServiceStatus, now time.Time) string {
+	l := p.services[svc.Name]
+	line := statusLineOf(s, svc)
+	if line.gist() != l.gist {
+		l.gist = line.gist()
+		l.gistSince = now
+	}
+	if line.text == l.last.text {
+		return ""
+	}
+	isWaitingJob := svc.Mode == api.ModeJob && svc.State == api.ServiceWaiting
+	if isWaitingJob && svc.Ready == svc.Want && line.reason == "" {
 		return "" // its run is about to end, or the next one to start
-	case final:
-	case svc.State == api.OutcomeRolledBack && s.Phase == api.PhaseForward && s.Outcome == "" &&
-		now.Sub(l.since) < reasonInterval:
+	}
+	// No status follows these, so nothing may be held back. A crash loop is the exception: the error sums it up.
+	if s.Converged || (s.Failed && !p.crashed) {
+		return l.record(line, now)
+	}
+	isGoingForward := s.Phase == api.PhaseForward && s.Outcome == ""
+	if svc.State == api.OutcomeRolledBack && isGoingForward && now.Sub(l.gistSince) < reasonInterval {
 		return "" // the release is likely to turn around, and the line about that comes first
-	case once && l.seen[l.gist], state == l.state && now.Sub(l.at) < reasonInterval:
-		return ""
-	case svc.LastFailure != "" && strings.Contains(why, svc.LastFailure): // it was printed with the restart
-		if line = state; isAttempt || l.seen[state] {
+	}
+	if p.crashed && l.seen[l.gist] {
+		return "" // a service that waits for one in a crash loop would repeat its lines with each attempt
+	}
+	if line.state == l.last.state && now.Sub(l.printedAt) < reasonInterval {
+		return "" // only the reason has changed
+	}
+	isStateNews := !isTryingToStart(svc) && !l.seen[line.state]
+	if svc.LastFailure != "" && strings.Contains(line.reason, svc.LastFailure) {
+		// The reason was printed with the restart, so only the state is left to report.
+		if !isStateNews {
 			return ""
 		}
-	case l.crashed && (isAttempt || l.seen[state]) && now.Sub(l.since) < lastingReason:
-		return ""
+		line.text = line.state
+		return l.record(line, now)
 	}
-	l.state, l.line, l.at = state, line, now
-	l.seen[state], l.seen[l.gist] = true, true
-	return line
+	if l.crashed && !isStateNews && now.Sub(l.gistSince) < lastingReason {
+		return "" // it is probably just a step of the next attempt
+	}
+	return l.record(line, now)
+}
+
+// isTryingToStart reports whether a service is in one of the states that a crash loop cycles through.
+func isTryingToStart(svc *api.ServiceStatus) bool {
+	return svc.Ready == 0 &&
+		slices.Contains([]string{api.ServiceWaiting, api.ServiceStarting, api.ServiceFailing}, svc.State)
+}
+
+// record notes that a line is printed, and returns its text.
+func (l *serviceLines) record(line statusLine, now time.Time) string {
+	l.last = line
+	l.printedAt = now
+	l.seen[line.state] = true
+	l.seen[l.gist] = true
+	return line.text
 }
 
 // hasJustSaid reports whether the last line about a service has a text. l may be nil.
 func (l *serviceLines) hasJustSaid(text string) bool {
-	return l != nil && text != "" && strings.Contains(l.line, text)
+	return l != nil && text != "" && strings.Contains(l.last.text, text)
 }
 
 // withoutDigits returns a text without what differs between attempts: their numbers, and times.

@@ -22,11 +22,14 @@ type endpoint struct {
 func publishedEndpoint(ctx context.Context, cluster clients.Cluster) endpoint {
 	loopback := endpoint{host: "127.0.0.1"}
 	r, err := clients.Call(ctx, cluster.ListNodes, &api.ListNodesRequest{})
-	name, failed := clients.CurrentContext()
-	if err != nil || failed != nil || name == "" && len(r.Nodes) == 1 {
+	contextName, contextErr := clients.CurrentContext()
+	if err != nil || contextErr != nil {
 		return loopback
 	}
-	e := endpoint{others: -1}
+	if contextName == "" && len(r.Nodes) == 1 {
+		return loopback // this machine is the whole cluster
+	}
+	e := endpoint{others: -1} // one of the nodes that are counted below is the host itself
 	for _, n := range r.Nodes {
 		if n.Status != api.NodeUp {
 			continue

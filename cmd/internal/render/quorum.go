@@ -16,7 +16,8 @@ func Quorum(engines []*api.EngineStatus) string {
 		if e.Name == "" { // it is leaving
 			continue
 		}
-		if all++; e.State == api.EngineUnreachable {
+		all++
+		if e.State == api.EngineUnreachable {
 			unreachable = append(unreachable, e.Name)
 		}
 	}

@@ -96,7 +96,10 @@ func (p *rolloutProgress) status(s *api.RolloutStatus) {
 // print prints the ops that have ended since the last status, and what the current one waits for.
 func (p *rolloutProgress) print(s *api.RolloutStatus) {
 	r := s.Rollout
-	if id := fmt.Sprint(r.Id, r.Generation, r.Phase); p.id != id && (p.id == "" || r.Phase != api.PhaseRollback) {
+	id := fmt.Sprint(r.Id, r.Generation, r.Phase)
+	// A rollback appends to the journal of its rollout, so starting over would print the earlier ops twice.
+	continuesJournal := p.id != "" && r.Phase == api.PhaseRollback
+	if id != p.id && !continuesJournal {
 		fmt.Fprintln(p.out, rolloutTitle(s))
 		p.printed, p.id = 0, id
 	}
@@ -178,7 +181,7 @@ func slotMarks(s *api.RolloutStatus) string {
 			surge.WriteString("◇")
 		case x.Updated && x.Ready:
 			slots.WriteString("●")
-		case x.Updated || x.Version == s.Rollout.ToVersion && !x.Updated && s.Rollout.Phase == api.PhaseForward:
+		case x.Updated, x.Version == s.Rollout.ToVersion && s.Rollout.Phase == api.PhaseForward:
 			slots.WriteString("◐")
 		case x.Ready:
 			slots.WriteString("○")

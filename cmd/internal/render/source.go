@@ -27,7 +27,8 @@ func PrintSource(out io.Writer, s *api.Source) {
 // RunningSource returns the code that a stack runs or is being updated to. It returns nil if that is unknown, and
 // while the stack is stopped or a failed release is being rolled back.
 func RunningSource(ctx context.Context, client clients.Cluster, st *api.StackStatus) (*api.Source, error) {
-	if st.Stopped || st.Removed || st.Phase == api.PhaseRollback && st.Outcome == "" {
+	isRollingBack := st.Phase == api.PhaseRollback && st.Outcome == ""
+	if st.Stopped || st.Removed || isRollingBack {
 		return nil, nil
 	}
 	r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: st.Stack})
@@ -38,6 +39,8 @@ func RunningSource(ctx context.Context, client clients.Cluster, st *api.StackSta
 	for _, release := range r.Releases {
 		byRelease[release.Number] = release.Source
 	}
+	// StableRelease is only set if the newest release has not succeeded. The services in Ahead have kept a newer
+	// version nevertheless, so they are listed with their own sources.
 	source := proto.CloneOf(byRelease[cmp.Or(st.StableRelease, st.Release)])
 	for _, svc := range st.Services {
 		own := spec.ServiceSource(byRelease[svc.Release], svc.Name)

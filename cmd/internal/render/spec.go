@@ -54,7 +54,9 @@ func printServices(to io.Writer, services []*api.ServiceSpec) error {
 		var work sync.WaitGroup
 		used := 0
 		for ; used < len(encoders) && next < len(services); used++ {
-			e, from, until := &encoders[used], next, min(next+servicesPerPart, len(services))
+			e := &encoders[used]
+			from := next
+			until := min(from+servicesPerPart, len(services))
 			next = until
 			work.Go(func() {
 				e.out = e.out[:0]
@@ -176,7 +178,9 @@ func (e *specEncoder) field(f *specField, v protoreflect.Value, depth int) {
 	default:
 		from := len(e.out)
 		e.message(v.Message(), depth)
-		f.last, f.depth, f.text = v.Message(), depth, append(f.text[:0], e.out[from:]...)
+		f.last = v.Message()
+		f.depth = depth
+		f.text = append(f.text[:0], e.out[from:]...)
 	}
 }
 

@@ -57,16 +57,18 @@ func forwardStream[T any](ctx context.Context, open clients.Stream[T], to chan<-
 		if lost.IsZero() {
 			lost = time.Now()
 		}
-		if goneForGood(lost, err) {
+		if isGoneForGood(lost, err) {
 			return err
 		}
 		wake.Sleep(ctx, reconnectInterval)
 	}
 }
 
-// goneForGood reports whether a cluster that has failed with err since a time isn't worth waiting for any longer.
-func goneForGood(since time.Time, err error) bool {
+// isGoneForGood reports whether a cluster that has failed with err since a time isn't worth waiting for any longer.
+func isGoneForGood(since time.Time, err error) bool {
 	var op *net.OpError
-	gone, local := time.Since(since), errors.As(err, &op) && op.Net == "unix"
-	return gone > reconnectTimeout || gone > socketTimeout && local
+	if errors.As(err, &op) && op.Net == "unix" {
+		return time.Since(since) > socketTimeout
+	}
+	return time.Since(since) > reconnectTimeout
 }

@@ -52,17 +52,22 @@ func taskTable(r *api.ListTasksResponse, output string) *cli.Table {
 		if s.Deadline != nil {
 			until = s.Deadline.AsTime().Local().Format("15:04:05")
 		}
-		t.Add(withRole(strings.Join(s.Roles, ","), s.Id, s.State, yesNo[s.Ready], s.Node, s.Image, cli.Ago(s.Since),
+		t.Add(withRole(strings.Join(s.Roles, ","), s.Id, s.State, yesNo(s.Ready), s.Node, s.Image, cli.Ago(s.Since),
 			s.Reason, until, s.Version, s.Address, s.RuntimeId)...)
 		for _, side := range s.Sidecars {
-			t.Add(withRole("", "  "+side.Name, api.StateName(side.State), yesNo[side.Ready], "", "",
+			t.Add(withRole("", "  "+side.Name, api.StateName(side.State), yesNo(side.Ready), "", "",
 				cli.Ago(side.StateSince), sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))...)
 		}
 	}
 	return t
 }
 
-var yesNo = map[bool]string{true: "yes", false: "no"}
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
 
 // sidecarReason returns why a sidecar isn't ready, and how often it was restarted.
 func sidecarReason(s *api.SidecarStatus) string {
@@ -80,8 +85,15 @@ func sidecarReason(s *api.SidecarStatus) string {
 // ExitCode returns the exit code of a task that has started and ended by itself, or "-".
 func ExitCode(t *api.Task) string {
 	s := t.Status
-	if s.GetState() == api.TaskState_TASK_STATE_COMPLETE ||
-		s.GetState() == api.TaskState_TASK_STATE_FAILED && (s.StartedAt != nil && s.ExitCode == 0 || s.ExitCode > 0) {
+	if s.GetState() == api.TaskState_TASK_STATE_COMPLETE {
+		return strconv.Itoa(int(s.ExitCode))
+	}
+	if s.GetState() != api.TaskState_TASK_STATE_FAILED {
+		return "-"
+	}
+	// The field is also 0 if the task failed before its program could start.
+	hasExitedWithZero := s.StartedAt != nil && s.ExitCode == 0
+	if s.ExitCode > 0 || hasExitedWithZero {
 		return strconv.Itoa(int(s.ExitCode))
 	}
 	return "-"

@@ -46,8 +46,9 @@ func VolumeCondition(v *api.VolumeStatus) string {
 // VolumeState returns the state of a volume in a word, and the reason for it.
 func VolumeState(v *api.VolumeStatus) (state, why string) {
 	op := v.Row.GetOperation()
-	switch resolves := v.Row.Busy() && volumeop.Of(op).Restores; {
-	case v.Problem != "" && !resolves:
+	isBeingRestored := v.Row.Busy() && volumeop.Of(op).Restores
+	switch {
+	case v.Problem != "" && !isBeingRestored: // during a restore, the advice has already been followed
 		return v.Condition, strings.TrimSuffix(v.Problem+"; "+v.Advice, "; ")
 	case VolumeCondition(v) == VolumeUnused:
 		return VolumeUnused, fmt.Sprintf("no service uses this copy; `orch volume rm %s --node %s` removes it",
@@ -70,7 +71,8 @@ func VolumeSize(v *api.VolumeStatus) string {
 func SizedVolumes(all ...*api.VolumeStatus) string {
 	texts := make([]string, len(all))
 	for i, v := range all {
-		if texts[i] = v.Id; v.Size != nil {
+		texts[i] = v.Id
+		if v.Size != nil {
 			texts[i] += " (" + VolumeSize(v) + ")"
 		}
 	}
@@ -129,7 +131,8 @@ func TrashState(row *api.Volume) (until, why string) {
 	trash := row.GetTrash()
 	until, why = "purged by hand", trash.GetReason()
 	if s := trash.GetSnapshot(); s != nil && !row.Restored {
-		if until = "its release ends"; s.TakenAt == nil {
+		until = "its release ends"
+		if s.TakenAt == nil {
 			why += " (incomplete)"
 		}
 	}

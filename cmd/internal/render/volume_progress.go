@@ -53,7 +53,11 @@ func (p *volumeProgress) status(s *api.VolumeOperationStatus, now time.Time) {
 	if volumeop.Of(op).Restores && len(op.Slots) == 0 && op.Step != api.VolumeRestoring {
 		return // the other steps are about tasks
 	}
-	step, bytes, wait := "  "+VolumeStepText(s, op.GetStep()), p.bytes(s, now), VolumeWaitText(s)
+	step := "  " + VolumeStepText(s, op.GetStep())
+	bytes := p.bytes(s, now)
+	wait := VolumeWaitText(s)
+	isNewWait := wait != "" && wait != p.wait
+	isLineDue := now.Sub(p.printedAt) >= bytesInterval
 	switch {
 	case p.Width > 0:
 		if step != p.step && p.step != "" {
@@ -64,10 +68,10 @@ func (p *volumeProgress) status(s *api.VolumeOperationStatus, now time.Time) {
 	case step != p.step:
 		fmt.Fprint(p.out, step+bytes+"\n"+wait)
 		p.printedAt = now
-	case wait != "" && wait != p.wait && (p.wait == "" || now.Sub(p.printedAt) >= bytesInterval):
+	case isNewWait && (p.wait == "" || isLineDue): // the start of a wait is printed at once, and its changes later
 		fmt.Fprint(p.out, wait)
 		p.printedAt = now
-	case bytes != "" && p.wait == "" && now.Sub(p.printedAt) >= bytesInterval:
+	case bytes != "" && p.wait == "" && isLineDue:
 		fmt.Fprintln(p.out, step+bytes)
 		p.printedAt = now
 	default: // nothing was printed, so a wait that has changed is still due
@@ -133,7 +137,8 @@ func (p *volumeProgress) bytes(s *api.VolumeOperationStatus, now time.Time) stri
 	text += " of " + bytesize.Format(size)
 	if elapsed := now.Sub(p.pass.at); elapsed >= time.Second && done > p.pass.done && done < size {
 		seconds := elapsed.Seconds() * float64(size-done) / float64(done-p.pass.done)
-		text += fmt.Sprintf(", %s left", time.Duration(min(max(seconds, 1), 1e9))*time.Second)
+		const maxSeconds = 1e9 // the estimate for a stalled pass would overflow a Duration
+		text += fmt.Sprintf(", %s left", time.Duration(min(max(seconds, 1), maxSeconds))*time.Second)
 	}
 	return text
 }

@@ -2,19 +2,15 @@ package render
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"orch/cmd/internal/cli"
-	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
-	"orch/engine/state"
-	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
 	"orch/internal/span"
 )
@@ -96,69 +92,4 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	}
 	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost),
 		v.WrittenUntil.AsTime().Local().Format(time.DateTime))
-}
-
-// serveTimeout is how long tasks may take to serve after a restore has ended. The operation itself only waits for those
-// that it could prepare.
-const serveTimeout = 10 * time.Minute
-
-// AwaitRestoredTasks returns nil once the tasks that use the volumes of a restore serve, and an error if they won't.
-func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.VolumeRestore) error {
-	if len(r.Move.Slots) == 0 {
-		return nil
-	}
-	stack, problem := r.Move.Volumes[0].Row.Stack(), ""
-	waiting, cancel := context.WithTimeout(ctx, serveTimeout)
-	defer cancel()
-	var earlier []*api.Task
-	_ = cli.WaitUntil(waiting, 500*time.Millisecond, func() bool { // problem says why it has ended
-		tasks, err := clients.Call(waiting, client.ListTasks, &api.ListTasksRequest{Stack: stack, All: true})
-		if err != nil {
-			problem = cmp.Or(problem, "its tasks can't be listed: "+clients.Explain(err))
-			return false
-		}
-		if earlier == nil {
-			earlier = tasks.Tasks
-		}
-		var fails bool
-		problem, fails = notServing(tasks.Tasks, earlier, r.Move.Slots)
-		return problem == "" || fails || lacksData(waiting, client, stack, r.Move.Slots)
-	})
-	if problem == "" {
-		return nil
-	}
-	return cli.Exit(1, fmt.Sprintf("orch: the data is restored, but %s\n`orch ps %s` shows the tasks.", problem, stack))
-}
-
-// notServing describes one of some slots that should serve and doesn't. It reports whether a task of that slot has
-// failed since an earlier list was made, or for good.
-func notServing(tasks, earlier []*api.Task, slots []string) (problem string, fails bool) {
-	hasFailed := func(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED }
-	for _, slot := range slots {
-		own := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return t.SlotId != slot || t.Run > 0 })
-		slices.SortFunc(own, func(a, b *api.Task) int { return cmp.Compare(a.Attempt, b.Attempt) })
-		t := state.Latest(own)
-		if slices.ContainsFunc(own, state.Ready) || !hasFailed(t) && !state.Wanted(t) {
-			continue
-		}
-		why := cmp.Or(phrase.Reason(t.Wait), t.Status.GetMessage(), "it isn't ready")
-		problem = slot + " doesn't serve: " + term.Line(why)
-		if hasFailed(t) || slices.ContainsFunc(own, func(t *api.Task) bool {
-			isKnown := func(e *api.Task) bool { return e.Id == t.Id && hasFailed(e) }
-			return hasFailed(t) && !slices.ContainsFunc(earlier, isKnown)
-		}) {
-			return problem, true
-		}
-	}
-	return problem, false
-}
-
-// lacksData reports whether one of some slots needs a volume that only an operator can bring back.
-func lacksData(ctx context.Context, client clients.Cluster, stack string, slots []string) bool {
-	r, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Stack: stack})
-	return err == nil && slices.ContainsFunc(r.Volumes, func(v *api.VolumeStatus) bool {
-		return v.Problem != "" && !v.Row.Busy() && slices.ContainsFunc(v.Slots, func(slot string) bool {
-			return slices.Contains(slots, slot)
-		})
-	})
 }

@@ -49,7 +49,8 @@ func watchStack(
 	var reported, last *api.StackStatus
 	refresh := time.NewTicker(time.Second)
 	defer refresh.Stop()
-	for watching := true; watching; {
+watching:
+	for {
 		select {
 		case <-refresh.C:
 			if reported == nil {
@@ -58,11 +59,15 @@ func watchStack(
 			last = judge(reported, time.Now())
 			p.refresh(last)
 		case s, ok := <-statuses:
-			if watching = ok; !ok {
-				continue
+			if !ok {
+				break watching
 			}
 			isFirst := reported == nil
-			if reported, last = s, judge(s, time.Now()); isFirst && !last.Converged {
+			reported = s
+			last = judge(s, time.Now())
+			// With a status to report, the real timeout applies. A stack that has already converged keeps the longer
+			// one, or a short timeout would cancel the check of its ports.
+			if isFirst && !last.Converged {
 				expiry.Reset(time.Until(deadline))
 			}
 			p.offer(last)
@@ -70,18 +75,19 @@ func watchStack(
 		}
 		switch {
 		case last.Failed:
-			p.end(last, false)
+			p.printFailed(last)
 			return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
 		case last.Converged:
 			p.endpoint = publishedEndpoint(ctx, client)
-			check(ctx, client, last)
-			p.end(last, true)
+			checkPorts(ctx, client, last)
+			p.printConverged(last)
 			return nil
 		}
 	}
-	switch isLate := errors.Is(context.Cause(ctx), context.DeadlineExceeded); {
+	isLate := errors.Is(context.Cause(ctx), context.DeadlineExceeded)
+	switch {
 	case isLate && last != nil:
-		p.end(last, false)
+		p.printFailed(last)
 		text := failureText(last,
 			fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
 		if !p.Ephemeral {
@@ -144,8 +150,10 @@ func failureText(s *api.StackStatus, head string) string {
 		lines = append(lines, fmt.Sprintf("  release %d: %s", s.Release, why))
 	}
 	for _, svc := range s.Services {
+		if svc.Converged {
+			continue
+		}
 		switch {
-		case svc.Converged:
 		case s.Outcome != api.OutcomeRolledBack:
 			state := stateText(svc)
 			if svc.Since != nil && svc.State != api.OutcomeRolledBack {

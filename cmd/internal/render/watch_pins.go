@@ -42,7 +42,8 @@ func (w *Pins) judge(stack *api.StackStatus, now time.Time) *api.StackStatus {
 		if before := w.Services[svc.Name]; before != nil {
 			svc = withoutRollout(svc, stack.Release)
 			w.monitor(svc, before, now)
-			out.Converged, out.Failed = out.Converged && svc.Converged, out.Failed || svc.Failed
+			out.Converged = out.Converged && svc.Converged
+			out.Failed = out.Failed || svc.Failed
 		} else if w.Release == 0 {
 			continue
 		}
@@ -66,17 +67,21 @@ func (w *Pins) ended(stack *api.StackStatus) *api.StackStatus {
 // withoutRollout returns a copy of a status. If its state is about a rollout, the copy's is about its tasks.
 func withoutRollout(s *api.ServiceStatus, newest uint64) *api.ServiceStatus {
 	s = proto.CloneOf(s)
-	if r := s.Rollout; r == nil || r.Outcome != "" && (s.State != r.Outcome || r.Release != newest) {
+	if !isStateOfRollout(s, newest) {
 		return s
 	}
-	s.Converged, s.Failed, s.Since = false, false, nil
+	s.Converged = false
+	s.Failed = false
+	s.Since = nil
 	switch {
 	case s.Want == 0 && s.Running > 0:
 		s.State, s.Reason = api.ServiceStopping, ""
 	case s.Ready >= s.Want:
-		s.State, s.Converged, s.Reason = api.ServiceRunning, true, ""
+		s.State, s.Reason = api.ServiceRunning, ""
+		s.Converged = true
 	case s.LastFailure != "":
-		s.State, s.Failed, s.Reason = api.ServiceFailing, true, s.LastFailure
+		s.State, s.Reason = api.ServiceFailing, s.LastFailure
+		s.Failed = true
 	default:
 		s.State = api.ServiceScaling
 		if s.Reason == phrase.Reason(s.Rollout) {
@@ -84,6 +89,19 @@ func withoutRollout(s *api.ServiceStatus, newest uint64) *api.ServiceStatus {
 		}
 	}
 	return s
+}
+
+// isStateOfRollout reports whether the state of a service describes its rollout and not its tasks: the rollout is in
+// progress, or it belongs to the newest release and its outcome is shown as the state.
+func isStateOfRollout(s *api.ServiceStatus, newestRelease uint64) bool {
+	r := s.Rollout
+	if r == nil {
+		return false
+	}
+	if r.Outcome == "" {
+		return true
+	}
+	return s.State == r.Outcome && r.Release == newestRelease
 }
 
 // monitor keeps a service with new tasks from converging until they have been ready for long enough.

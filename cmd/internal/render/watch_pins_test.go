@@ -72,6 +72,6 @@ func TestAPinAtZeroWaitsForTheTasksDuringARollout(t *testing.T) {
 func TestTasksThatAreStillFinishingAreNamed(t *testing.T) {
 	s, out := stackWithWeb(1, 1), &strings.Builder{}
 	s.Services[0].Finishing = []string{"s/web.2#1"}
-	NewProgress(out, "text").end(s, true)
+	NewProgress(out, "text").printConverged(s)
 	require.Contains(t, out.String(), "web: still finishing requests, for up to an hour: s/web.2#1")
 }

@@ -19,7 +19,8 @@ func WatchStart(ctx context.Context, client clients.Cluster, stack string, timeo
 			first = s
 		}
 		hadFailed := first.Outcome == api.OutcomeRolledBack || first.Outcome == api.OutcomeFailed
-		if !hadFailed || s.Release != first.Release || s.Stopped || s.Removed {
+		isOvertaken := s.Release != first.Release || s.Stopped || s.Removed // by another command, since the start
+		if !hadFailed || isOvertaken {
 			return s
 		}
 		return withoutRelease(s)
@@ -33,12 +34,15 @@ func withoutRelease(stack *api.StackStatus) *api.StackStatus {
 		Reason: fmt.Sprintf("release %d %s earlier: `orch status %s` says why",
 			stack.Release, phrase.Outcome(stack.Outcome), stack.Stack),
 	}
-	for _, was := range stack.Services {
-		svc := withoutRollout(was, stack.Release)
-		if was.State == api.OutcomeRolledBack && !svc.Converged { // as at any start, a task may need several attempts
-			svc.State, svc.Failed, svc.Reason = api.ServiceStarting, false, svc.LastFailure
+	for _, reported := range stack.Services {
+		svc := withoutRollout(reported, stack.Release)
+		// As at any start, a task may need several attempts, so a failure doesn't end the wait.
+		if reported.State == api.OutcomeRolledBack && !svc.Converged {
+			svc.State, svc.Reason = api.ServiceStarting, svc.LastFailure
+			svc.Failed = false
 		}
-		out.Converged, out.Failed = out.Converged && svc.Converged, out.Failed || svc.Failed
+		out.Converged = out.Converged && svc.Converged
+		out.Failed = out.Failed || svc.Failed
 		out.Services = append(out.Services, svc)
 	}
 	return out

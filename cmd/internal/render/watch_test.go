@@ -43,7 +43,7 @@ func TestProgressSaysWhatIsGoingOn(t *testing.T) {
 func TestASuccessShowsItsReason(t *testing.T) {
 	s := &api.StackStatus{Converged: true, Outcome: api.OutcomeSucceeded, Reason: "job setup failed"}
 	var out strings.Builder
-	NewProgress(&out, "text").end(s, true)
+	NewProgress(&out, "text").printConverged(s)
 	require.Contains(t, out.String(), ".\nJob setup failed.\n")
 	_, why := StackState(s)
 	require.Equal(t, s.Reason, why)
