@@ -40,7 +40,8 @@ func cancelBackups(ctx context.Context, c clients.Cluster, f url.Values) (string
 func cancellableRuns(subject string, statuses ...*api.BackupStatus) (runs []*api.BackupRun) {
 	for _, s := range statuses {
 		for _, r := range s.Runs {
-			if s.Subject == subject && r.Open() && (r.Kind == api.RunBackup || r.Kind == api.RunVerify) {
+			isCancellable := r.Kind == api.RunBackup || r.Kind == api.RunVerify
+			if s.Subject == subject && r.Open() && isCancellable {
 				runs = append(runs, r)
 			}
 		}
@@ -55,7 +56,8 @@ func cancelBackupsButton(s *api.BackupStatus, runs []*api.BackupRun) button {
 	ask := &question{Title: "Cancel " + count + " in progress?", Confirm: "Stop " + count}
 	var ids []string
 	for _, run := range runs {
-		ids, ask.Text = append(ids, run.Id), append(ask.Text, asSentence(render.BackupActivity(run)))
+		ids = append(ids, run.Id)
+		ask.Text = append(ask.Text, asSentence(render.BackupActivity(run)))
 	}
 	ask.Text = append(ask.Text, "Existing backups are kept.")
 	return button{Label: "Cancel", Style: danger, Action: "cancel-backup", Ask: ask, Fields: map[string]string{

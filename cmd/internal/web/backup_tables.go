@@ -55,8 +55,7 @@ func (b *backupRuns) table(
 	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values, title string,
 ) *tree.Element {
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b *api.BackupStatus) int {
-		rank := map[bool]int{false: 1}
-		return rank[hasBackupProblem(a)] - rank[hasBackupProblem(b)]
+		return trueFirst(hasBackupProblem(a), hasBackupProblem(b))
 	})
 	t := table{
 		card: card{Title: title}, Columns: []string{"Data", "State", "Last good backup", "Last verified", ""},
@@ -124,8 +123,14 @@ func (b *backupRuns) stateCell(ctx context.Context, s *api.BackupStatus) cell {
 	run := s.Runs[i]
 	open := clients.BindStream(b.client.WatchBackupRun, &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id})
 	work := b.progress.get(ctx, run.Id, open).GetProgress()
-	c.Bar = cmp.Or(progressBar(min(work.GetDone(), cmp.Or(work.GetSize(), work.GetDone())), work.GetSize()),
-		&bar{IsProgress: true})
+	done, size := work.GetDone(), work.GetSize()
+	if size > 0 { // 0 means that the size is unknown
+		done = min(done, size)
+	}
+	c.Bar = progressBar(done, size)
+	if c.Bar == nil {
+		c.Bar = &bar{IsProgress: true} // an empty bar shows that the run has started
+	}
 	c.Note = strings.TrimSuffix(render.BackupActivity(run)+": "+work.GetDoing(), ": ")
 	return c
 }

@@ -65,18 +65,10 @@ func (p *polled[T]) get(ctx context.Context, every, patience time.Duration, fetc
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(pageContext(ctx), pollTimeout)
-		defer cancel()
-		var value *T
-		err := guarded(func() (err error) {
-			value, err = fetch(ctx)
-			return err
-		})
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.value, p.err, p.at, p.isRunning = value, err, time.Now(), false
+		p.poll(pageContext(ctx), fetch)
 	}()
 	if p.at.IsZero() {
+		// There is nothing to show yet. The lock is released for the wait, because poll needs it to store its result.
 		p.mu.Unlock()
 		select {
 		case <-done:
@@ -85,6 +77,22 @@ func (p *polled[T]) get(ctx context.Context, every, patience time.Duration, fetc
 		p.mu.Lock()
 	}
 	return p.value, p.err
+}
+
+// poll makes the request and stores its result.
+func (p *polled[T]) poll(ctx context.Context, fetch clients.Bound[T]) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var value *T
+	err := guarded(func() (err error) {
+		value, err = fetch(ctx)
+		return err
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.value, p.err = value, err
+	p.at = time.Now()
+	p.isRunning = false
 }
 
 // followedStreams is how many streams of one kind a page keeps open. Further work is shown without its progress.
@@ -107,7 +115,7 @@ func (f *followed[T]) get(ctx context.Context, id string, open clients.Stream[T]
 	if f.newest == nil {
 		f.newest = map[string]*T{}
 	}
-	f.newest[id] = nil
+	f.newest[id] = nil // marks the stream as open before its first message
 	go func() {
 		_ = guarded(func() error { // without the stream, a page lacks only the progress
 			stream, err := open(ctx)

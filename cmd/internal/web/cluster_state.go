@@ -21,10 +21,10 @@ type clusterState struct {
 	tasks    *api.ListTasksResponse
 	networks []*api.NetworkStatus // as old as usage
 	events   []*api.Event         // the newest ones, oldest first
-	// usage is the newest answer of the nodes, and before the one before it, or nil if that is too old. Then history
-	// stands in for it, with what the nodes used during the last hour.
-	usage, before, history *api.GetUsageResponse
-	usageAt                time.Time
+	// usage is the newest response of the nodes. Rates are computed from previousUsage, the one before it. If that is
+	// too old, it is nil, and history stands in for it with what the nodes used during the last hour.
+	usage, previousUsage, history *api.GetUsageResponse
+	usageAt                       time.Time
 	// problem says why the cluster didn't answer since `at`, or is "".
 	problem string
 }

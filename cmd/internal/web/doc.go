@@ -4,6 +4,13 @@
 // Views turn the state of the cluster into a tree of HTML elements. A browser gets the page once, and then only what
 // changes in it (package tree), by server-sent events.
 //
+// A view's function, such as session.rollout, is called once for each request. It returns a content, which renders one
+// frame of the page each time the cluster's state is fetched. The variables that a content captures are therefore the
+// cache of one open page. Frames of one page never run concurrently.
+//
+// There are two kinds of rollback. A rollout that fails turns around and enters api.PhaseRollback. An operator's
+// rollback is a rollout of its own, whose new version is the earlier one; if it turns around, it is "undone".
+//
 // The package has four layers:
 //
 //   - Serving: server.go and login.go admit operators, each to a session. addresses.go maps URLs to views, page.go and

@@ -27,7 +27,7 @@ func (s *session) events(q url.Values) content {
 	}
 	filter, from := eventFilterOf(q), q.Get("from")
 	var all []listedEvent
-	start := -1
+	start := -1 // the index in all of the page's first event, once that is found
 	return func(_ context.Context, cs *clusterState) (*tree.Element, error) {
 		if from == "" {
 			all, start = filter.apply(cs.events), 0
@@ -94,12 +94,19 @@ func (f eventFilter) address(from string) string {
 }
 
 func (f eventFilter) matches(e *api.Event) bool {
-	t := eventTone(e.Type)
+	if f.Stack != "" && e.Stack != f.Stack {
+		return false
+	}
+	if f.Kind != "" && eventKind(e) != f.Kind {
+		return false
+	}
+	if f.OnlyProblems && !eventTone(e.Type).needsAttention() {
+		return false
+	}
 	text := strings.Join([]string{
 		e.Type, spec.ServiceID(e.Stack, e.Service), e.Task, e.Node, e.Volume, spec.EventText(e),
 	}, " ")
-	return (f.Stack == "" || e.Stack == f.Stack) && (f.Kind == "" || eventKind(e) == f.Kind) &&
-		(!f.OnlyProblems || t == bad || t == warn) && strings.Contains(strings.ToLower(text), strings.ToLower(f.Text))
+	return strings.Contains(strings.ToLower(text), strings.ToLower(f.Text))
 }
 
 // listedEvent is an event with an id that doesn't depend on its position.

@@ -22,14 +22,15 @@ func (s *session) audit(q url.Values) content {
 	// One entry more than a page tells whether there are older ones.
 	request := &api.AuditRequest{Most: eventsPerPage + 1}
 	if before > 0 {
-		request.From = max(before, eventsPerPage+2) - eventsPerPage - 1
+		const count = eventsPerPage + 1
+		request.From = max(before, count+1) - count // at least 1, because 0 selects the newest entries
 	}
 	var entries []*api.AuditEntry
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		if !cs.may("audit") {
 			return nil, connect.NewError(connect.CodePermissionDenied, errors.New("only admins may read the audit log"))
 		}
-		if before == 0 || entries == nil {
+		if before == 0 || entries == nil { // older pages never change, so they are fetched once
 			r, err := clients.Call(ctx, s.client.Audit, request)
 			if err != nil {
 				return nil, err

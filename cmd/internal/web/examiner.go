@@ -50,7 +50,8 @@ func (e *examiner) run(ctx context.Context, news *wake.Signal) {
 		})
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		if e.last = (diagnosis{at: time.Now(), err: err}); err == nil {
+		e.last = diagnosis{at: time.Now(), err: err}
+		if err == nil {
 			e.last.findings = append(report.Findings, report.Notes...)
 		}
 		close(e.ended)

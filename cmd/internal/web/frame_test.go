@@ -19,7 +19,7 @@ func BenchmarkFrame(b *testing.B) {
 	s := newSession(ctx, c)
 	show := s.overview(nil)
 	view := func() *tree.Element {
-		cs, err := s.watcher.take(ctx, nil)
+		cs, err := s.watcher.fetch(ctx, nil)
 		require.NoError(b, err)
 		e, err := show(ctx, cs)
 		require.NoError(b, err)

@@ -42,53 +42,79 @@ func (g graph) IsWide() bool { return g.Width > 3*(boxWidth+gapX) }
 
 // graphOf returns the graph of a stack's dependencies, or one without boxes if there are none.
 func graphOf(cs *clusterState, st *api.StackStatus, s *api.StackSpec) graph {
-	needs := map[string][]string{}
-	isLinked := map[string]bool{}
-	for _, svc := range s.GetServices() {
-		for _, d := range svc.DependsOn {
-			if !spec.IsInOtherStack(d.Service) {
-				needs[svc.Name] = append(needs[svc.Name], d.Service)
-				isLinked[svc.Name], isLinked[d.Service] = true, true
-			}
-		}
-	}
-	layer := map[string]int{}
-	var depth func(name string, above int) int
-	depth = func(name string, above int) int {
-		if n, known := layer[name]; known || above > len(needs) { // services may depend on each other
-			return n
-		}
-		n := 0
-		for _, other := range needs[name] {
-			n = max(n, depth(other, above+1)+1)
-		}
-		layer[name] = n
-		return n
-	}
-	g, at, rows := graph{}, map[string]box{}, map[int]int{}
-	isAlone := func(svc *api.ServiceStatus) bool { return !isLinked[svc.Name] }
+	deps := dependenciesOf(s)
+	isAlone := func(svc *api.ServiceStatus) bool { return !deps.isLinked[svc.Name] }
 	services := slices.DeleteFunc(slices.Clone(st.Services), isAlone)
-	slices.SortStableFunc(services, func(a, b *api.ServiceStatus) int { return depth(a.Name, 0) - depth(b.Name, 0) })
+	slices.SortStableFunc(services, func(a, b *api.ServiceStatus) int {
+		return deps.column(a.Name, 0) - deps.column(b.Name, 0)
+	})
+
+	var g graph
+	boxes := map[string]box{} // by service
+	usedRows := map[int]int{} // by column
 	for _, svc := range services {
-		x, address := depth(svc.Name, 0), serviceAddress(st, svc)
-		state := cs.serviceBadge(st.Stack, svc)
-		b := box{x * (boxWidth + gapX), rows[x] * (boxHeight + gapY), svc.Name, address, state}
-		rows[x]++
-		at[svc.Name] = b
+		column := deps.column(svc.Name, 0)
+		b := box{
+			X: column * (boxWidth + gapX), Y: usedRows[column] * (boxHeight + gapY),
+			Name: svc.Name, Address: serviceAddress(st, svc), State: cs.serviceBadge(st.Stack, svc),
+		}
+		usedRows[column]++
+		boxes[svc.Name] = b
 		g.Boxes = append(g.Boxes, b)
-		g.Width, g.Height = max(g.Width, b.X+boxWidth), max(g.Height, b.Y+boxHeight)
+		g.Width = max(g.Width, b.X+boxWidth)
+		g.Height = max(g.Height, b.Y+boxHeight)
 	}
 	for _, b := range g.Boxes {
-		for _, other := range needs[b.Name] {
-			from, known := at[other]
-			if !known {
-				continue
+		for _, other := range deps.needs[b.Name] {
+			if from, ok := boxes[other]; ok {
+				g.Lines = append(g.Lines, curveBetween(from, b))
+				g.Text += fmt.Sprintf("%s needs %s. ", b.Name, other)
 			}
-			x1, y1, x2, y2 := from.X+boxWidth, from.Y+boxHeight/2, b.X, b.Y+boxHeight/2
-			curve := fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, x1+gapX/2, y1, x2-gapX/2, y2, x2, y2)
-			g.Lines = append(g.Lines, curve)
-			g.Text += fmt.Sprintf("%s needs %s. ", b.Name, other)
 		}
 	}
 	return g
+}
+
+// curveBetween returns the SVG path from the right edge of one box to the left edge of another.
+func curveBetween(from, to box) string {
+	x1, y1 := from.X+boxWidth, from.Y+boxHeight/2
+	x2, y2 := to.X, to.Y+boxHeight/2
+	return fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, x1+gapX/2, y1, x2-gapX/2, y2, x2, y2)
+}
+
+// stackDependencies are the dependencies within one stack. Its maps are keyed by the names of services.
+type stackDependencies struct {
+	needs    map[string][]string
+	isLinked map[string]bool // it has a dependency, or is one
+	columns  map[string]int  // caches the results of column
+}
+
+func dependenciesOf(s *api.StackSpec) stackDependencies {
+	deps := stackDependencies{needs: map[string][]string{}, isLinked: map[string]bool{}, columns: map[string]int{}}
+	for _, svc := range s.GetServices() {
+		for _, d := range svc.DependsOn {
+			if !spec.IsInOtherStack(d.Service) {
+				deps.needs[svc.Name] = append(deps.needs[svc.Name], d.Service)
+				deps.isLinked[svc.Name] = true
+				deps.isLinked[d.Service] = true
+			}
+		}
+	}
+	return deps
+}
+
+// column returns the length of a service's longest chain of dependencies. depth is the depth of the recursion.
+func (d stackDependencies) column(name string, depth int) int {
+	if n, ok := d.columns[name]; ok {
+		return n
+	}
+	if depth > len(d.needs) {
+		return 0 // only services that depend on each other form so long a chain
+	}
+	n := 0
+	for _, other := range d.needs[name] {
+		n = max(n, d.column(other, depth+1)+1)
+	}
+	d.columns[name] = n
+	return n
 }

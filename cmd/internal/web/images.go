@@ -72,7 +72,7 @@ func builtImagesTable(
 		},
 	}
 	all := slices.SortedStableFunc(slices.Values(r.Images), func(a, b *api.ListedImage) int {
-		return min(len(a.Engines), 1) - min(len(b.Engines), 1)
+		return trueFirst(len(a.Engines) == 0, len(b.Engines) == 0)
 	})
 	return pagedTable(t, "built", all, q, func(l *api.ListedImage) row {
 		image, id := l.Image, imagearchive.ShortID(l.Image.Id)
@@ -118,7 +118,9 @@ func pulledImagesTable(cs *clusterState, all []*api.NodeImage, users map[string]
 		var size uint64
 		use := cell{Note: "nothing"}
 		for _, image := range byKey[key] {
-			if nodes, size = append(nodes, image.Node), max(size, image.Size); image.Kept {
+			nodes = append(nodes, image.Node)
+			size = max(size, image.Size)
+			if image.Kept {
 				use = cell{Links: users[spec.ShortImage(key)]}
 			}
 		}

@@ -31,7 +31,7 @@ func (s *session) live(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	defer s.watcher.look()()
+	defer s.watcher.addViewer()()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -46,7 +46,7 @@ func (s *session) live(w http.ResponseWriter, r *http.Request) {
 	}
 	var sources sync.WaitGroup
 	defer sources.Wait()
-	defer cancel()
+	defer cancel()               // runs before the wait, which would otherwise not end after a failed write
 	shown := make(chan struct{}) // closed once the page has a place for lines
 	start := func(source func()) {
 		sources.Go(func() {
@@ -65,7 +65,15 @@ func (s *session) live(w http.ResponseWriter, r *http.Request) {
 			}
 		})
 	}
-	alive := time.NewTicker(20 * time.Second) // finds out that the browser is gone
+	writeEvents(ctx, w, events)
+}
+
+// keepAliveInterval is the time between two empty comments in a stream. A write reveals that the browser is gone.
+const keepAliveInterval = 20 * time.Second
+
+// writeEvents sends events to a browser until ctx ends or a write fails. A burst of events is flushed once.
+func writeEvents(ctx context.Context, w http.ResponseWriter, events <-chan event) {
+	alive := time.NewTicker(keepAliveInterval)
 	defer alive.Stop()
 	out := http.NewResponseController(w)
 	for {
@@ -110,7 +118,8 @@ func (s *session) follow(
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
-	work.Go(func() { // a view may hang for as long as the cluster does
+	// A frame may hang for as long as the cluster does, so the banner that says so has a goroutine of its own.
+	work.Go(func() {
 		for cs := s.watcher.next(ctx, nil); cs != nil; cs = s.watcher.next(ctx, cs) {
 			banner.update()
 		}
@@ -118,7 +127,8 @@ func (s *session) follow(
 	var cs *clusterState
 	var last *tree.Element
 	for {
-		if cs = s.watcher.next(ctx, cs); cs == nil {
+		cs = s.watcher.next(ctx, cs)
+		if cs == nil {
 			return
 		}
 		if cs.info == nil { // it has never answered
@@ -166,7 +176,8 @@ type banner struct {
 // setViewError records the result of the newest frame.
 func (b *banner) setViewError(err error) {
 	b.mu.Lock()
-	if b.ofView = ""; err != nil {
+	b.ofView = ""
+	if err != nil {
 		b.ofView = clients.Explain(err)
 	}
 	b.mu.Unlock()

@@ -104,6 +104,7 @@ func (s *session) lines(ctx context.Context, request *api.LogsRequest, send func
 	})
 	switch {
 	case ctx.Err() != nil:
+		return // the page was closed
 	case err != nil:
 		send("lines", []logLine{{Text: term.Line(clients.Explain(err)) + "; reload the page for more", Error: true}})
 	case request.Task == "" && request.Run == 0:

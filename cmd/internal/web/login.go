@@ -52,8 +52,8 @@ func Own(client clients.Cluster) (l Logins, key string) {
 const (
 	sessionCookie = "orch-session"
 	stateCookie   = "orch-login"
-	// mostStarted is how many logins may wait for the provider. Anybody can start one.
-	mostStarted = 4096
+	// maxStartedLogins is how many logins may wait for the provider. Anybody can start one.
+	maxStartedLogins = 4096
 	// maxLogins is how many logins a client may attempt at once, and per minute.
 	maxLogins = 20
 )
@@ -83,7 +83,10 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.mu.Lock()
-	s.started = append(s.started[max(0, len(s.started)+1-mostStarted):], startedLogin{state, finish})
+	if len(s.started) >= maxStartedLogins {
+		s.started = s.started[1:] // the oldest login expires
+	}
+	s.started = append(s.started, startedLogin{state, finish})
 	s.mu.Unlock()
 	s.setCookie(w, stateCookie, state, http.SameSiteLaxMode) // the browser comes back from another site
 	http.Redirect(w, r, address, http.StatusSeeOther)
@@ -126,6 +129,7 @@ func (s *server) admit(w http.ResponseWriter, client clients.Cluster, failed err
 	}
 	key, own := rand.Text(), newSession(s.ctx, client)
 	s.mu.Lock()
+	// Serve cancels s.ctx under this lock before it waits for s.work, so no watcher can start after that wait.
 	if s.ctx.Err() == nil {
 		s.sessions[key] = own
 		s.work.Go(func() {

@@ -137,8 +137,8 @@ func (s *clusterState) nodeTasks(tasks []*api.Task, isFull bool, address string)
 	tasks = urgentFirst(tasks, shownOnNode, func(t *api.Task) tone { return taskBadge(t).Tone })
 	shown, more := firstOf(tasks, shownOnNode, isFull, address)
 	used := map[string]*load.Task{}
-	if s.before != nil && s.at.Sub(s.usageAt) <= usageLife {
-		for _, u := range load.Between(s.before, s.usage).Tasks {
+	if s.previousUsage != nil && s.at.Sub(s.usageAt) <= usageLife {
+		for _, u := range load.Between(s.previousUsage, s.usage).Tasks {
 			used[u.Task] = u
 		}
 	}

@@ -49,13 +49,15 @@ func (s *clusterState) drainEffects(n *api.Node, tasks []*api.Task, volumes *lis
 	var tied, tiedSlots []string
 	for _, v := range volumes.response.GetVolumes() {
 		if drain.IsTiedTo(v.Row, n) && drain.IsHeldUpBy(v, tasks) {
-			tied, tiedSlots = append(tied, v.Id), append(tiedSlots, v.Slots...)
+			tied = append(tied, v.Id)
+			tiedSlots = append(tiedSlots, v.Slots...)
 		}
 	}
 	var moving, staying, stopping, finishing []string
 	for _, t := range tasks {
 		switch {
 		case t.Desired == api.TaskDesired_TASK_DESIRED_STOP:
+			continue // it stops with or without the drain
 		case t.Run > 0:
 			finishing = append(finishing, t.SlotId)
 		case s.service(t.ServiceId).GetMode() == api.ModeGlobal:

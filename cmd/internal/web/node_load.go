@@ -20,8 +20,8 @@ func (s *clusterState) used() nodeLoads {
 	if s.at.Sub(s.usageAt) > usageLife {
 		return all
 	}
-	if s.before != nil {
-		for _, n := range load.Between(s.before, s.usage).Nodes {
+	if s.previousUsage != nil {
+		for _, n := range load.Between(s.previousUsage, s.usage).Nodes {
 			all[n.Node] = n
 		}
 		return all

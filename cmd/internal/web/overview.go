@@ -28,8 +28,12 @@ func (s *session) overview(q url.Values) content {
 	examined := "" // the states when the last examination was requested
 	canaries := canaryTraffic{}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		states, pause := cs.states(), examineEvery
-		if examined = cmp.Or(examined, states); examined != states {
+		states := cs.states()
+		if examined == "" {
+			examined = states // the request above covers the first frame
+		}
+		pause := examineEvery
+		if states != examined {
 			pause = examineOnChange
 		}
 		if cs.problem == "" && examiner.request(pause) {

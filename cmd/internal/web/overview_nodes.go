@@ -36,7 +36,8 @@ func (s *clusterState) nodeCards(used nodeLoads) *tree.Element {
 		tasks := byNode[id]
 		slices.SortFunc(tasks, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
 		var tiles *tree.Element
-		if label := "Tasks: " + c.Name.Text; len(tasks) == 0 {
+		label := "Tasks: " + c.Name.Text
+		if len(tasks) == 0 {
 			tiles = element("tiles:"+name, "overview-no-tasks", nil)
 		} else if len(s.tasks.Tasks) > shownTiles {
 			tiles = element("tiles:"+name, "tiles", label, s.tileGroups(name, c.Name.Address, tasks)...)
@@ -79,7 +80,8 @@ func (s *clusterState) tileGroups(node, address string, tasks []*api.Task) (item
 	counts := map[kind]int{}
 	for _, t := range tasks {
 		k := kind{t.ServiceId, taskBadge(t), s.isNew(t)}
-		if counts[k]++; counts[k] == 1 {
+		counts[k]++
+		if counts[k] == 1 {
 			kinds = append(kinds, k)
 		}
 	}

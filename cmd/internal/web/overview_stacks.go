@@ -57,7 +57,8 @@ func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
 		c.Why = asSentence(a.Failure) // a notice has the reason
 	}
 	for _, svc := range st.Services {
-		isExplained := rolloutAwaitsSignal(svc.Rollout) || rolloutIsOpen(svc.Rollout) && svc.Ready >= svc.Want
+		isHealthyRollout := isRolloutOpen(svc.Rollout) && svc.Ready >= svc.Want
+		isExplained := rolloutAwaitsSignal(svc.Rollout) || isHealthyRollout
 		if isExplained && c.Why == svc.Name+": "+svc.Reason {
 			c.Why = "" // the rollout has a notice
 		}
@@ -91,7 +92,8 @@ func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
 }
 
 func imageWithoutRegistry(image string) string {
-	if image = spec.ShortImage(image); strings.HasPrefix(image, "build:") {
+	image = spec.ShortImage(image)
+	if strings.HasPrefix(image, "build:") {
 		return image
 	}
 	return image[strings.LastIndex(image, "/")+1:]

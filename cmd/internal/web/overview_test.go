@@ -32,7 +32,7 @@ func overviewBrowser(t *testing.T, c clients.Cluster) *browser {
 
 func overviewState(t *testing.T, c clients.Cluster) (*session, *clusterState) {
 	s := newSession(t.Context(), c)
-	cs, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.fetch(t.Context(), nil)
 	require.NoError(t, err)
 	return s, cs
 }

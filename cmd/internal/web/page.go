@@ -39,8 +39,9 @@ func (s *session) page(w http.ResponseWriter, r *http.Request) {
 	var main *tree.Element
 	cs := &clusterState{}
 	if err == nil {
-		defer s.watcher.look()()
-		if cs = s.watcher.fresh(r.Context()); cs == nil {
+		defer s.watcher.addViewer()()
+		cs = s.watcher.fresh(r.Context())
+		if cs == nil {
 			http.Redirect(w, r, "/", http.StatusSeeOther) // the session has ended, or the client is gone
 			return
 		}

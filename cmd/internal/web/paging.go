@@ -77,3 +77,14 @@ func urgentFirst[T any](all []T, n int, toneOf func(T) tone) []T {
 		return urgency(toneOf(a)) - urgency(toneOf(b))
 	})
 }
+
+// trueFirst compares two values for a sort that puts true before false.
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

@@ -23,7 +23,7 @@ func TestAPanicOfTheWatcherBecomesAProblem(t *testing.T) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
-	defer w.look()()
+	defer w.addViewer()()
 	work.Go(func() { w.run(ctx) })
 	first := w.next(ctx, nil)
 	require.Contains(t, first.problem, errPanic.Error())

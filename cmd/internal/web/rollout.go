@@ -91,7 +91,7 @@ func rolloutHeading(r *api.Rollout, state badge) heading {
 	}}
 	h.Buttons = linkButton("Tasks and logs", pathOf("service", r.ServiceId))
 	switch {
-	case r.EndedAt != nil && !rolloutIsOpen(r):
+	case r.EndedAt != nil && !isRolloutOpen(r):
 		took := r.EndedAt.AsTime().Sub(r.CreatedAt.AsTime())
 		h.Facts = append(h.Facts, fact{"Duration", cell{Text: briefDuration(took)}})
 	case r.Outcome == "":

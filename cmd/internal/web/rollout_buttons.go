@@ -26,8 +26,11 @@ func rolloutButtons(cs *clusterState, r *api.RolloutStatus) []offered {
 // rolloutResumes reports whether resuming is the way to continue a rollout: an operator has paused it, or its rollback
 // is halted, which a retry would turn around.
 func rolloutResumes(r *api.Rollout) bool {
-	return state.Halted(r) &&
-		(r.Phase == api.PhaseRollback || r.Outcome == api.OutcomePaused && lastOp(r).GetKind() != api.OpFail)
+	if !state.Halted(r) {
+		return false
+	}
+	isPausedByOperator := r.Outcome == api.OutcomePaused && lastOp(r).GetKind() != api.OpFail
+	return isPausedByOperator || r.Phase == api.PhaseRollback
 }
 
 func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
@@ -39,6 +42,7 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 	subject := "the " + termsOf(r.Rollout).Noun + " of " + r.Service
 	switch signal.Name {
 	case api.SignalPause:
+		return b // a pause is harmless, so it needs no confirmation
 	case api.SignalResume:
 		b.Style = primary
 	case api.SignalRetry:
@@ -59,7 +63,7 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		if render.IsOperatorRollback(r.Rollout) {
 			b.Ask.Confirm, b.Ask.Text = "Abort the rollback", []string{"The service then runs " + names.old + "."}
 		}
-	default:
+	default: // a signal that the strategy waits for
 		b.Style, b.Title = primary, "Continue with the next step"
 		b.Fields["step"] = rolloutPosition(r.Rollout)
 		if signal.Name != api.SignalPromote {

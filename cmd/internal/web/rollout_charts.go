@@ -51,7 +51,7 @@ func rolloutCharts(
 // rolloutSpan returns the time that a rollout's charts cover: the rollout with a margin, and an hour at most.
 func rolloutSpan(r *api.Rollout, now time.Time) (from, to time.Time) {
 	from, to = r.CreatedAt.AsTime(), now
-	if end := r.EndedAt.AsTime().Add(5 * time.Minute); r.EndedAt != nil && !rolloutIsOpen(r) && end.Before(now) {
+	if end := r.EndedAt.AsTime().Add(5 * time.Minute); r.EndedAt != nil && !isRolloutOpen(r) && end.Before(now) {
 		to = end
 	}
 	from = from.Add(-max(time.Minute, to.Sub(from)/5))

@@ -27,7 +27,7 @@ func trafficFigures(h load.TrafficHistory) []trafficFigure {
 	if s.Requests > 0 {
 		all[1].Value, all[2].Value = chart.Percent.Format(s.Errors), chart.Seconds.Format(s.P99)
 	}
-	if s.Errors >= 1 {
+	if s.Errors >= 1 { // percent
 		all[1].Tone = bad
 	}
 	return all
@@ -74,7 +74,7 @@ func (t canaryTraffic) compare(ctx context.Context, c clients.Cluster, r *api.Ro
 		t[id] = &polled[api.GetUsageResponse]{}
 	}
 	if len(t) > shownNotices {
-		patience = 0
+		patience = 0 // the waits for many canaries would add up
 	}
 	request := &api.GetUsageRequest{Service: id, History: true}
 	usage, err := t[id].get(ctx, historyEvery, patience, clients.Bind(c.GetUsage, request))

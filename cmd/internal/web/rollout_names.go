@@ -74,11 +74,13 @@ func taskChanges(r *api.Rollout) []*api.FieldChange {
 func serviceImage(svc *api.ServiceStatus, short func(image string) string) string {
 	r := svc.Rollout
 	from, to := short(r.GetFrom().GetTask().GetImage()), short(r.GetTo().GetTask().GetImage())
-	if !rolloutIsOpen(r) || from == "" || to == "" || from == to {
+	changesImage := from != "" && to != "" && from != to
+	if !isRolloutOpen(r) || !changesImage {
 		return short(svc.Image)
 	}
 	if r.Phase == api.PhaseRollback {
 		from, to = to, from
 	}
-	return from + " → " + strings.TrimPrefix(to, from[:strings.LastIndexAny(from, ":@")+1])
+	repository := from[:strings.LastIndexAny(from, ":@")+1] // with the separator before its tag or digest
+	return from + " → " + strings.TrimPrefix(to, repository)
 }

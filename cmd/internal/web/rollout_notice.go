@@ -10,7 +10,7 @@ import (
 
 // rolloutNotice returns a notice about a service's rollout if that is in progress or needs a person, or else none.
 func (s *session) rolloutNotice(ctx context.Context, cs *clusterState, serviceID string) notice {
-	if !rolloutIsOpen(cs.service(serviceID).GetRollout()) {
+	if !isRolloutOpen(cs.service(serviceID).GetRollout()) {
 		return notice{}
 	}
 	n := notice{Tone: warn, Title: link{"Rollout of " + serviceID, pathOf("rollout", serviceID)}}
@@ -18,7 +18,7 @@ func (s *session) rolloutNotice(ctx context.Context, cs *clusterState, serviceID
 	switch {
 	case err != nil:
 		n.Text = []string{"Its state is unknown: " + clients.Explain(err)}
-	case !rolloutIsOpen(r.Rollout):
+	case !isRolloutOpen(r.Rollout):
 		return notice{}
 	default:
 		st := rolloutStateOf(r)

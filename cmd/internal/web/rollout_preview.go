@@ -24,7 +24,7 @@ type rolloutPreview struct {
 }
 
 func (p *rolloutPreview) update(ctx context.Context, c clients.Cluster, r *api.Rollout) {
-	if !rolloutIsOpen(r) {
+	if !isRolloutOpen(r) {
 		*p = rolloutPreview{}
 		return
 	}

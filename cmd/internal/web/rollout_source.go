@@ -53,7 +53,9 @@ func (s *strategySource) element(
 	if i < 0 || render.IsOperatorRollback(r) {
 		return nil
 	}
-	if s.rollout != r.Id || s.err != nil && connect.CodeOf(s.err) != connect.CodeNotFound {
+	// A playbook that the cluster has dropped won't return, but other errors may be temporary.
+	shouldRetry := s.err != nil && connect.CodeOf(s.err) != connect.CodeNotFound
+	if s.rollout != r.Id || shouldRetry {
 		bundle, err := rolloutBundle(ctx, c, r)
 		*s = strategySource{rollout: r.Id, bundle: bundle, err: err}
 	}

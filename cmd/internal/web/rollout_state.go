@@ -88,8 +88,8 @@ func lastOp(r *api.Rollout) *api.Op {
 	return r.Journal[len(r.Journal)-1]
 }
 
-// rolloutIsOpen reports whether a rollout is in progress, or can be continued.
-func rolloutIsOpen(r *api.Rollout) bool { return r != nil && (r.Outcome == "" || state.Halted(r)) }
+// isRolloutOpen reports whether a rollout is in progress, or can be continued.
+func isRolloutOpen(r *api.Rollout) bool { return r != nil && (r.Outcome == "" || state.Halted(r)) }
 
 // rolloutAwaitsSignal reports whether a rollout's strategy waits for an operator.
 func rolloutAwaitsSignal(r *api.Rollout) bool {

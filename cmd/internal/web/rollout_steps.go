@@ -40,17 +40,21 @@ type rolloutStep struct {
 // rolloutStepsOf returns the steps for a rollout's journal and the ops that are expected after it.
 func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 	ops := slices.Concat(r.Journal, coming)
-	isRollback, undo := false, undoStart(r, ops)
+	undo := undoStart(r, ops)
+	isRollback := false // the ops since the last "begin" belong to a rollback
 	for i := 0; i < len(ops); i++ {
 		first, last := ops[i], ops[i]
 		if first.Kind == api.OpBegin {
-			if isRollback = first.Text != ""; !isRollback || i == 0 || ops[i-1].Kind == api.OpFail {
-				continue // it only records the slots, or repeats the step before it
+			isRollback = first.Text != "" // the engine only gives a text to the "begin" of a rollback
+			// A "begin" is only a step where the rollout turns around, and no "fail" before it already says so.
+			if !isRollback || i == 0 || ops[i-1].Kind == api.OpFail {
+				continue
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
 		step.Text, step.Note = rollout.Sentence(first, isRollback && i < undo)
-		if i == undo || i == undo-1 && first.Kind == api.OpFail {
+		causesUndo := i == undo-1 && first.Kind == api.OpFail // it stands in for the "begin" that is skipped
+		if i == undo || causesUndo {
 			step.Text = "Undo the rollback"
 		} else if i > undo && first.Kind == api.OpSucceed {
 			step.Text = "Finish undoing the rollback"
@@ -76,7 +80,9 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 
 // undoStart returns the index of the op from which on a rollback is undone, or one that no op has.
 func undoStart(r *api.Rollout, ops []*api.Op) int {
-	if r.Kept || r.Plain && r.Phase == api.PhaseRollback {
+	// Kept means that the rollback of a failed rollout has failed too, and Plain that an operator asked for one.
+	isOperatorRollbackUndone := r.Plain && r.Phase == api.PhaseRollback
+	if r.Kept || isOperatorRollbackUndone {
 		for i, op := range slices.Backward(ops) {
 			if op.Kind == api.OpBegin && i > 0 {
 				return i
@@ -87,8 +93,11 @@ func undoStart(r *api.Rollout, ops []*api.Op) int {
 }
 
 func isWaitAfterReplace(op, next *api.Op) bool {
-	return op.Kind == api.OpReplace && (op.Ok || op.EndedAt == nil) &&
-		next.Kind == api.OpWaitHealthy && slices.Equal(op.Slots, next.Slots)
+	hasFailed := op.EndedAt != nil && !op.Ok
+	if op.Kind != api.OpReplace || hasFailed {
+		return false
+	}
+	return next.Kind == api.OpWaitHealthy && slices.Equal(op.Slots, next.Slots)
 }
 
 // record fills in what has become of a step that has begun.
@@ -97,19 +106,23 @@ func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 	end, reason := last.EndedAt, render.ResultText(phrase.Reason(last))
 	switch {
 	case end == nil && r.Outcome == "":
-		s.State, s.Tone, s.Result = stepCurrent, busy, samplesSoFar(last)
+		s.State, s.Tone = stepCurrent, busy
+		s.Result = samplesSoFar(last)
 		if last.Kind == api.OpWaitSignal {
 			s.Tone = warn
 		}
 		s.Took = briefDuration(time.Since(s.begun).Truncate(time.Second))
 		return
 	case end == nil:
-		s.State, s.Tone, s.Result = stepInterrupted, warn, capitalized(badgeOf(r.Outcome).Text)
+		s.State, s.Tone = stepInterrupted, warn
+		s.Result = capitalized(badgeOf(r.Outcome).Text)
 		return
 	case !last.Ok && reason == phrase.Reason(&api.Op{ReasonPhrase: phrase.RolloutRolledBack}):
-		s.State, s.Tone, s.Result = stepInterrupted, warn, "Interrupted by the rollback"
+		s.State, s.Tone = stepInterrupted, warn
+		s.Result = "Interrupted by the rollback"
 	case !last.Ok || last.Kind == api.OpFail:
-		s.State, s.Tone, s.Result = stepFailed, bad, asSentence(reason)
+		s.State, s.Tone = stepFailed, bad
+		s.Result = asSentence(reason)
 		if phrase.Reason(last) == r.Reason {
 			s.Result = "" // the top of the page has it
 		}

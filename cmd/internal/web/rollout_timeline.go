@@ -8,25 +8,33 @@ import (
 	"orch/cmd/internal/web/tree"
 )
 
-// unfoldedSteps is the length up to which a timeline shows every step.
-const unfoldedSteps = 10
+const (
+	// unfoldedSteps is the length up to which a timeline shows every step.
+	unfoldedSteps = 10
+	// A longer timeline shows a window of windowSteps steps, which starts stepsBeforeFocus before the focal one.
+	windowSteps      = 6
+	stepsBeforeFocus = 2
+)
 
 // rolloutTimeline returns the card with a rollout's steps. A long one shows the steps around the focal one, those that
 // failed, and the last; the others are folded.
 func rolloutTimeline(steps []rolloutStep, outlook string) *tree.Element {
-	focus := focalStep(steps)
-	from := min(max(focus-2, 0), len(steps)-7)
+	last := len(steps) - 1
+	windowStart := min(max(focalStep(steps)-stepsBeforeFocus, 0), last-windowSteps)
 	isShown := func(i int) bool {
-		return len(steps) <= unfoldedSteps || i >= from && i < from+6 || i == len(steps)-1 ||
-			steps[i].State == stepFailed || steps[i].State == stepInterrupted
+		if len(steps) <= unfoldedSteps || i == last {
+			return true
+		}
+		isInWindow := i >= windowStart && i < windowStart+windowSteps
+		return isInWindow || steps[i].State == stepFailed || steps[i].State == stepInterrupted
 	}
 	var items []*tree.Element
 	for i := 0; i < len(steps); {
 		end := i + 1
-		for !isShown(i) && !isShown(end) {
+		for !isShown(i) && !isShown(end) { // the last step is always shown, so end stays in range
 			end++
 		}
-		if end == i+1 {
+		if end == i+1 { // folding a single step would save no room
 			items = append(items, steps[i].element())
 		} else {
 			items = append(items, foldedSteps(steps[i:end]))

@@ -34,6 +34,7 @@ func rolloutVersions(
 	column := func(side versionSide, version string) *tree.Element {
 		id := "version:" + side.Class
 		tasks := cs.tasksOf(func(t *api.Task) bool {
+			// The old column has the tasks of all other versions, such as those that a superseded rollout has left.
 			return t.ServiceId == r.ServiceId && (t.Version == r.ToVersion) == (version == r.ToVersion)
 		})
 		side.Tasks = readyOf(tasks)
@@ -50,7 +51,8 @@ func rolloutVersions(
 	if r.From != nil && r.FromVersion != r.ToVersion {
 		oldColumn = column(old, r.FromVersion)
 		isReachable := len(r.To.GetPorts())+len(r.To.GetRoutes()) > 0
-		if t := status.Traffic; t != nil && (hasTraffic || t.Steered || isReachable) {
+		hasClients := hasTraffic || isReachable
+		if t := status.Traffic; t != nil && (hasClients || t.Steered) {
 			split = element("split", "rollout-split", struct {
 				*api.TrafficSplit
 				rolloutTerms
@@ -85,7 +87,10 @@ func versionSides(r *api.Rollout) (old, new versionSide) {
 
 // differingParts shortens two long values to the place where they start to differ.
 func differingParts(a, b string) (string, string) {
-	const width, lead = 32, 12
+	const (
+		width = 32 // the most characters that are shown of a value
+		lead  = 12 // how many of them come before the first difference
+	)
 	x, y := []rune(a), []rune(b)
 	same := 0
 	for same < min(len(x), len(y)) && x[same] == y[same] {

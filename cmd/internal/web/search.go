@@ -77,7 +77,7 @@ func (s *session) suggest(w http.ResponseWriter, r *http.Request) {
 
 // lookUpFor searches the newest state for the parameter q of a request. The page with the field keeps that current.
 func (s *session) lookUpFor(r *http.Request) searchResults {
-	defer s.watcher.look()()
+	defer s.watcher.addViewer()()
 	cs := s.watcher.next(r.Context(), nil)
 	if cs == nil { // the session has ended, or the client is gone
 		return searchResults{}

@@ -137,12 +137,15 @@ func (l *searchLists) load(ctx context.Context, client clients.Cluster) (entries
 		list func(context.Context, clients.Cluster) ([]searchEntry, error)
 	}{{"Routes", routeEntries}, {"Secrets", secretEntries}, {"Volumes", volumeEntries}} { // the last waits for nodes
 		listed, err := kind.list(ctx, client)
-		if entries = append(entries, listed...); err != nil {
+		entries = append(entries, listed...)
+		if err != nil {
 			problems = append(problems, fmt.Sprintf("%s could not be searched: %s", kind.name, clients.Explain(err)))
 		}
 	}
 	// A secret has several values, and a route may belong to several stacks.
-	l.at, l.entries, l.problems = time.Now(), slices.Compact(entries), problems
+	l.entries = slices.Compact(entries)
+	l.problems = problems
+	l.at = time.Now()
 	return l.entries, l.problems
 }
 

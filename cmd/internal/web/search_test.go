@@ -60,7 +60,7 @@ func TestSearchRanksNames(t *testing.T) {
 	c := &searchedCluster{cluster: newFake(1)}
 	s := newSession(t.Context(), c)
 	defer s.end()
-	cs, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.fetch(t.Context(), nil)
 	require.NoError(t, err)
 	for query, want := range map[string]string{
 		" SHOP ": "/stack/shop /service/shop/web /job/shop/report /routes /secrets#secrets:shop/key " +

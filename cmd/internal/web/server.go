@@ -16,8 +16,8 @@ import (
 //go:embed static templates
 var files embed.FS
 
-// mostForm is the maximum size of a form in bytes.
-const mostForm = 1 << 20
+// maxFormBytes is the maximum size of a form in bytes.
+const maxFormBytes = 1 << 20
 
 // server serves the page to browsers, each with the rights of the operator that has logged in there.
 type server struct {
@@ -82,7 +82,7 @@ func (s *server) private(serve func(*session, http.ResponseWriter, *http.Request
 			s.refuse(w, nil)
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, mostForm)
+		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 		if r.Method == http.MethodPost &&
 			subtle.ConstantTimeCompare([]byte(r.PostFormValue("token")), []byte(own.token)) != 1 {
 			http.Error(w, "this form is too large, or from an earlier session: reload the page", http.StatusForbidden)

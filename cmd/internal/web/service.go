@@ -52,7 +52,7 @@ func (s *session) service(id string, q url.Values) content {
 		head.Buttons = append(head.Buttons, back...)
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
-		if !rolloutIsOpen(svc.Rollout) { // otherwise its notice has both sources
+		if !isRolloutOpen(svc.Rollout) { // otherwise its notice has both sources
 			label := "Source"
 			code := source.cell(ctx, s.client, cs.stack(stack), func(all *api.Source) string {
 				own := spec.ServiceSource(all, svc.Name)
@@ -61,6 +61,7 @@ func (s *session) service(id string, q url.Values) content {
 			})
 			head.Facts = append(head.Facts, fact{label, code})
 		}
+		// The service is healthy again after the newest release was rolled back. The stack's notice says what serves.
 		if st := cs.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
 			problem = cmp.Or(stackFailure(st).element("problem"), problem)
 		}
@@ -108,7 +109,8 @@ func serviceImageFacts(svc *api.ServiceStatus, tasks []*api.Task, imageByTask ma
 	var others []string
 	for _, t := range tasks {
 		if image := spec.ShortImage(imageByTask[t.Id]); image != "" && state.Wanted(t) {
-			if counts[image]++; image != own && !slices.Contains(others, image) {
+			counts[image]++
+			if image != own && !slices.Contains(others, image) {
 				others = append(others, image)
 			}
 		}

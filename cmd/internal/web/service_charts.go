@@ -116,7 +116,8 @@ func taskChartRow(usage recent[api.GetUsageResponse], specs []chart.Spec, withou
 	span := min(max(to.Sub(slices.MinFunc(times, time.Time.Compare)), 5*time.Minute), time.Hour)
 	var charts []*tree.Element
 	for _, s := range specs {
-		s.From, s.To, s.IsNarrow = to.Add(-span), to, true
+		s.From, s.To = to.Add(-span), to
+		s.IsNarrow = true
 		charts = append(charts, chartOf("chart:"+s.Title, s))
 	}
 	return group("charts", "service-charts", append(charts, chartGaps(usage.response, withoutTraffic))...)

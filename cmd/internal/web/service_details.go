@@ -40,7 +40,7 @@ func serviceConfiguration(details serviceDetails) []*tree.Element {
 		return []*tree.Element{failedPart("configuration", details.err)}
 	}
 	svc, which := details.response.Service, ""
-	if r := details.response.Status.GetRollout(); rolloutIsOpen(r) && len(r.Journal) > 0 { // it has begun
+	if r := details.response.Status.GetRollout(); isRolloutOpen(r) && len(r.Journal) > 0 { // it has begun
 		which = " after the " + termsOf(r).Noun
 	}
 	return []*tree.Element{

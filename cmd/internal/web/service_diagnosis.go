@@ -31,8 +31,9 @@ func (s *session) loadExplanation(ctx context.Context, e *recent[api.Explanation
 // leaves that to the notice of a rollout.
 func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRolloutNotice bool) *tree.Element {
 	n := notice{Tone: toneOf(svc.State)}
-	isDown := svc.Want > 0 && svc.Ready == 0 && n.Tone != idle && !svc.Converged
-	isTroubled := n.Tone == bad || n.Tone == warn
+	shouldServe := svc.Want > 0 && n.Tone != idle
+	isDown := shouldServe && svc.Ready == 0 && !svc.Converged // a service whose tasks have completed has converged
+	isTroubled := n.Tone.needsAttention()
 	switch {
 	case b == unplaced:
 		n.Tone, n.Title.Text = bad, svc.Name+" "+b.Text
@@ -43,19 +44,34 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 	case status.Symptom(svc) != "":
 		n.Tone, n.Title.Text = bad, "Clients of "+svc.Name+" fail"
 	case hasRolloutNotice && !isDown, svc.Converged && !isTroubled, n.Tone == idle:
-		if svc.Warning == "" && len(svc.Problems) == 0 {
-			return nil
-		}
-		texts := slices.DeleteFunc(append(problemTexts(svc), svc.Warning), func(text string) bool { return text == "" })
-		return notice{Tone: warn, Title: link{Text: "Warning"}, Text: texts}.element("problem")
+		return serviceWarnings(svc) // its state is fine, or the rollout's notice explains it
 	case svc.Ready >= svc.Want && svc.Failed:
 		n.Title.Text = "The latest rollout did not succeed"
 	default:
 		n.Title.Text = fmt.Sprintf("%d of %s ready", svc.Ready, cli.Counted(int(svc.Want), "task"))
 	}
+	n.Text = serviceReasons(svc, e)
+	return n.element("problem")
+}
+
+// serviceWarnings returns the notice for a service whose state needs no explanation, or nil if it has no warnings.
+func serviceWarnings(svc *api.ServiceStatus) *tree.Element {
+	texts := problemTexts(svc)
+	if svc.Warning != "" {
+		texts = append(texts, svc.Warning)
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return notice{Tone: warn, Title: link{Text: "Warning"}, Text: texts}.element("problem")
+}
+
+// serviceReasons returns the paragraphs that explain the state of a service. One reason often quotes another, which is
+// then left out. e may be nil.
+func serviceReasons(svc *api.ServiceStatus, e *api.Explanation) (texts []string) {
 	add := func(prefix, text string) {
-		if text != "" && !slices.ContainsFunc(n.Text, func(said string) bool { return strings.Contains(said, text) }) {
-			n.Text = append(n.Text, prefix+text)
+		if text != "" && !slices.ContainsFunc(texts, func(said string) bool { return strings.Contains(said, text) }) {
+			texts = append(texts, prefix+text)
 		}
 	}
 	add("", svc.Reason)
@@ -63,12 +79,12 @@ func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRoll
 	for _, d := range e.GetDependencies() {
 		add("It is waiting for "+d.Service+": ", d.Missing)
 	}
-	if slots := e.GetSlots(); len(n.Text) == 0 && len(slots) > 0 {
+	if slots := e.GetSlots(); len(texts) == 0 && len(slots) > 0 {
 		add(taskName(slots[0].Id)+": ", slots[0].Reason)
 	}
-	n.Text = append(n.Text, problemTexts(svc)...)
+	texts = append(texts, problemTexts(svc)...)
 	add("", svc.Warning)
-	return n.element("problem")
+	return texts
 }
 
 // problemTexts returns what goes wrong although a service's tasks look healthy, each with its advice.
@@ -141,7 +157,8 @@ func healthRows(events []*api.Event, id string) (all []row) {
 	}
 	for _, e := range slices.Backward(events) {
 		kind, isKnown := kinds[e.Type]
-		if !isKnown || e.Task != id && e.Stack+"/"+e.Service != id {
+		isOwn := e.Task == id || e.Stack+"/"+e.Service == id
+		if !isKnown || !isOwn {
 			continue
 		}
 		key := fmt.Sprint(e.Time.AsTime().UnixNano(), e.Type, e.Task)

@@ -59,7 +59,8 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	for _, svc := range st.Services {
 		urls.Links = append(urls.Links, mapped(svc.Urls, urlLink)...)
 	}
-	if shown := 4; len(urls.Links) > shown {
+	const shown = 4 // the table of routes has the others
+	if len(urls.Links) > shown {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
 	}
 	h := heading{Title: st.Stack, State: cs.stackBadge(st), Facts: []fact{
@@ -71,6 +72,7 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	fields := map[string]string{"stack": st.Stack}
 	switch {
 	case st.Removed:
+		return h // it can be neither started nor stopped
 	case st.Stopped:
 		start := button{Label: "Start", Style: primary, Action: "start", Fields: fields}
 		h.Buttons = append(h.Buttons, cs.offer(start)...)
@@ -99,7 +101,9 @@ func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 		if svc.Image == "" {
 			image = cell{Note: svc.Runtime}
 		}
-		if r := svc.Rollout; r != nil && r.Outcome == "" && r.FromVersion != "" && svc.State == api.ServiceUpdating {
+		r := svc.Rollout
+		isReplacingVersion := r != nil && r.Outcome == "" && r.FromVersion != ""
+		if isReplacingVersion && svc.State == api.ServiceUpdating {
 			image.Note = fmt.Sprintf("rolling out: %d of %d updated", svc.Updated, svc.Want)
 			if render.IsOperatorRollback(r) {
 				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)

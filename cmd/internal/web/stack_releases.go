@@ -38,7 +38,8 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 	}
 	r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: st.Stack})
 	if err != nil {
-		c.list, c.version = failedPart("releases", err), ""
+		c.list = failedPart("releases", err)
+		c.version = "" // so that the next frame tries again
 		return
 	}
 	previews, cancel := context.WithTimeout(ctx, recentTimeout) // for all of them
@@ -51,7 +52,8 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 			IsNewest: i == 0, Code: spec.SourceText(source), CodeLabel: spec.SourceLabel(source),
 		}
 		if i == 0 {
-			c.newest, item.IsExplained = release.Spec, stackFailure(st).Tone != "" && release.Reason == st.Reason
+			c.newest = release.Spec
+			item.IsExplained = stackFailure(st).Tone != "" && release.Reason == st.Reason
 		} else if mayRollBack {
 			item.Buttons = cs.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
 		}
@@ -66,7 +68,9 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 		items = append(items[:unfoldedReleases],
 			element("older", "older-releases", cli.Counted(len(older), "older release"), older...))
 	}
-	c.list, c.version, c.at = card{Title: "Releases"}.element("releases", items...), version, cs.at
+	c.list = card{Title: "Releases"}.element("releases", items...)
+	c.version = version
+	c.at = cs.at
 }
 
 // runningSource caches the code that a stack runs.

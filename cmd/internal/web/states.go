@@ -35,7 +35,8 @@ func (s *clusterState) stackBadge(st *api.StackStatus) badge {
 		if svc.Mode == api.ModeJob && svc.Converged {
 			continue
 		}
-		if b := s.serviceBadge(st.Stack, svc); urgency(b.Tone) < min(urgency(worst.Tone), urgency(busy)) {
+		b := s.serviceBadge(st.Stack, svc)
+		if b.Tone.needsAttention() && urgency(b.Tone) < urgency(worst.Tone) {
 			worst = b
 		}
 	}
@@ -55,18 +56,21 @@ func (s *clusterState) serviceBadge(stack string, svc *api.ServiceStatus) badge 
 		b = badgeOf(api.ServiceRunning)
 	}
 	fitsNowhere := func(t *api.Task) bool {
-		return t.NodeId == "" && t.ServiceId == id && t.Wait != nil && state.Wanted(t)
+		awaitsNode := t.NodeId == "" && t.Wait != nil
+		return awaitsNode && t.ServiceId == id && state.Wanted(t)
 	}
 	isLost := func(t *api.Task) bool { return t.ServiceId == id && t.Unreachable && state.Wanted(t) }
 	isDown := svc.Mode != api.ModeJob && svc.Want > 0 && svc.Ready == 0
 	switch {
-	case isDown && (b.Tone == warn || b.Tone == busy && slices.ContainsFunc(s.tasks.GetTasks(), isLost)):
+	case isDown && b.Tone == warn: // "degraded" or "paused" would hide that nothing serves
 		return badge{"down", bad}
+	case isDown && b.Tone == busy && slices.ContainsFunc(s.tasks.GetTasks(), isLost):
+		return badge{"down", bad} // this is no ordinary start: a task is on a node that can't be reached
 	case b.Tone == good && status.Symptom(svc) != "":
 		return badge{"clients fail", bad}
 	case b.Tone == good && (svc.Warning != "" || len(svc.Problems) > 0):
 		return badge{b.Text, warn}
-	case b.Tone != busy:
+	case b.Tone != busy: // the remaining cases refine a state that is in progress
 		return b
 	case svc.Ready == 0 && slices.ContainsFunc(s.tasks.GetTasks(), fitsNowhere):
 		return unplaced
@@ -96,6 +100,7 @@ func taskBadge(t *api.Task) badge {
 
 // attemptBadge is like taskBadge, but also knows tasks that have ended, and those of jobs.
 func attemptBadge(t *api.Task) badge {
+	isActiveJob := t.Run > 0 && state.Wanted(t) && !t.Unreachable
 	switch s := t.Status.GetState(); {
 	case s == api.TaskState_TASK_STATE_COMPLETE:
 		return badge{"completed", good}
@@ -103,7 +108,7 @@ func attemptBadge(t *api.Task) badge {
 		return badge{"stopped", idle}
 	case state.Ended(s):
 		return badge{api.StateName(s), bad}
-	case s == api.TaskState_TASK_STATE_RUNNING && t.Run > 0 && state.Wanted(t) && !t.Unreachable:
+	case s == api.TaskState_TASK_STATE_RUNNING && isActiveJob:
 		return badge{"running", busy}
 	}
 	return taskBadge(t)

@@ -29,11 +29,12 @@ func (s *session) task(id string, q url.Values) content {
 		for _, slot := range explanation.response.GetSlots() {
 			t = cmp.Or(t, taskNamed(slot.Tasks, id))
 		}
-		if stack, _ := spec.SplitServiceID(id); t == nil && connect.CodeOf(explanation.err) == connect.CodeNotFound &&
-			strings.Contains(id, "#") && cs.stack(stack) != nil {
-			return removedTask(id, q), nil
-		}
 		if t == nil {
+			stack, _ := spec.SplitServiceID(id)
+			mayHaveExisted := strings.Contains(id, "#") && cs.stack(stack) != nil // an id without # names no task
+			if mayHaveExisted && connect.CodeOf(explanation.err) == connect.CodeNotFound {
+				return removedTask(id, q), nil
+			}
 			gone := connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no task %q", id))
 			return nil, cmp.Or(explanation.err, error(gone))
 		}
@@ -42,19 +43,28 @@ func (s *session) task(id string, q url.Values) content {
 		if t.Status.GetState() == api.TaskState_TASK_STATE_RUNNING {
 			s.loadServiceUsage(ctx, &usage, t.ServiceId)
 			charts = taskChartRow(usage, taskChartSpecs(usage.response, isWanted))
-			if stack, _ := spec.SplitServiceID(t.ServiceId); cs.may("console", stack) {
-				if len(cs.info.Stacks) > 0 { // only teams need grants
-					s.loadDetails(ctx, &details, cs, t.ServiceId)
-				}
-				if details.err == nil && !slices.Contains(details.response.GetClosedVersions(), t.Version) {
-					console, logClass = element("enter", "console", id), "span-7"
-				}
+			if s.mayOpenConsole(ctx, cs, t, &details) {
+				console = element("enter", "console", id)
+				logClass = "span-7"
 			}
 		}
 		return pageOf(append([]*tree.Element{
 			taskHeading(cs, t).element(), taskProblem(t), charts, logCard(pathOf("task", id), q, logClass), console,
 		}, diagnosisFolds(cs, id, explanation)...)...), nil
 	}
+}
+
+// mayOpenConsole reports whether the operator may run commands in a task. An operator who is limited to some stacks
+// also needs the grants for the task's version. It refreshes the service's details to learn of those.
+func (s *session) mayOpenConsole(ctx context.Context, cs *clusterState, t *api.Task, details *serviceDetails) bool {
+	stack, _ := spec.SplitServiceID(t.ServiceId)
+	if !cs.may("console", stack) {
+		return false
+	}
+	if len(cs.info.Stacks) > 0 {
+		s.loadDetails(ctx, details, cs, t.ServiceId)
+	}
+	return details.err == nil && !slices.Contains(details.response.GetClosedVersions(), t.Version)
 }
 
 // removedTask is the view of a task that the cluster no longer lists.

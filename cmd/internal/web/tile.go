@@ -31,5 +31,6 @@ func (s *clusterState) tile(t *api.Task) tile {
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.
 func (s *clusterState) isNew(t *api.Task) bool {
 	r := s.service(t.ServiceId).GetRollout()
-	return rolloutIsOpen(r) && !render.IsOperatorRollback(r) && r.FromVersion != r.ToVersion && t.Version == r.ToVersion
+	bringsNewVersion := isRolloutOpen(r) && !render.IsOperatorRollback(r) && r.FromVersion != r.ToVersion
+	return bringsNewVersion && t.Version == r.ToVersion
 }

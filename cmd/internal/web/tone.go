@@ -19,6 +19,9 @@ const (
 	idle tone = "idle" // nothing runs, and nothing should
 )
 
+// needsAttention reports whether a person should look at a state.
+func (t tone) needsAttention() bool { return t == bad || t == warn }
+
 // badge is a state in words, with its tone.
 type badge struct {
 	Text string

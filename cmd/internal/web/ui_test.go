@@ -394,7 +394,7 @@ func BenchmarkLive(b *testing.B) {
 	show := s.overview(nil)
 	for i := 0; b.Loop(); i++ {
 		c.set(7, i%2 == 0, "")
-		cs, err := s.watcher.take(b.Context(), nil)
+		cs, err := s.watcher.fetch(b.Context(), nil)
 		if err == nil {
 			_, err = show(b.Context(), cs)
 		}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -53,7 +52,10 @@ func (v *volumeView) show(ctx context.Context, cs *clusterState) (*tree.Element,
 	if l == nil {
 		items = append(items, heading{Title: v.id}.element(), pendingPart("copies", listErr))
 	} else {
-		if l = l.only(v.id); len(l.copies)+len(l.trash)+len(backups.GetStatuses()) == 0 && backups != nil {
+		l = l.only(v.id)
+		// A removed volume keeps its page while it has backups, so it is only unknown once those have been listed.
+		hasNoBackups := backups != nil && len(backups.Statuses) == 0
+		if len(l.copies) == 0 && len(l.trash) == 0 && hasNoBackups {
 			return nil, unknown
 		}
 		items = v.copies(ctx, cs, l, backups)
@@ -137,7 +139,9 @@ func (v *volumeView) problem(
 	if !hasBackups || !slices.Contains(lost, c.Condition) {
 		return n.element("problem:" + copyID(c))
 	}
-	v.recoveries[c.Node] = cmp.Or(v.recoveries[c.Node], &polled[api.VolumeRestore]{})
+	if v.recoveries[c.Node] == nil {
+		v.recoveries[c.Node] = &polled[api.VolumeRestore]{}
+	}
 	request := &api.RestoreVolumeRequest{Volume: c.Id, From: c.Node, Recover: true}
 	plan, err := v.recoveries[c.Node].get(ctx, planEvery, sizesWait, restorePlanOf(v.client, request))
 	if err != nil {

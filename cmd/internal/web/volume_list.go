@@ -95,7 +95,11 @@ func (s *session) volumeSizes(cs *clusterState, wanted ...*api.VolumeStatus) vol
 	if sizes == nil {
 		return nil
 	}
-	if slices.ContainsFunc(wanted, func(v *api.VolumeStatus) bool { _, ok := (*sizes)[copyID(v)]; return !ok }) {
+	isUnlisted := func(v *api.VolumeStatus) bool {
+		_, ok := (*sizes)[copyID(v)]
+		return !ok
+	}
+	if slices.ContainsFunc(wanted, isUnlisted) {
 		_, _ = s.measured.get(s.ctx, pollRetry, 0, measure) // for a later frame
 	}
 	return *sizes
@@ -129,7 +133,10 @@ func (l *volumeList) badge(v *api.VolumeStatus) (badge, string) {
 	state, why := render.VolumeState(v)
 	switch {
 	case state == v.Condition && v.Problem != "":
-		return badge{state, cmp.Or(map[string]tone{api.VolumeUnowned: warn}[state], bad)}, v.Problem
+		if state == api.VolumeUnowned {
+			return badge{state, warn}, v.Problem // the data is there, and only has to be adopted
+		}
+		return badge{state, bad}, v.Problem
 	case !v.Row.Busy() && slices.Contains(l.silent, v.Node):
 		return badge{"unknown", warn}, "its node is not responding"
 	case state == "":

@@ -23,7 +23,8 @@ const defaultDowntime = 20 * time.Second
 // moveButtons returns the link to the plan of a copy's move, if it can move.
 func moveButtons(cs *clusterState, c *api.VolumeStatus) []offered {
 	canMove := c.Condition == api.VolumeOK || c.Condition == api.VolumeSplit
-	if !canMove || c.Row.Busy() || c.Row.GetPerNode() || c.Unpinned {
+	isOnEveryNode := c.Row.GetPerNode() || c.Unpinned
+	if !canMove || c.Row.Busy() || isOnEveryNode {
 		return nil
 	}
 	return cs.offer(planButton("Move…", "move-volume", c.Id, "move", "", "from", c.Node))

@@ -59,7 +59,8 @@ func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperat
 		case i < current:
 			step.State, step.Tone = "done", good
 		case i == current:
-			step.State, step.Tone, step.Bar = "in progress", busy, progressBar(render.PassBytes(s))
+			step.State, step.Tone = "in progress", busy
+			step.Bar = progressBar(render.PassBytes(s))
 			step.Note = asSentence(render.VolumeWaitText(s))
 		}
 		steps = append(steps, element("step:"+op.Id+":"+name, "volume-step", step))
@@ -82,7 +83,7 @@ func operationOutcome(c *api.VolumeStatus, s *api.VolumeOperationStatus, title s
 			n.Text = append(n.Text, asSentence(line))
 		}
 	case c.Problem != "":
-		return nil
+		return nil // a success beside the notice of the problem would be misleading
 	case op.Stopped.AsDuration() > 0:
 		n.Text = []string{"The tasks were stopped for " + render.Elapsed(op.Stopped) + "."}
 	}

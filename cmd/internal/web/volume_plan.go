@@ -94,7 +94,9 @@ func planButton(label, action, volume string, query ...string) button {
 func noPlan(back string, err error) *tree.Element {
 	n := notice{Tone: busy, Title: link{Text: "Planning…"}, Buttons: linkButton("Back", back)}
 	if err != nil {
-		n.Tone, n.Title.Text, n.Text = bad, "This isn't possible now", []string{asSentence(clients.Explain(err))}
+		n.Tone = bad
+		n.Title.Text = "This isn't possible now"
+		n.Text = []string{asSentence(clients.Explain(err))}
 	}
 	return n.element("no-plan")
 }

@@ -63,7 +63,7 @@ func (v *volumesView) table(
 ) *tree.Element {
 	all := slices.Clone(l.copies)
 	slices.SortStableFunc(all, func(a, b *api.VolumeStatus) int {
-		return cmp.Or(min(len(b.Problem), 1)-min(len(a.Problem), 1), cli.CompareIDs(a.Id, b.Id))
+		return cmp.Or(trueFirst(a.Problem != "", b.Problem != ""), cli.CompareIDs(a.Id, b.Id))
 	})
 	t := table{Columns: []string{"Volume", "State", "Node", "Size", "Used by", "Last good backup"}, Empty: empty{
 		Title: "No volumes", Text: "A volume stores data that outlives a task. Mount one in a playbook:",

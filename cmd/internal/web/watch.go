@@ -81,6 +81,7 @@ func (w *watcher) run(ctx context.Context) {
 		}
 		start := time.Now()
 		w.refresh(ctx)
+		// The pause is twice as long as the refresh, so a session keeps a slow cluster busy for a third of the time.
 		if !wake.Sleep(ctx, max(refreshAfter, 2*time.Since(start))) {
 			return
 		}
@@ -121,7 +122,7 @@ func (w *watcher) refresh(ctx context.Context) {
 	last := w.newest()
 	var next *clusterState
 	err := guarded(func() (err error) {
-		next, err = w.take(ctx, last)
+		next, err = w.fetch(ctx, last)
 		return err
 	})
 	if code := connect.CodeOf(err); code == connect.CodeUnauthenticated || code == connect.CodePermissionDenied {
@@ -141,7 +142,9 @@ func (w *watcher) refresh(ctx context.Context) {
 	w.changed = make(chan struct{})
 }
 
-func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, error) {
+// fetch requests the state of the cluster. The networks and the usage change slowly or are costly, so it carries them
+// over from last, which may be nil, until they are due. The concurrent calls each write their own fields.
+func (w *watcher) fetch(ctx context.Context, last *clusterState) (*clusterState, error) {
 	s := &clusterState{at: time.Now()}
 	if last != nil {
 		s.networks = last.networks
@@ -149,7 +152,9 @@ func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, 
 	// A rate since an old answer would be the average of the time without viewers.
 	hasUsage := last != nil && s.at.Sub(last.usageAt) <= usageLife
 	if hasUsage {
-		s.usage, s.before, s.history, s.usageAt = last.usage, last.before, last.history, last.usageAt
+		s.usage, s.usageAt = last.usage, last.usageAt
+		s.previousUsage = last.previousUsage
+		s.history = last.history
 	}
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -181,7 +186,8 @@ func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, 
 		}
 		u, err := clients.Call(ctx, w.client.GetUsage, &api.GetUsageRequest{})
 		if err == nil { // without a leader, nobody asks the nodes
-			s.before, s.usage, s.usageAt = s.usage, u, time.Now()
+			s.previousUsage = s.usage
+			s.usage, s.usageAt = u, time.Now()
 		}
 	}
 	work.Wait()
@@ -189,8 +195,8 @@ func (w *watcher) take(ctx context.Context, last *clusterState) (*clusterState, 
 	return s, errors.Join(errs...)
 }
 
-// look counts a viewer until the returned function is called.
-func (w *watcher) look() (stop func()) {
+// addViewer counts a viewer until the returned function is called.
+func (w *watcher) addViewer() (stop func()) {
 	w.mu.Lock()
 	w.viewers++
 	w.mu.Unlock()
@@ -234,7 +240,9 @@ func (w *watcher) fresh(ctx context.Context) *clusterState {
 	w.news.Set()
 	var s *clusterState
 	for {
-		if s = w.next(ctx, s); s == nil || s.problem != "" || s.at.After(start) {
+		s = w.next(ctx, s)
+		// A failed refresh keeps the time of the last good state, so waiting for a later time could take forever.
+		if s == nil || s.problem != "" || s.at.After(start) {
 			return s
 		}
 	}

@@ -36,22 +36,22 @@ func (c *measuredCluster) GetUsage(
 func TestUsageInClusterState(t *testing.T) {
 	c := &measuredCluster{cluster: newFake(1)}
 	s := newSession(t.Context(), c)
-	cs, err := s.watcher.take(t.Context(), nil)
+	cs, err := s.watcher.fetch(t.Context(), nil)
 	require.NoError(t, err)
 	after := func(pause time.Duration) {
 		cs.usageAt = cs.usageAt.Add(-pause)
-		cs, err = s.watcher.take(t.Context(), cs)
+		cs, err = s.watcher.fetch(t.Context(), cs)
 		require.NoError(t, err)
 	}
 	require.Equal(t, 50.0, cs.used()[evil].CPU)
 	require.Equal(t, []string{"shop/web"}, c.histories, "not those of all tasks")
 
 	after(historyEvery)
-	require.NotNil(t, cs.before)
+	require.NotNil(t, cs.previousUsage)
 	require.Len(t, c.histories, 1)
 
 	after(time.Hour)
-	require.Nil(t, cs.before, "it would average over the time without viewers")
+	require.Nil(t, cs.previousUsage, "it would average over the time without viewers")
 	require.Equal(t, 50.0, cs.used()[evil].CPU)
 
 	page, err := s.node(evil, nil)(t.Context(), cs)

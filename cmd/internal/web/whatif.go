@@ -39,7 +39,8 @@ func (s *session) whatIf(q url.Values) content {
 			page := pageContext(ctx)
 			ctx, cancel := context.WithTimeout(page, previewTimeout)
 			defer cancel()
-			if result = s.preview(ctx, q); result != nil && page.Err() == nil {
+			result = s.preview(ctx, q)
+			if result != nil && page.Err() == nil { // if the page was closed, the result may only report that
 				s.previews.keep(q.Encode(), result)
 			}
 		}
@@ -132,7 +133,8 @@ func (s *session) plan(ctx context.Context, stack, name, value string) (*tree.El
 			return nil, fmt.Errorf("cannot read the parameters of release %d: %w", p.Release, err)
 		}
 	}
-	if name = strings.TrimSpace(name); name != "" {
+	name = strings.TrimSpace(name)
+	if name != "" {
 		params[name] = value
 	}
 	text, err := json.Marshal(params)

@@ -27,7 +27,8 @@ func capitalized(text string) string {
 
 // asSentence returns a message of the cluster as a sentence, or "" for "".
 func asSentence(text string) string {
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return ""
 	}
 	return strings.TrimSuffix(capitalized(text), ".") + "."

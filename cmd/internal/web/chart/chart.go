@@ -87,7 +87,9 @@ func Draw(s Spec) Chart {
 		c.Lines = append(c.Lines, Line{s.Count.Name, s.Count.Class, s.path(s.Count, top), Number.Format(high)})
 		c.Counts = Number.ticks(top)
 	}
-	c.Values, c.Times, c.Marks = s.Unit.ticks(top), s.times(), s.marks()
+	c.Values = s.Unit.ticks(top)
+	c.Times = s.times()
+	c.Marks = s.marks()
 	return c
 }
 
@@ -142,16 +144,16 @@ func (s Spec) path(series Series, top float64) string {
 // times returns up to four round times, in the location of From.
 func (s Spec) times() (all []Tick) {
 	span, step := s.To.Sub(s.From), 15*time.Second
-	most := time.Duration(4)
+	maxTicks := time.Duration(4)
 	if s.IsNarrow {
-		most = 3
+		maxTicks = 3
 	}
 	for _, minutes := range []float64{0.5, 1, 2, 5, 10, 15, 30, 60} {
-		if span > most*step {
+		if span > maxTicks*step {
 			step = time.Duration(minutes * float64(time.Minute))
 		}
 	}
-	for span > most*step {
+	for span > maxTicks*step {
 		step *= 2
 	}
 	layout := "15:04"
@@ -168,7 +170,7 @@ func (s Spec) times() (all []Tick) {
 
 // marks returns the marks, which must be in order. Of those that are close together, only the last has a label.
 func (s Spec) marks() (all []Tick) {
-	const room = 5
+	const room = 5 // the percentage of the width that a label needs
 	previous := math.Inf(-1)
 	for _, m := range s.Marks {
 		if !s.covers(m.At) {

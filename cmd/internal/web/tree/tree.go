@@ -69,14 +69,15 @@ func diff(old, new *Element) []Patch {
 		return []Patch{{Op: "set", ID: old.ID, HTML: new.Render()}}
 	}
 	var all []Patch
-	stays := map[string]*Element{}
+	newByID := map[string]*Element{}
 	for _, e := range new.Items {
-		stays[e.ID] = e
+		newByID[e.ID] = e
 	}
-	was := map[string]*Element{}
+	oldByID := map[string]*Element{}
 	var order []string // of the items in the browser, as far as the patches go
 	for _, e := range old.Items {
-		if was[e.ID] = e; stays[e.ID] == nil {
+		oldByID[e.ID] = e
+		if newByID[e.ID] == nil {
 			all = append(all, Patch{Op: "remove", ID: e.ID})
 		} else {
 			order = append(order, e.ID)
@@ -88,7 +89,7 @@ func diff(old, new *Element) []Patch {
 		if i < len(order) {
 			before = order[i]
 		}
-		switch known := was[e.ID]; {
+		switch known := oldByID[e.ID]; {
 		case known == nil:
 			all = append(all, Patch{Op: "put", In: in, Before: before, HTML: e.Render()})
 			order = slices.Insert(order, i, e.ID)
