@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"orch/agent/dataplane/transparent"
-	"orch/agent/dataplane/wireguard"
 	"orch/agent/task"
 	"orch/engine/api"
 )
@@ -23,7 +21,8 @@ const (
 	maxClockSkew = 2 * time.Second
 )
 
-// report records the result of one check: good if err is nil.
+// report records the result of one check. peer is the name of the other node, or "" for a check of this one. good is
+// the text of the finding if err is nil.
 type report func(peer, what string, err error, good string)
 
 // Check checks the data plane of this node and its connections to all others. Each
@@ -42,12 +41,12 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 		all = append(all, f)
 	}
 	found("", "clock", checkClock(q.Now.AsTime()), "within "+maxClockSkew.String()+" of the leader's")
-	connecting := p.connecting()
+	connecting := p.connecting() // first, because a handshake may complete just after a probe has failed
 	var work sync.WaitGroup
 	var refused []string
-	work.Go(func() { refused = p.inspect(ctx, found) })
+	work.Go(func() { refused = p.checkProxy(ctx, found) })
 	if p.networks == nil {
-		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.none), "")
+		found("", "networks", fmt.Errorf("cross-host networks are unavailable: %w", p.networksErr), "")
 	} else {
 		work.Go(func() { p.checkTasks(ctx, found) })
 		work.Go(func() { p.checkDockerNAT(ctx, found) })
@@ -64,7 +63,7 @@ func (p *Plane) Check(ctx context.Context, q *api.CheckQuery) []*api.Finding {
 			continue
 		}
 		if p.networks != nil && p.networks.mesh != nil && peer.MeshKey != "" {
-			work.Go(func() { p.tryMesh(ctx, peer, found) })
+			work.Go(func() { p.checkMesh(ctx, peer, found) })
 		}
 	}
 	work.Wait()
@@ -130,9 +129,9 @@ func (p *Plane) checkDockerNAT(ctx context.Context, found report) {
 	}
 }
 
-// inspect asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
+// checkProxy asks the proxy process for its state, and whether it reaches the relays of the other nodes. It returns
 // the ids of those that refuse this node, or that it refuses.
-func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
+func (p *Plane) checkProxy(ctx context.Context, found report) (refused []string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var ids []string
@@ -146,19 +145,7 @@ func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
 		found("", "ports", fmt.Errorf("the proxy process (orch-proxy) doesn't respond: %w", err), "")
 		return nil
 	}
-	closed := p.proxy.ClosedPorts()
-	for _, p := range closed {
-		found("", "ports", fmt.Errorf("%s is closed: %s: stop the program that uses the port, or publish another",
-			api.PortText(p), p.Why), "")
-	}
-	unrouted, err := p.Ports()
-	if len(closed) == 0 || err != nil {
-		found("", "ports", err, "listening on all published ports")
-	}
-	for _, task := range unrouted {
-		found("", "ports", nil, fmt.Sprintf("%s sees its clients as %s: its default route doesn't lead through this "+
-			"host, or it is on a LAN", task, transparent.StandIn))
-	}
+	p.checkPorts(found)
 	if p.networks != nil {
 		var err error
 		if seen.NamesError != "" {
@@ -175,6 +162,25 @@ func (p *Plane) inspect(ctx context.Context, found report) (refused []string) {
 		}
 	}
 	return seen.Refused
+}
+
+// checkPorts reports the published ports that don't work, and the tasks that can't see their clients' addresses.
+func (p *Plane) checkPorts(found report) {
+	closed := p.proxy.ClosedPorts()
+	for _, port := range closed {
+		found("", "ports", fmt.Errorf("%s is closed: %s: stop the program that uses the port, or publish another",
+			api.PortText(port), port.Why), "")
+	}
+	unrouted, err := p.Ports()
+	if err != nil {
+		found("", "ports", err, "")
+	} else if len(closed) == 0 {
+		found("", "ports", nil, "listening on all published ports")
+	}
+	for _, id := range unrouted {
+		found("", "ports", nil, fmt.Sprintf("%s sees its clients as %s: its default route doesn't lead through this "+
+			"host, or it is on a LAN", id, transparent.StandIn))
+	}
 }
 
 // reportRelay reports whether the proxy reaches the relay of another node. why is its error, or "".
@@ -197,65 +203,4 @@ func (p *Plane) reportRelay(peer *api.EndpointNode, why string, found report) {
 			"%s isn't encrypted and can't cross the NAT between the nodes: remove encrypted = False", n), "")
 	}
 	found(peer.Name, "relay", err, "reachable at "+path.Relay)
-}
-
-// tryMesh pings another node through the mesh, with a small packet and one of the full size.
-func (p *Plane) tryMesh(ctx context.Context, peer *api.EndpointNode, found report) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	path, _ := p.Path(peer.Id)
-	if !p.networks.overlay.Meshes(peer.MeshAddress) {
-		if path.Blocked != "" {
-			found(peer.Name, "mesh", errors.New(path.Blocked), "")
-		} else {
-			found(peer.Name, "mesh", nil, "not needed: no encrypted network has tasks on both nodes")
-		}
-		return
-	}
-	took, err := echo(ctx, peer.MeshAddress, 0)
-	if err != nil {
-		found(peer.Name, "mesh", silence{"no answer through the mesh from " + peer.MeshAddress,
-			fmt.Sprintf("%s (%s)", path.MeshHint, p.handshake(peer.MeshKey))}, "")
-		return
-	}
-	found(peer.Name, "mesh", nil,
-		fmt.Sprintf("answered in %s, %s", took.Round(10*time.Microsecond), p.handshake(peer.MeshKey)))
-	size := p.MeshPacket(peer.Id, wireguard.MTU)
-	_, err = echo(ctx, peer.MeshAddress, size)
-	if err != nil {
-		err = oversize{fmt.Sprintf("small packets arrive, packets of %d bytes don't", size),
-			"a link on the path has a smaller MTU than the hosts' links; set that MTU on them before creating networks"}
-	}
-	found(peer.Name, "packets", err, fmt.Sprintf("%d bytes arrive unfragmented", size))
-}
-
-const noHandshake = "no handshake yet"
-
-// handshake describes the last handshake with a peer, for operators.
-func (p *Plane) handshake(key string) string {
-	all, err := p.networks.mesh.Peers()
-	if err != nil {
-		return err.Error()
-	}
-	for _, peer := range all {
-		if peer.Key != key {
-			continue
-		}
-		if peer.Handshake.IsZero() {
-			return noHandshake
-		}
-		return "last handshake " + time.Since(peer.Handshake).Round(time.Second).String() + " ago"
-	}
-	return "it isn't a peer in the mesh"
-}
-
-// echo sends an ICMP echo request of size bytes, including the IP header, and returns
-// how long its reply took. Routers may not fragment it.
-func echo(ctx context.Context, address string, size int) (time.Duration, error) {
-	c, err := (&net.Dialer{}).DialContext(ctx, "ip4:icmp", address)
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
-	return ping(ctx, c.(*net.IPConn), size)
 }

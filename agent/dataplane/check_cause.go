@@ -57,13 +57,17 @@ func (c circumstances) transient() string {
 
 // explain returns the text of a failed check.
 func (c circumstances) explain(err error) string {
-	if o := (oversize{}); errors.As(err, &o) && c.transient() != "" {
+	if o, isOversize := errors.AsType[oversize](err); isOversize && c.transient() != "" {
 		return o.seen + ": " + c.transient()
 	}
-	var s silence
-	switch peer := c.peer; {
-	case !errors.As(err, &s):
+	s, isSilence := errors.AsType[silence](err)
+	if !isSilence {
 		return err.Error()
+	}
+	peer := c.peer
+	advertisesForeignAddress := len(peer.GetOwnAddresses()) > 0 && peer.Behind == ""
+	// The most certain cause comes first. Firewalls only get the blame if no case applies.
+	switch {
 	case c.refused:
 		return s.seen + ": the two nodes don't accept each other, as one was removed or its address is reused: " +
 			"compare `orch node ls -o wide` with the hosts; a removed one needs `orch cluster leave --force`"
@@ -72,7 +76,7 @@ func (c circumstances) explain(err error) string {
 			s.seen, c.self.Host)
 	case c.transient() != "" && !peer.GetSuspect():
 		return strings.TrimSuffix(err.Error(), s.firewall) + c.transient() // err may wrap s
-	case len(peer.GetOwnAddresses()) > 0 && peer.Behind == "":
+	case advertisesForeignAddress:
 		return fmt.Sprintf("%s: it advertises %s, but its host has %s: if the address has changed, run "+
 			"`orch cluster advertise` there; if a router forwards it, %s",
 			s.seen, peer.Address, strings.Join(peer.OwnAddresses, ", "), s.firewall)

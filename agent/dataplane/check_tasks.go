@@ -24,26 +24,26 @@ const resolveTimeout = 3 * time.Second
 // probed is what a task saw of its network.
 type probed struct {
 	endpoints.Probe
-	names  error               // why the name didn't resolve
-	err    error               // why no frames could be sent
-	large  map[string][]string // the targets that frames of the network's MTU didn't reach
-	silent map[string][]string // those of them that small frames didn't reach either
+	resolveErr    error               // why the name didn't resolve
+	sendErr       error               // why no frames could be sent
+	missedByLarge map[string][]string // the targets that frames of the network's MTU didn't reach
+	missedBySmall map[string][]string // those of them that small frames didn't reach either
 }
 
 // probe resolves a name and sends frames to other nodes, both from the network namespace of a task.
 func probe(ctx context.Context, p endpoints.Probe) probed {
 	r := probed{Probe: p}
 	var work sync.WaitGroup
-	work.Go(func() { r.names = sockets.InNamespace(p.Namespace, func() error { return resolve(ctx, p) }) })
-	r.err = sockets.InNamespace(p.Namespace, func() (err error) {
+	work.Go(func() { r.resolveErr = sockets.InNamespace(p.Namespace, func() error { return resolve(ctx, p) }) })
+	r.sendErr = sockets.InNamespace(p.Namespace, func() (err error) {
 		send := func(targets map[string][]string, size int) (map[string][]string, error) {
 			ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 			defer cancel()
 			return unreached(ctx, targets, size)
 		}
-		r.large, err = send(p.Targets, int(p.Network.Mtu))
+		r.missedByLarge, err = send(p.Targets, int(p.Network.Mtu))
 		if err == nil {
-			r.silent, err = send(r.large, 0)
+			r.missedBySmall, err = send(r.missedByLarge, smallestPacket)
 		}
 		return err
 	})
@@ -90,17 +90,18 @@ func (p *Plane) checkTasks(ctx context.Context, found report) {
 func stillValid(results []probed, now []endpoints.Probe) (valid []probed) {
 	for _, r := range results {
 		i := slices.IndexFunc(now, func(p endpoints.Probe) bool { return p.Network.Id == r.Network.Id })
-		if i < 0 || errors.Is(r.err, os.ErrNotExist) || errors.Is(r.names, os.ErrNotExist) {
-			continue
+		if i < 0 || errors.Is(r.sendErr, os.ErrNotExist) || errors.Is(r.resolveErr, os.ErrNotExist) {
+			continue // the task has ended
 		}
-		hasFailed := r.names != nil || r.err != nil || len(r.large) > 0
+		hasFailed := r.resolveErr != nil || r.sendErr != nil || len(r.missedByLarge) > 0
 		if hasFailed && now[i].Task != r.Task {
-			continue
+			continue // the task that sent the probes may have been stopping
 		}
 		if now[i].Virtual != r.Virtual {
-			r.Name, r.names = "", nil
+			r.Name = "" // its service may have been removed
+			r.resolveErr = nil
 		}
-		for node, addresses := range r.large {
+		for node, addresses := range r.missedByLarge {
 			isTarget := func(a string) bool { return slices.Contains(now[i].Targets[node], a) }
 			if !slices.ContainsFunc(addresses, isTarget) {
 				delete(r.Targets, node)
@@ -115,13 +116,13 @@ func stillValid(results []probed, now []endpoints.Probe) (valid []probed) {
 func reportProbes(results []probed, nodes []*api.EndpointNode, found report) {
 	var resolved []string
 	for _, r := range results {
-		if r.names != nil {
-			found("", api.CheckDNS, fmt.Errorf("task %s cannot resolve %s: %w", r.Task, r.Name, r.names), "")
+		if r.resolveErr != nil {
+			found("", api.CheckDNS, fmt.Errorf("task %s cannot resolve %s: %w", r.Task, r.Name, r.resolveErr), "")
 		} else if r.Name != "" {
 			resolved = append(resolved, r.Network.Id)
 		}
-		if r.err != nil {
-			found("", api.CheckOverlay, fmt.Errorf("cannot send frames from task %s: %w", r.Task, r.err), "")
+		if r.sendErr != nil {
+			found("", api.CheckOverlay, fmt.Errorf("cannot send frames from task %s: %w", r.Task, r.sendErr), "")
 		}
 	}
 	if len(resolved) > 0 {
@@ -130,7 +131,7 @@ func reportProbes(results []probed, nodes []*api.EndpointNode, found report) {
 	for _, peer := range nodes {
 		var reached []string
 		for _, r := range results {
-			if r.err != nil || r.Targets[peer.Id] == nil {
+			if r.sendErr != nil || r.Targets[peer.Id] == nil {
 				continue
 			}
 			if err := r.failure(peer); err != nil {
@@ -150,9 +151,9 @@ func (r probed) failure(peer *api.EndpointNode) error {
 	n := r.Network
 	to := strings.Join(r.Targets[peer.Id], ", ")
 	switch {
-	case r.large[peer.Id] == nil:
+	case r.missedByLarge[peer.Id] == nil:
 		return nil
-	case r.silent[peer.Id] == nil:
+	case r.missedBySmall[peer.Id] == nil:
 		return oversize{fmt.Sprintf("on %s, small frames reach %s, but frames of %d bytes don't", n.Id, to, n.Mtu),
 			"a link between the nodes has a smaller MTU; set that MTU on the hosts' links, then remove the stack " +
 				"and run it again"}

@@ -102,7 +102,7 @@ func TestChangesDuringTheCheck(t *testing.T) {
 		"the sender was replaced": {probeOf("2", "10.1.0.3")},
 		"the network is gone":     nil,
 	} {
-		failed := probed{Probe: probeOf("1", "10.1.0.3"), large: map[string][]string{"m": {"10.1.0.3"}}}
+		failed := probed{Probe: probeOf("1", "10.1.0.3"), missedByLarge: map[string][]string{"m": {"10.1.0.3"}}}
 		if got := describe(stillValid([]probed{failed}, now)); got != "" {
 			t.Errorf("%s: %s", name, got)
 		}

@@ -71,10 +71,10 @@ type Plane struct {
 	// NATBridge returns a bridge for which Docker keeps a NAT rule, or "". It may be replaced before Run.
 	NATBridge func() string
 
-	cfg      Config
-	proxy    *proxy.Proxy
-	networks *Networks // nil if this host can't take part in cross-host networks
-	none     error     // why networks is nil
+	cfg         Config
+	proxy       *proxy.Proxy
+	networks    *Networks // nil if this host can't take part in cross-host networks
+	networksErr error     // why networks is nil
 
 	mu          sync.Mutex
 	address     Address
@@ -87,8 +87,9 @@ type Plane struct {
 func New(cfg Config) *Plane {
 	p := &Plane{cfg: cfg, address: Address{Host: cfg.Address}, NATBridge: func() string { return "" }}
 	p.proxy = &proxy.Proxy{
-		Dir:   filepath.Join(cfg.Dir, proxy.Folder),
-		Ended: func() { p.Ended() }, Changed: cfg.Changed, Logger: cfg.Logger,
+		Dir:     filepath.Join(cfg.Dir, proxy.Folder),
+		Ended:   func() { p.Ended() }, // a closure, because p.Controller isn't set yet
+		Changed: cfg.Changed, Logger: cfg.Logger,
 	}
 	if cfg.Peers != nil {
 		if _, err := os.Stat(p.proxy.Dir); err == nil { // a new node has no networks yet that would have to recover
@@ -96,17 +97,17 @@ func New(cfg Config) *Plane {
 		}
 		p.proxy.Moved = cfg.Peers.Moved
 		p.proxy.Admission = func() *api.Admission {
-			shown := cfg.Peers.Admission()
-			shown.Port = uint32(cfg.Peers.Port)
-			return shown
+			admission := cfg.Peers.Admission()
+			admission.Port = uint32(cfg.Peers.Port)
+			return admission
 		}
 	}
 	p.Controller = &endpoints.Controller{
 		Node: cfg.NodeID, Proxy: p.proxy, PortsFile: filepath.Join(cfg.Dir, portsFile), Logger: cfg.Logger,
 		WithheldChanged: cfg.Changed,
 	}
-	p.networks, p.none = openNetworks(cfg)
-	if p.none == nil {
+	p.networks, p.networksErr = openNetworks(cfg)
+	if p.networksErr == nil {
 		p.networks.connect(p.Controller)
 	}
 	return p
@@ -131,7 +132,7 @@ func (p *Plane) Run(ctx context.Context, up chan<- struct{}) {
 	work.Go(func() { p.networks.admission.Run(ctx) })
 	work.Go(func() { p.resetAfterRoles(ctx) })
 	if p.networks.mesh == nil {
-		return
+		return // there are no other hosts
 	}
 	work.Go(func() { p.networks.overlay.Run(ctx) })
 	work.Go(func() { p.keepPaths(ctx) })
@@ -207,7 +208,7 @@ func (p *Plane) Describe(f *api.NodeFacts) {
 	if p.networks != nil {
 		f.Plane = p.networks.facts(address.Host, p.Subnets(), p.cfg.Logger)
 	} else {
-		f.Plane = &api.PlaneFacts{Error: p.none.Error()}
+		f.Plane = &api.PlaneFacts{Error: p.networksErr.Error()}
 	}
 	p.mu.Lock()
 	f.Plane.Behind = p.behind

@@ -30,7 +30,7 @@ func (p *Plane) resetLost(ctx context.Context) {
 	var before endpoints.Presence
 	s := searcher{logger: p.cfg.Logger, warning: "connections to lost tasks may hang until they time out"}
 	for wake.Sleep(ctx, resetPause) {
-		if len(s.unsettled) == 0 {
+		if len(s.unsettled) == 0 { // otherwise their search is repeated without a change
 			select {
 			case <-ctx.Done():
 				return
@@ -48,8 +48,8 @@ func (p *Plane) resetLost(ctx context.Context) {
 // searcher searches namespaces for connections to reset.
 type searcher struct {
 	logger    *slog.Logger
-	warning   string          // for errors
-	logged    string          // the latest one
+	warning   string          // the message with which errors are logged
+	logged    string          // the latest error, which isn't logged twice
 	unsettled map[string]bool // tasks whose namespaces have to be searched again
 }
 
@@ -85,7 +85,8 @@ func (s *searcher) search(namespaces []*api.Namespace, reset func(*api.Namespace
 }
 
 // resetLostIn resets the connections of the calling thread's namespace to tasks that are absent and don't answer a
-// probe. A task whose agent is away is absent, too, but its connections work. waits reports whether there is one.
+// probe. A task whose agent is away is absent, too, but its connections work. waits reports whether such
+// connections remain, which have to be probed again.
 func (p *Plane) resetLostIn(ctx context.Context, n *api.Namespace, known endpoints.Presence) (waits bool, err error) {
 	all, err := vip.Connections(n.Virtuals)
 	all = slices.DeleteFunc(all, func(c vip.Connection) bool { return known.Has(c.Target) })
@@ -98,15 +99,20 @@ func (p *Plane) resetLostIn(ctx context.Context, n *api.Namespace, known endpoin
 	}
 	probing, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	silent, err := unreached(probing, absent, 0)
+	silent, err := unreached(probing, absent, smallestPacket)
 	if err != nil || ctx.Err() != nil || len(silent) == 0 {
 		return true, err
 	}
-	count := len(all)
 	known = p.Presence() // a task may have come back during the probe
-	all = slices.DeleteFunc(all, func(c vip.Connection) bool { return silent[c.Target] == nil || known.Has(c.Target) })
-	if len(all) > 0 {
-		p.cfg.Logger.Info("resetting connections to lost tasks", "task", n.Task, "connections", len(all))
+	var lost []vip.Connection
+	for _, c := range all {
+		if silent[c.Target] != nil && !known.Has(c.Target) {
+			lost = append(lost, c)
+		}
 	}
-	return len(all) < count, vip.Reset(all)
+	if len(lost) > 0 {
+		p.cfg.Logger.Info("resetting connections to lost tasks", "task", n.Task, "connections", len(lost))
+	}
+	waits = len(lost) < len(all)
+	return waits, vip.Reset(lost)
 }

@@ -29,7 +29,7 @@ func (p *Plane) Observed(address string) {
 		return
 	}
 	behind := nat.Address(address, nil, own)
-	if behind != "" { // the lookup delays the session, so only now
+	if behind != "" { // the lookup may be slow, and isn't needed for one of the host's own addresses
 		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 		defer cancel()
 		advertised, _ := net.DefaultResolver.LookupHost(ctx, host)
@@ -65,23 +65,23 @@ const (
 func (p *Plane) keepPaths(ctx context.Context) {
 	silent := map[string]int{} // unanswered pings in a row, by key
 	for wake.Sleep(ctx, wake.Aligned(pingInterval)) {
-		keys := p.unanswering(ctx)
+		keys := p.silentPeers(ctx)
 		maps.DeleteFunc(silent, func(key string, _ int) bool { return !slices.Contains(keys, key) })
 		for _, key := range keys {
 			silent[key]++
 			if silent[key]%maxMissedPings > 0 {
 				continue
 			}
-			if err := p.networks.mesh.Again(key); err != nil {
+			if err := p.networks.mesh.Reconnect(key); err != nil {
 				p.cfg.Logger.Warn("cannot reconnect to another node through the mesh", "error", err)
 			}
 		}
 	}
 }
 
-// unanswering returns the keys of the nodes outside this host's NAT that don't answer
+// silentPeers returns the keys of the nodes outside this host's NAT that don't answer
 // through the mesh although the engine receives their heartbeats.
-func (p *Plane) unanswering(ctx context.Context) (keys []string) {
+func (p *Plane) silentPeers(ctx context.Context) (keys []string) {
 	p.mu.Lock()
 	behind := p.behind
 	p.mu.Unlock()
@@ -96,11 +96,11 @@ func (p *Plane) unanswering(ctx context.Context) (keys []string) {
 		if n.Id == p.cfg.NodeID || n.Behind == behind {
 			continue // there is no NAT in between
 		}
-		if n.Suspect || !p.networks.overlay.Meshes(n.MeshAddress) {
+		if n.Suspect || !p.networks.overlay.HasPeer(n.MeshAddress) {
 			continue
 		}
 		work.Go(func() {
-			if _, err := echo(ctx, n.MeshAddress, 0); err != nil {
+			if _, err := echo(ctx, n.MeshAddress, smallestPacket); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				keys = append(keys, n.MeshKey)

@@ -156,9 +156,9 @@ func (n *Networks) facts(address string, own []string, log *slog.Logger) *api.Pl
 	if err != nil {
 		log.Warn("cannot list this host's routes", "error", err)
 	}
-	f.Routes, f.GatewayRoutes = destinations(slices.DeleteFunc(routes, func(r netlink.Route) bool {
-		return slices.Contains(own, r.Dst.String()) || n.isOwnLink(r.LinkIndex)
-	}))
+	// The engine chooses subnets that avoid the host's routes. Those of the cluster's own networks don't count.
+	isOurs := func(r netlink.Route) bool { return slices.Contains(own, r.Dst.String()) || n.isOwnLink(r.LinkIndex) }
+	f.Routes, f.GatewayRoutes = destinations(slices.DeleteFunc(routes, isOurs))
 	f.Mtu = mtu(address)
 	return f
 }
@@ -168,10 +168,15 @@ func (n *Networks) facts(address string, own []string, log *slog.Logger) *api.Pl
 func destinations(routes []netlink.Route) (all, viaGateway []string) {
 	isOnLink := map[string]bool{}
 	for _, r := range routes {
-		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil && to.Bits() > 1 && !to.Addr().IsUnspecified() {
-			hasGateway := r.Gw != nil || r.Via != nil || r.MultiPath != nil
-			isOnLink[to.String()] = isOnLink[to.String()] || !hasGateway
+		to, err := netip.ParsePrefix(r.Dst.String())
+		if err != nil {
+			continue
 		}
+		if isDefault := to.Bits() <= 1 || to.Addr().IsUnspecified(); isDefault {
+			continue
+		}
+		hasGateway := r.Gw != nil || r.Via != nil || r.MultiPath != nil
+		isOnLink[to.String()] = isOnLink[to.String()] || !hasGateway // a destination may have several routes
 	}
 	all = slices.Sorted(maps.Keys(isOnLink))
 	return all, slices.DeleteFunc(slices.Clone(all), func(to string) bool { return isOnLink[to] })

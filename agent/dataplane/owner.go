@@ -43,22 +43,31 @@ func (o Owner) mark() string { return "orch " + o.Cluster }
 // before New.
 func (o Owner) Claim(ctx context.Context, dir string) error {
 	path := filepath.Join(dir, ownerFile)
-	var before Owner
-	b, err := os.ReadFile(path)
-	switch {
-	case err != nil || json.Unmarshal(b, &before) != nil:
-		// Older versions don't record the owner. Their proxy is replaced like any of another version.
-		err = removeDevices(ctx, dir, o.device())
-	case before == o:
+	previous, isRecorded := readOwner(path)
+	if isRecorded && previous == o {
 		return nil
-	default:
-		err = before.Remove(ctx, dir)
+	}
+	var err error
+	if isRecorded {
+		err = previous.Remove(ctx, dir)
+	} else {
+		// The folder is new, or from a version that didn't record the owner. Only its mesh key then shows which devices
+		// earlier nodes have left. Their proxy is replaced like any of another version.
+		err = removeDevices(ctx, dir, o.device())
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot remove what an earlier node left on this host: %w", err)
 	}
-	b, _ = json.Marshal(o) // strings can always be encoded
+	b, _ := json.Marshal(o) // strings can always be encoded
 	return errors.Join(err, atomicfile.WriteFile(path, b, 0o600))
+}
+
+func readOwner(path string) (o Owner, isRecorded bool) {
+	content, err := os.ReadFile(path)
+	if err != nil || json.Unmarshal(content, &o) != nil {
+		return Owner{}, false
+	}
+	return o, true
 }
 
 // Remove ends this node's proxy and mesh, and removes its devices, firewall rules, keys and tables. No agent may be

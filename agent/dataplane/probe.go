@@ -16,6 +16,8 @@ const (
 	probePort = 9
 	anyPort   = 0
 	udpHeader = 8
+	// smallestPacket is the size that asks for a probe or a ping without padding.
+	smallestPacket = 0
 	// Type and code of ICMP's "port unreachable".
 	unreachable, portUnreachable = 3, 3
 	// resendInterval is the pause between probes of a node. Linux limits its ICMP errors to one a second.
@@ -44,9 +46,10 @@ func unreached(ctx context.Context, targets map[string][]string, size int) (map[
 	left := maps.Clone(targets)
 	payload := make([]byte, max(size-ipHeader-udpHeader, 0))
 	port := probes.LocalAddr().(*net.UDPAddr).Port
-	buffer := make([]byte, 1<<10)
-	if size == 0 {
-		port = anyPort // probes that run at the same time share the one reply a second
+	// Probes that run at the same time share the one reply a second. A small probe only asks whether the task is there,
+	// which the reply to any of them shows. A large one needs its own.
+	if size == smallestPacket {
+		port = anyPort
 	}
 	for len(left) > 0 && ctx.Err() == nil {
 		next := time.Now().Add(resendInterval)
@@ -58,20 +61,29 @@ func unreached(ctx context.Context, targets map[string][]string, size int) (map[
 				_, _ = probes.WriteToUDP(payload, &net.UDPAddr{IP: net.ParseIP(a), Port: probePort})
 			}
 		}
-		for len(left) > 0 {
-			n, from, err := replies.ReadFromIP(buffer) // without its IP header
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				break
-			}
-			if err != nil {
-				return nil, err
-			}
-			if isReply(buffer[:n], port) { // a firewall that rejects the datagram replies from another address
-				maps.DeleteFunc(left, func(_ string, all []string) bool { return slices.Contains(all, from.String()) })
-			}
+		if err := deleteReplying(replies, port, left); err != nil {
+			return nil, err
 		}
 	}
 	return left, nil
+}
+
+// deleteReplying deletes the targets that reply from left, until none is left or the socket's deadline passes.
+func deleteReplying(replies *net.IPConn, port int, left map[string][]string) error {
+	buffer := make([]byte, 1<<10)
+	for len(left) > 0 {
+		n, from, err := replies.ReadFromIP(buffer) // without its IP header
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if isReply(buffer[:n], port) { // a firewall that rejects the datagram replies from another address
+			maps.DeleteFunc(left, func(_ string, all []string) bool { return slices.Contains(all, from.String()) })
+		}
+	}
+	return nil
 }
 
 // isReply reports whether an ICMP message is the "port unreachable" for a datagram that was sent from a port.

@@ -82,11 +82,12 @@ func (p *Plane) silentFrom(ctx context.Context, path string, addresses []string)
 		targets[a] = []string{a}
 	}
 	err := sockets.InNamespace(path, func() (err error) {
-		silent, err = unreached(ctx, targets, 0)
+		silent, err = unreached(ctx, targets, smallestPacket)
 		return err
 	})
-	if _, ended := os.Stat(path); ended != nil {
-		return nil // the task that sent the probes may be the one that is cut off
+	// If the sending task has ended, it lost its own network during the probe, and the silence proves nothing.
+	if _, statErr := os.Stat(path); statErr != nil {
+		return nil
 	}
 	if err != nil {
 		p.cfg.Logger.Warn("cannot probe the tasks that have roles; retrying", "error", err)

@@ -22,47 +22,48 @@ func newComposeNames(services []*api.NamedService) composeNames {
 	}
 	for _, s := range services {
 		names := s.Aliases
-		if s.NamedSince > 0 {
+		hasComposeNames := s.NamedSince > 0
+		if hasComposeNames {
 			names = append([]string{s.Name}, names...)
 		}
 		for _, name := range names {
 			all.whole[name] = append(all.whole[name], s)
-			if s.NamedSince == 0 || strings.Contains(name, ".") {
+			if !hasComposeNames || strings.Contains(name, ".") {
 				continue
 			}
 			dashed := s.ComposeProject + "-" + name
-			scored := s.ComposeProject + "_" + name
-			all.swarm[scored] = append(all.swarm[scored], s)
+			underscored := s.ComposeProject + "_" + name
+			all.swarm[underscored] = append(all.swarm[underscored], s)
 			all.numbered[dashed+"-"] = append(all.numbered[dashed+"-"], s)
-			all.numbered[scored+"_"] = append(all.numbered[scored+"_"], s)
+			all.numbered[underscored+"_"] = append(all.numbered[underscored+"_"], s)
 		}
 	}
 	return all
 }
 
-// match is a service that has a name, and which of its addresses that name means; see answer.
+// match is a service that has a name, and which of its addresses that name means; see selectVirtual.
 type match struct {
-	service *api.NamedService
-	which   string
+	service  *api.NamedService
+	selector string
 }
 
 // matches returns all services that have a name for a client of a stack.
 func (n composeNames) matches(stack, name string) (all []match) {
 	for _, s := range n.whole[name] {
-		all = append(all, match{s, ""})
+		all = append(all, match{s, selectVirtual})
 	}
-	inProject := func(services []*api.NamedService, which string) {
+	inProject := func(services []*api.NamedService, selector string) {
 		for _, s := range services {
 			// Any stack may claim any project, so other stacks only believe the one that has the project's name.
 			isGenuine := s.Stack == stack || s.Stack == strings.ReplaceAll(s.ComposeProject, "_", "-")
-			if isGenuine && answer(s, which) != nil {
-				all = append(all, match{s, which})
+			if isGenuine && addressesOf(s, selector) != nil {
+				all = append(all, match{s, selector})
 			}
 		}
 	}
-	inProject(n.swarm[name], "")
+	inProject(n.swarm[name], selectVirtual)
 	if service, ok := strings.CutPrefix(name, "tasks."); ok {
-		inProject(n.swarm[service], "tasks")
+		inProject(n.swarm[service], selectTasks)
 	}
 	if prefix := strings.TrimRight(name, "0123456789"); prefix != name {
 		inProject(n.numbered[prefix], name[len(prefix):])
@@ -76,6 +77,7 @@ func lookupCompose(zones []*zone, c *api.NameClient, name string) *found {
 	var all []match
 	for _, z := range zones {
 		all = append(all, z.compose.matches(c.Stack, name)...)
+		// Docker also resolves NAME.NETWORK, such as "db.shop_default".
 		if network := c.NetworkNames[z.Network]; network != "" {
 			if service, ok := strings.CutSuffix(name, "."+strings.ToLower(network)); ok {
 				all = append(all, z.compose.matches(c.Stack, service)...)
@@ -87,17 +89,17 @@ func lookupCompose(zones []*zone, c *api.NameClient, name string) *found {
 	}
 	rank := func(m match) int64 {
 		if m.service.Stack == c.Stack {
-			return -1
+			return -1 // before any time
 		}
 		return m.service.NamedSince
 	}
 	best := slices.MinFunc(all, func(a, b match) int { return cmp.Compare(rank(a), rank(b)) })
-	f := answer(best.service, best.which)
+	f := addressesOf(best.service, best.selector)
 	seen := map[string]bool{best.service.Name: true}
 	for _, m := range all { // as in Docker, a name that services of one project share resolves to all of them
-		if m.service.Stack == best.service.Stack && m.which == best.which && !seen[m.service.Name] {
+		if m.service.Stack == best.service.Stack && m.selector == best.selector && !seen[m.service.Name] {
 			seen[m.service.Name] = true
-			f.addresses = append(f.addresses, answer(m.service, m.which).addresses...)
+			f.addresses = append(f.addresses, addressesOf(m.service, m.selector).addresses...)
 		}
 	}
 	return f

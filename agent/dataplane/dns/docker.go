@@ -18,13 +18,13 @@ const (
 	dockerTimeout = 6 * time.Second
 )
 
-// askDocker returns the answer of Docker's resolver in a task's network namespace. Docker knows the containers on the
+// queryDocker returns the answer of Docker's resolver in a task's network namespace. Docker knows the containers on the
 // task's networks, and forwards other names. Nothing is cached, as its answers claim to hold for ten minutes.
 //
 // It returns nil for a container on a network of the cluster: there, only the cluster decides who has a name.
-func (s *Server) askDocker(ctx context.Context, q *dns.Msg, namespace string, zones []*zone) *dns.Msg {
-	defer s.upstream.asking.Add(-1)
-	if s.upstream.asking.Add(1) > maxPending {
+func (s *Server) queryDocker(ctx context.Context, q *dns.Msg, namespace string, zones []*zone) *dns.Msg {
+	defer s.upstream.pending.Add(-1)
+	if s.upstream.pending.Add(1) > maxPending {
 		return failure(q, dns.RcodeServerFailure)
 	}
 	exchange := s.exchangeInside
@@ -52,12 +52,13 @@ func (s *Server) askDocker(ctx context.Context, q *dns.Msg, namespace string, zo
 func exchangeInside(ctx context.Context, q *dns.Msg, namespace string) *dns.Msg {
 	ctx, cancel := context.WithTimeout(ctx, dockerTimeout)
 	defer cancel()
-	for _, network := range []string{"udp4", "tcp4"} {
+	for _, network := range []string{"udp4", "tcp4"} { // TCP is only needed after a truncated response
 		var c net.Conn
-		if sockets.InNamespace(namespace, func() (err error) {
+		err := sockets.InNamespace(namespace, func() (err error) {
 			c, err = new(net.Dialer).DialContext(ctx, network, dockerResolver)
 			return err
-		}) != nil {
+		})
+		if err != nil {
 			return nil
 		}
 		client := dns.Client{UDPSize: dns.DefaultMsgSize, Timeout: dockerTimeout}

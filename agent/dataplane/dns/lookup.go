@@ -115,7 +115,7 @@ func lookupService(zones []*zone, stack, name string) *found {
 	for _, z := range zones {
 		for _, r := range readings(name) {
 			for _, s := range z.servicesNamed(stack, r.service) {
-				if f := answer(s, r.which); f != nil {
+				if f := addressesOf(s, r.selector); f != nil {
 					return f
 				}
 			}
@@ -131,7 +131,7 @@ func lookupAlias(zones []*zone, c *api.NameClient, name string) *found {
 	}
 	for _, z := range zones {
 		if all := z.aliased(c.GetStack(), name); len(all) > 0 {
-			f := answer(all[0], "")
+			f := addressesOf(all[0], selectVirtual)
 			for _, s := range all[1:] {
 				f.addresses = append(f.addresses, s.Virtual)
 			}
@@ -168,18 +168,20 @@ func (f *found) preferSelf(zones []*zone, from string) {
 		if !m.task.Ready {
 			f.addresses = []string{from}
 		} else if !slices.ContainsFunc(m.service.Tasks, isPeer) {
+			// An alias may also have the addresses of other services, which stay.
 			f.addresses[slices.Index(f.addresses, m.service.Virtual)] = from
 		}
 	}
 }
 
 // reading is one interpretation of a name: a service, and which of its addresses.
-type reading struct{ which, service string }
+type reading struct{ selector, service string }
 
-// readings returns the interpretations of a name, with the service's stack and without.
+// readings returns the interpretations of a name, with the service's stack and without. For example, "tasks.web" is
+// either the service "tasks" of the stack "web", or the tasks of the service "web".
 func readings(name string) (all []reading) {
 	labels := strings.Split(name, ".")
-	for _, n := range []int{2, 1} {
+	for _, n := range []int{2, 1} { // how many labels name the service
 		if i := len(labels) - n; i >= 0 {
 			all = append(all, reading{strings.Join(labels[:i], "."), strings.Join(labels[i:], ".")})
 		}
@@ -187,14 +189,20 @@ func readings(name string) (all []reading) {
 	return all
 }
 
-// answer returns the addresses of a service that which selects, or nil if the service has no such slot.
-func answer(s *api.NamedService, which string) *found {
+// The labels before a service's name select its addresses. Any other selector is the key of a slot.
+const (
+	selectVirtual = ""      // "web"
+	selectTasks   = "tasks" // "tasks.web"
+)
+
+// addressesOf returns the selected addresses of a service, or nil if the service has no such slot.
+func addressesOf(s *api.NamedService, selector string) *found {
 	f := &found{service: s}
-	switch which {
-	case "":
+	switch selector {
+	case selectVirtual:
 		f.addresses, f.virtual = []string{s.Virtual}, true
 		return f
-	case "tasks":
+	case selectTasks:
 		for _, t := range s.Tasks {
 			if t.Ready {
 				f.addresses = append(f.addresses, t.Address)
@@ -202,7 +210,7 @@ func answer(s *api.NamedService, which string) *found {
 		}
 		return f
 	default:
-		t := slot(s, which)
+		t := slot(s, selector)
 		if t == nil {
 			return nil
 		}
@@ -227,14 +235,14 @@ func (f *found) reply(q *dns.Msg) *dns.Msg {
 	a := new(dns.Msg)
 	a.SetReply(q)
 	a.Authoritative, a.RecursionAvailable = true, true
-	ask := q.Question[0]
+	question := q.Question[0]
 	header := func(name string, kind uint16) dns.RR_Header {
 		return dns.RR_Header{Name: name, Rrtype: kind, Class: dns.ClassINET, Ttl: ttl}
 	}
-	switch ask.Qtype {
+	switch question.Qtype {
 	case dns.TypeA, dns.TypeANY:
 		for _, address := range f.addresses {
-			a.Answer = append(a.Answer, &dns.A{Hdr: header(ask.Name, dns.TypeA), A: net.ParseIP(address)})
+			a.Answer = append(a.Answer, &dns.A{Hdr: header(question.Name, dns.TypeA), A: net.ParseIP(address)})
 		}
 	case dns.TypeSRV:
 		for _, t := range f.service.GetTasks() {
@@ -249,7 +257,8 @@ func (f *found) reply(q *dns.Msg) *dns.Msg {
 					continue
 				}
 				srv := &dns.SRV{
-					Hdr: header(ask.Name, dns.TypeSRV), Priority: 1, Weight: 1, Port: uint16(p.Target), Target: host,
+					Hdr:      header(question.Name, dns.TypeSRV),
+					Priority: 1, Weight: 1, Port: uint16(p.Target), Target: host,
 				}
 				a.Answer = append(a.Answer, srv)
 				a.Extra = append(a.Extra, &dns.A{Hdr: header(host, dns.TypeA), A: net.ParseIP(t.Address)})

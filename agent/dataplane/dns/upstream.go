@@ -33,18 +33,18 @@ const (
 // that ask the same question wait for one answer.
 type upstream struct {
 	exchange func(ctx context.Context, q *dns.Msg, server string) *dns.Msg // nil: exchange
-	asked    singleflight.Group                                            // by question
-	asking   atomic.Int32
+	inFlight singleflight.Group                                            // by question
+	pending  atomic.Int32
 	fixed    []string // IP addresses of the resolvers; nil: those of the host
 
 	mu      sync.Mutex
-	file    time.Time // modification time of the file when it was read
+	modTime time.Time // of resolv.conf when it was read
 	servers []string
 	avoided map[string]time.Time // servers that did not answer, and until when they are tried last
-	kept    map[dns.Question]answered
+	cache   map[dns.Question]cacheEntry
 }
 
-type answered struct {
+type cacheEntry struct {
 	message *dns.Msg
 	until   time.Time
 }
@@ -53,26 +53,26 @@ type answered struct {
 func (u *upstream) ask(ctx context.Context, q *dns.Msg, file string) *dns.Msg {
 	key := q.Question[0]
 	key.Name = strings.ToLower(key.Name)
-	a := u.known(key)
+	a := u.cached(key)
 	if a == nil {
-		defer u.asking.Add(-1)
-		if u.asking.Add(1) > maxPending {
+		defer u.pending.Add(-1)
+		if u.pending.Add(1) > maxPending {
 			return failure(q, dns.RcodeServerFailure)
 		}
-		found, _, _ := u.asked.Do(key.String(), func() (any, error) { return u.find(ctx, key, q, file), nil })
+		found, _, _ := u.inFlight.Do(key.String(), func() (any, error) { return u.find(ctx, key, q, file), nil })
 		a = found.(*dns.Msg)
 	}
-	a = a.Copy()
+	a = a.Copy() // other clients get the same message
 	a.Id = q.Id
 	a.Question = q.Question
 	return a
 }
 
-// known returns the cached answer, or nil.
-func (u *upstream) known(key dns.Question) *dns.Msg {
+// cached returns the cached answer, or nil.
+func (u *upstream) cached(key dns.Question) *dns.Msg {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if k, ok := u.kept[key]; ok && time.Now().Before(k.until) {
+	if k, ok := u.cache[key]; ok && time.Now().Before(k.until) {
 		return k.message
 	}
 	return nil
@@ -84,20 +84,15 @@ func (u *upstream) find(ctx context.Context, key dns.Question, q *dns.Msg, file 
 	if ask == nil {
 		ask = exchange
 	}
-	for _, server := range u.ordered(file) {
+	for _, server := range u.serversInOrder(file) {
 		a := ask(ctx, q, server)
 		if a == nil && ctx.Err() == nil {
-			u.mu.Lock()
-			if u.avoided == nil {
-				u.avoided = map[string]time.Time{}
-			}
-			u.avoided[server] = time.Now().Add(avoidFor)
-			u.mu.Unlock()
+			u.avoid(server)
 		}
 		if a == nil || a.Rcode == dns.RcodeServerFailure {
 			continue
 		}
-		u.keep(key, a)
+		u.cacheResponse(key, a)
 		return a
 	}
 	a := failure(q, dns.RcodeServerFailure)
@@ -107,8 +102,18 @@ func (u *upstream) find(ctx context.Context, key dns.Question, q *dns.Msg, file 
 	return a
 }
 
-// ordered returns the resolvers, with those that recently did not answer last.
-func (u *upstream) ordered(file string) []string {
+// avoid makes a resolver that didn't respond the last one to be tried, for a while.
+func (u *upstream) avoid(server string) {
+	u.mu.Lock()
+	if u.avoided == nil {
+		u.avoided = map[string]time.Time{}
+	}
+	u.avoided[server] = time.Now().Add(avoidFor)
+	u.mu.Unlock()
+}
+
+// serversInOrder returns the resolvers, with those that recently did not answer last.
+func (u *upstream) serversInOrder(file string) []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now := time.Now()
@@ -140,8 +145,8 @@ func exchange(ctx context.Context, q *dns.Msg, server string) *dns.Msg {
 	return nil
 }
 
-// keep caches an answer for the shortest TTL of its records.
-func (u *upstream) keep(key dns.Question, a *dns.Msg) {
+// cacheResponse caches an answer for the shortest TTL of its records.
+func (u *upstream) cacheResponse(key dns.Question, a *dns.Msg) {
 	least := maxCacheTime
 	for _, rr := range slices.Concat(a.Answer, a.Ns) {
 		least = min(least, time.Duration(rr.Header().Ttl)*time.Second)
@@ -157,10 +162,10 @@ func (u *upstream) keep(key dns.Question, a *dns.Msg) {
 func (u *upstream) put(key dns.Question, a *dns.Msg, keep time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.kept == nil || len(u.kept) >= maxCached {
-		u.kept = map[dns.Question]answered{}
+	if u.cache == nil || len(u.cache) >= maxCached { // entries are short-lived, so a full cache simply starts over
+		u.cache = map[dns.Question]cacheEntry{}
 	}
-	u.kept[key] = answered{a, time.Now().Add(keep)}
+	u.cache[key] = cacheEntry{a, time.Now().Add(keep)}
 }
 
 // read returns the resolvers, and reads their file again if it has changed; u.mu is held.
@@ -170,14 +175,14 @@ func (u *upstream) read(file string) []string {
 	}
 	file = cmp.Or(file, "/etc/resolv.conf")
 	info, err := os.Stat(file)
-	if err != nil || info.ModTime().Equal(u.file) {
+	if err != nil || info.ModTime().Equal(u.modTime) {
 		return u.servers
 	}
 	config, err := dns.ClientConfigFromFile(file)
 	if err != nil {
 		return u.servers
 	}
-	u.file = info.ModTime()
+	u.modTime = info.ModTime()
 	u.servers = withPort(config.Servers, config.Port)
 	return u.servers
 }

@@ -74,7 +74,7 @@ func (p *Controller) beginApply() (want desired, hasTable bool) {
 		return desired{}, false
 	}
 	want = desired{epoch: t.epoch, local: p.local, published: t.published(p.Node, p.local)}
-	p.ports().keep(t.services)
+	p.ports().releaseRemoved(t.services)
 	inside := t.inside(p.Node, p.local, p.ports()) // assigns the ports that the namespaces below refer to
 	want.internal = t.internal(inside)
 	want.published.Routes = append(want.published.Routes, inside...)
@@ -142,10 +142,10 @@ func (p *Controller) reportPorts(err error) (ok bool) {
 // resolve replaces the names of hosts by their addresses. It returns false if some could not be resolved.
 func (p *Controller) resolve(ctx context.Context, o *api.Overlay) (ok bool) {
 	failed := strings.Join(p.hosts.resolve(ctx, o), ", ")
-	if failed != p.unknown && failed != "" {
+	if failed != p.unresolved && failed != "" {
 		cmp.Or(p.Logger, slog.Default()).Error("cannot look up other nodes' addresses; retrying", "names", failed)
 	}
-	p.unknown = failed
+	p.unresolved = failed
 	return failed == ""
 }
 

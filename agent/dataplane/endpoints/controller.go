@@ -39,8 +39,8 @@ type Firewall interface{ Internal([]*api.InternalNetwork) }
 // Admitter makes the host's own firewall admit orch's traffic.
 type Admitter interface{ Admit(*api.Inbound) }
 
-// retry is the pause before retrying after a failure.
-const retry = 2 * time.Second
+// retryDelay is the pause before retrying after a failure.
+const retryDelay = 2 * time.Second
 
 // Controller applies the endpoint table on a node. All methods are safe for concurrent use.
 type Controller struct {
@@ -69,9 +69,11 @@ type Controller struct {
 
 	presenceChanged, rolesChanged, doubtsChanged wake.Signal
 
-	taskNeedsDNSPort, isDNSPortFree, isConnected atomic.Bool
+	taskNeedsDNSPort atomic.Bool // a task has asked for port 53 of the host; see FreePorts
+	isDNSPortFree    atomic.Bool // the DNS server has left port 53
+	isConnected      atomic.Bool // the node has a session with the engine
 
-	isPortFree func(port uint32) bool // nil: free
+	isPortFree func(port uint32) bool // replaces the function free in tests
 
 	mu       sync.Mutex
 	table    table
@@ -86,9 +88,9 @@ type Controller struct {
 	withheld    []*api.ClosedPort
 
 	// Only Run uses these:
-	logged  string // why the newest table isn't in effect
-	hosts   hosts
-	unknown string // hosts whose names could not be resolved
+	logged     string // why the newest table isn't in effect
+	hosts      hosts
+	unresolved string // hosts whose names could not be resolved
 }
 
 // Known reports whether the engine has sent a table.
@@ -114,7 +116,7 @@ func (p *Controller) Run(ctx context.Context) error {
 		}
 		again = nil
 		if !p.apply(ctx) {
-			again = time.After(retry)
+			again = time.After(retryDelay)
 		}
 	}
 }
@@ -123,7 +125,7 @@ func (p *Controller) Run(ctx context.Context) error {
 func (p *Controller) ports() *insidePorts {
 	if p.inside == nil {
 		var err error
-		if p.inside, err = openInsides(p.PortsFile); err != nil {
+		if p.inside, err = readInsidePorts(p.PortsFile); err != nil {
 			cmp.Or(p.Logger, slog.Default()).Error("services get new ports inside this host", "error", err)
 			p.inside = &insidePorts{file: p.PortsFile, ports: map[string]uint32{}, seen: map[string]bool{}}
 		}

@@ -90,7 +90,7 @@ func TestProxyFails(t *testing.T) {
 			t.Errorf("acknowledged at once: %v", p.Followed())
 		}
 		<-p.Changed()
-		if got := p.Followed().Epoch; got != 7 || time.Since(started) != 2*retry {
+		if got := p.Followed().Epoch; got != 7 || time.Since(started) != 2*retryDelay {
 			t.Errorf("epoch %d after %s", got, time.Since(started))
 		}
 		cancel()

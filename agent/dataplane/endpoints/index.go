@@ -69,7 +69,7 @@ func (t *table) peersOf(node string) *peers {
 	p := &peers{of: node, relays: t.nodes.Relays(node), forwarded: t.nodes.Forwarded(t.nodes[node])}
 	for _, id := range slices.Sorted(maps.Keys(t.nodes)) {
 		p.sorted = append(p.sorted, &api.RelayNode{Id: id, Relay: p.relays[id]})
-		if nat.Between(t.nodes[node], t.nodes[id]) {
+		if nat.IsBetween(t.nodes[node], t.nodes[id]) {
 			p.acrossNAT = append(p.acrossNAT, id)
 		}
 	}

@@ -31,7 +31,7 @@ const (
 type insidePorts struct {
 	file  string // "": they aren't persisted
 	ports map[string]uint32
-	seen  map[string]bool // keys of services that have been in the table
+	seen  map[string]bool // ids of services that have been in the table
 }
 
 func insideKey(service string, p *api.PortSpec) string {
@@ -45,7 +45,7 @@ func transport(p *api.PortSpec) string {
 	return "tcp"
 }
 
-func openInsides(file string) (*insidePorts, error) {
+func readInsidePorts(file string) (*insidePorts, error) {
 	all := &insidePorts{file: file, ports: map[string]uint32{}, seen: map[string]bool{}}
 	text, err := os.ReadFile(file)
 	if err == nil {
@@ -67,6 +67,7 @@ func (i *insidePorts) port(key string) uint32 {
 	for _, p := range i.ports {
 		taken[p] = true
 	}
+	// The search starts at a hash, so a service tends to get the same port again if the file is lost.
 	h := fnv.New32a()
 	h.Write([]byte(key))
 	start := h.Sum32()
@@ -105,9 +106,9 @@ func (i *insidePorts) save() {
 	}
 }
 
-// keep removes the ports of services that are gone. A port that was asked for before its
+// releaseRemoved frees the ports of services that are gone. A port that was asked for before its
 // service was in the table stays.
-func (i *insidePorts) keep(services map[string]*api.EndpointService) {
+func (i *insidePorts) releaseRemoved(services map[string]*api.EndpointService) {
 	n := len(i.ports)
 	maps.DeleteFunc(i.ports, func(key string, _ uint32) bool {
 		service, _, _ := strings.Cut(key, " ")
@@ -125,10 +126,8 @@ func (i *insidePorts) keep(services map[string]*api.EndpointService) {
 // processes, and on the host's address in each network that a task here is on for containers.
 func (t *table) inside(node string, local map[string]Local, ports *insidePorts) []*api.Route {
 	subnets := map[string]string{} // by the host's address there
-	var hosts []string
 	for _, n := range t.networksOn(node) {
 		host := api.Gateway(t.networks[n].Subnet)
-		hosts = append(hosts, host)
 		subnets[host] = t.networks[n].Subnet
 	}
 	byService := t.reached(node)
@@ -138,7 +137,7 @@ func (t *table) inside(node string, local map[string]Local, ports *insidePorts) 
 		for _, p := range s.Ports {
 			key := insideKey(id, p)
 			isAssigned := ports.ports[key] != 0 // for example by Inside, for a process that refers to the service
-			mayServeContainers := s.Process && len(hosts) > 0
+			mayServeContainers := s.Process && len(subnets) > 0
 			if !isAssigned && !mayServeContainers {
 				continue
 			}
@@ -146,17 +145,8 @@ func (t *table) inside(node string, local map[string]Local, ports *insidePorts) 
 			if to == 0 {
 				continue
 			}
-			on := []string{loopback}
-			if s.Process {
-				for network := range s.Addresses {
-					if h := api.Gateway(t.networks[network].GetSubnet()); slices.Contains(hosts, h) {
-						on = append(on, h)
-					}
-				}
-			}
-			slices.Sort(on)
 			targets := t.targets(byService[id], p, node, local)
-			for _, host := range on {
+			for _, host := range t.insideAddresses(s, subnets) {
 				all = append(all, &api.Route{
 					Service: id, HostIp: host, Port: to, Protocol: p.Protocol, Inside: true, Only: subnets[host],
 					Steered: s.Steered, NewPercent: s.NewPercent,
@@ -166,6 +156,23 @@ func (t *table) inside(node string, local map[string]Local, ports *insidePorts) 
 		}
 	}
 	return all
+}
+
+// insideAddresses returns the sorted addresses on which this host listens for a service. Containers only need the host
+// to reach a service of processes. subnets has the networks with tasks on this node, by gateway.
+func (t *table) insideAddresses(s *api.EndpointService, subnets map[string]string) []string {
+	addresses := []string{loopback}
+	if !s.Process {
+		return addresses
+	}
+	for network := range s.Addresses {
+		gateway := api.Gateway(t.networks[network].GetSubnet())
+		if _, hasTasksHere := subnets[gateway]; hasTasksHere {
+			addresses = append(addresses, gateway)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
 }
 
 // networksOn returns the networks of the tasks on a node, in order.

@@ -6,8 +6,9 @@ import (
 	"orch/engine/api"
 )
 
-// keep takes those rows from the previous table that a full one leaves out, as the node has them already.
-func (t *table) keep(previous *table, kept *api.KeptRows) {
+// copyKeptRows completes the full table of a resumed session. The engine leaves out the parts that this node already
+// has, and only names them in kept.
+func (t *table) copyKeptRows(previous *table, kept *api.KeptRows) {
 	for _, id := range kept.GetServices() {
 		if s := previous.services[id]; s != nil {
 			t.services[id] = s

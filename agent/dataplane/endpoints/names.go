@@ -10,10 +10,9 @@ import (
 )
 
 // names returns the zones of all networks that a task of the node is on. A task whose
-// namespace isn't settled has its queries for virtual addresses held.
+// namespace doesn't have its rules yet isn't in settled. The server holds its queries for virtual addresses.
 func (t *table) names(node string, local map[string]Local, settled map[string]bool) *api.Names {
 	all := &api.Names{}
-	wanted := map[string]bool{}
 	for _, e := range t.byNode[node] {
 		networks := slices.Sorted(maps.Keys(e.Addresses))
 		stack, _, _ := strings.Cut(e.ServiceId, "/")
@@ -24,7 +23,6 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 			namespace = local[e.TaskId].Namespace
 		}
 		for _, n := range networks {
-			wanted[n] = t.networks[n] != nil
 			all.Clients = append(all.Clients, &api.NameClient{
 				Address: e.Addresses[n], Networks: networks, Held: !settled[e.TaskId],
 				Stack: stack, Resolvers: e.Resolvers, AsksDocker: e.AsksDocker, Namespace: namespace,
@@ -33,10 +31,7 @@ func (t *table) names(node string, local map[string]Local, settled map[string]bo
 		}
 	}
 	services := slices.Sorted(maps.Keys(t.services))
-	for _, id := range slices.Sorted(maps.Keys(wanted)) {
-		if !wanted[id] {
-			continue
-		}
+	for _, id := range t.networksOn(node) {
 		n := t.networks[id]
 		z := &api.Zone{Network: id, Gateway: api.Gateway(n.Subnet), Subnet: n.Subnet, Internal: n.Internal}
 		for _, sid := range services {

@@ -66,7 +66,7 @@ func (t *table) virtuals(node string, local map[string]Local, ports *insidePorts
 		}
 	}
 	for _, v := range t.roleVirtuals(node, local) {
-		virtual := &api.Virtual{Address: v.address, Targets: t.answering(v.network, v.open)}
+		virtual := &api.Virtual{Address: v.address, Targets: t.answering(v.network, v.active)}
 		all[v.network] = append(all[v.network], virtual)
 	}
 	return all

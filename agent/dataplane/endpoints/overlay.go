@@ -19,15 +19,31 @@ func (t *table) overlay(node string) *api.Overlay {
 		n := t.networks[id]
 		o.Networks = append(o.Networks, &api.OverlayNetwork{Id: id, Vni: n.Vni, Encrypted: n.Encrypted, Mtu: n.Mtu})
 	}
+	meshed := t.addNeighbours(o, node)
+	for _, id := range t.peersOf(node).acrossNAT {
+		meshed[id] = true // even without a common network, because their relays need the mesh
+	}
+	for _, id := range slices.Sorted(maps.Keys(meshed)) {
+		n := t.nodes[id]
+		if !nat.CanJoinMesh(n) {
+			continue
+		}
+		if endpoint, ok := t.nodes.Endpoint(self, n); ok {
+			o.Peers = append(o.Peers, &api.MeshPeer{Key: n.MeshKey, Endpoint: endpoint, Address: n.MeshAddress})
+		}
+	}
+	return o
+}
+
+// addNeighbours adds the tasks of other nodes to the overlay's networks. It returns the ids of the nodes with which
+// this one shares an encrypted network.
+func (t *table) addNeighbours(o *api.Overlay, node string) (meshed map[string]bool) {
 	byID := map[string]*api.OverlayNetwork{}
 	for _, n := range o.Networks {
 		byID[n.Id] = n
 	}
-	here := map[string]bool{}   // networks with tasks here
-	meshed := map[string]bool{} // nodes across a NAT, or with tasks on an encrypted one of those
-	for _, id := range t.peersOf(node).acrossNAT {
-		meshed[id] = true
-	}
+	here := map[string]bool{} // networks with tasks here
+	meshed = map[string]bool{}
 	for _, n := range t.networksOn(node) {
 		here[n] = true
 	}
@@ -56,16 +72,7 @@ func (t *table) overlay(node string) *api.Overlay {
 	for _, n := range o.Networks {
 		slices.SortFunc(n.Neighbours, func(a, b *api.Neighbour) int { return compareAddresses(a.Address, b.Address) })
 	}
-	for _, id := range slices.Sorted(maps.Keys(meshed)) {
-		n := t.nodes[id]
-		if !nat.Meshed(n) {
-			continue
-		}
-		if endpoint, ok := t.nodes.Endpoint(self, n); ok {
-			o.Peers = append(o.Peers, &api.MeshPeer{Key: n.MeshKey, Endpoint: endpoint, Address: n.MeshAddress})
-		}
-	}
-	return o
+	return meshed
 }
 
 func compareAddresses(a, b string) int {
@@ -74,19 +81,10 @@ func compareAddresses(a, b string) int {
 	return cmp.Or(x.Compare(y), cmp.Compare(a, b))
 }
 
-// isReady reports whether a task takes new connections, as far as this node knows.
-func (t *table) isReady(e *api.Endpoint, node string, local map[string]Local) bool {
-	if !isInRotation(e) {
-		return false
-	}
-	l, known := local[e.TaskId]
-	return e.NodeId != node || !known || l.Ready
-}
-
 // separated returns the networks with tasks on two nodes that can't be connected: they aren't
 // encrypted, and there is a NAT between.
 func (t *table) separated(self, other *api.EndpointNode) (all []string) {
-	if !nat.Between(self, other) {
+	if !nat.IsBetween(self, other) {
 		return nil
 	}
 	there := t.networksOn(other.GetId())

@@ -170,7 +170,7 @@ func TestInside(t *testing.T) {
 		t.Fatal("no port for a service that isn't in the table yet")
 	}
 	p.table = *wide()
-	p.ports().keep(p.table.services)
+	p.ports().releaseRemoved(p.table.services)
 	if again, _ := p.Inside("s/db", 5432); again != early {
 		t.Errorf("%s, then %s", early, again)
 	}
@@ -196,8 +196,8 @@ func TestInside(t *testing.T) {
 		t.Errorf("internal networks: got %s, want %s", internal, want)
 	}
 	delete(later.table.services, "s/db")
-	later.ports().keep(p.table.services)
-	later.ports().keep(map[string]*api.EndpointService{})
+	later.ports().releaseRemoved(p.table.services)
+	later.ports().releaseRemoved(map[string]*api.EndpointService{})
 	if len(later.ports().ports) != 0 {
 		t.Errorf("left: %v", later.ports().ports)
 	}

@@ -27,7 +27,8 @@ type Redirector interface {
 // isDNSPort reports whether listening on a port conflicts with the DNS server.
 func isDNSPort(hostIP string, port uint32) bool {
 	ip, err := netip.ParseAddr(hostIP)
-	return port == api.DNSPort && (err != nil || ip.IsUnspecified())
+	isOnAllAddresses := err != nil || ip.IsUnspecified() // hostIP is empty by default
+	return port == api.DNSPort && isOnAllAddresses
 }
 
 func isDNSHostPort(p *api.HostPort) bool { return isDNSPort(p.HostIp, p.Port) }
@@ -70,11 +71,7 @@ func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 		return p.Proxy.Publish(step)
 	}
 	if !hasMoved {
-		isFree := p.isPortFree
-		if isFree == nil {
-			isFree = free
-		}
-		if slices.ContainsFunc(all.Routes, isSpareRoute) || !isFree(api.SpareDNSPort) {
+		if !p.isSparePortFree(all) {
 			return fmt.Errorf("orch's DNS server can't leave port 53 for port %d, because a service or another "+
 				"program has that: publish that service on another port, or stop the program", api.SpareDNSPort)
 		}
@@ -82,6 +79,8 @@ func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 			return err
 		}
 	}
+	// This is repeated for each table, as the gateways change. If only such an update fails, the earlier rules still
+	// redirect, so the server has to stay on the spare port.
 	err := p.Redirector.RedirectDNS(gateways)
 	if p.Redirector.RedirectsDNS() {
 		all.DnsPorts = []uint32{api.SpareDNSPort}
@@ -97,11 +96,23 @@ func (p *Controller) moveDNS(all *api.Published, gateways []string) error {
 	return err
 }
 
+// isSparePortFree reports whether neither a service nor another program has the DNS server's spare port.
+func (p *Controller) isSparePortFree(all *api.Published) bool {
+	if slices.ContainsFunc(all.Routes, isSpareRoute) {
+		return false
+	}
+	if p.isPortFree != nil {
+		return p.isPortFree(api.SpareDNSPort)
+	}
+	return free(api.SpareDNSPort)
+}
+
 // withholdDNSPort takes port 53 out of what is about to be published if the DNS server still needs it. why is the
 // result of moveDNS.
 func (p *Controller) withholdDNSPort(all *api.Published, why error) {
 	var closed []*api.ClosedPort
-	if why != nil && len(all.DnsPorts) == 0 {
+	isStillOnPort53 := len(all.DnsPorts) == 0
+	if why != nil && isStillOnPort53 {
 		for _, r := range all.Routes {
 			if isDNSRoute(r) {
 				c := &api.ClosedPort{HostIp: r.HostIp, Port: r.Port, Protocol: r.Protocol, Why: why.Error()}

@@ -87,7 +87,7 @@ func (t *table) addProbeTargets(probes map[string]*Probe, node string, local map
 			if p == nil {
 				continue
 			}
-			if !p.Network.Encrypted && nat.Between(t.nodes[node], t.nodes[e.NodeId]) {
+			if !p.Network.Encrypted && nat.IsBetween(t.nodes[node], t.nodes[e.NodeId]) {
 				continue // only the mesh crosses a NAT
 			}
 			if len(p.Targets[e.NodeId]) < maxTargets {
@@ -113,7 +113,7 @@ func (p *Controller) MeshPacket(peer string, mtu int) int {
 			largest = max(largest, int(n.Mtu)+vxlanOverhead)
 		}
 	}
-	if largest == 0 || nat.Between(t.nodes[p.Node], t.nodes[peer]) {
+	if largest == 0 || nat.IsBetween(t.nodes[p.Node], t.nodes[peer]) {
 		return mtu
 	}
 	return min(largest, mtu)

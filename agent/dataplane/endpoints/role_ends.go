@@ -7,7 +7,9 @@ import (
 	"orch/engine/api"
 )
 
-// roleEnds tracks in which namespaces connections may have outlasted their role.
+// roleEnds tracks in which namespaces connections may have outlasted their role. For example, the clients of
+// "primary.db" are still connected to the former primary after a failover. Package dataplane searches those namespaces
+// and resets the connections.
 type roleEnds struct {
 	allowed map[string][]string       // the targets that connections may have, by the virtual address of a role
 	watched map[string]*api.Namespace // those with such addresses whose rules are up to date, by task
@@ -17,7 +19,7 @@ type roleEnds struct {
 func (t *table) allowedTargets(node string, local map[string]Local) map[string][]string {
 	all := map[string][]string{}
 	for _, v := range t.roleVirtuals(node, local) {
-		all[v.address] = t.answering(v.network, slices.Concat(v.open, v.kept))
+		all[v.address] = t.answering(v.network, slices.Concat(v.active, v.unreachable))
 	}
 	return all
 }
@@ -47,22 +49,33 @@ func (r *roleEnds) written(namespaces []*api.Namespace, settled, shrunk map[stri
 	}
 	for _, n := range namespaces {
 		for _, v := range n.Virtuals {
-			if _, isRole := r.allowed[v.Address]; isRole && settled[n.Task] {
-				r.watched[n.Task] = n
-				r.pending[n.Task] = r.pending[n.Task] || before[n.Task] == nil || shrunk[v.Address]
+			if !r.isRole(v) || !settled[n.Task] {
+				continue
+			}
+			r.watched[n.Task] = n
+			wasWatched := before[n.Task] != nil
+			if !wasWatched || shrunk[v.Address] {
+				r.pending[n.Task] = true
 			}
 		}
 	}
+}
+
+func (r *roleEnds) isRole(v *api.Virtual) bool {
+	_, isRole := r.allowed[v.Address]
+	return isRole
 }
 
 // take returns the namespaces that are pending or in again, with only the virtual addresses of roles.
 func (r *roleEnds) take(again map[string]bool) (all []*api.Namespace) {
 	for task, n := range r.watched {
 		if r.pending[task] || again[task] {
-			roles := slices.DeleteFunc(slices.Clone(n.Virtuals), func(v *api.Virtual) bool {
-				_, isRole := r.allowed[v.Address]
-				return !isRole
-			})
+			var roles []*api.Virtual
+			for _, v := range n.Virtuals {
+				if r.isRole(v) {
+					roles = append(roles, v)
+				}
+			}
 			all = append(all, &api.Namespace{Task: task, Path: n.Path, Virtuals: roles})
 		}
 	}
@@ -115,7 +128,7 @@ func (t *table) doubted(node string, local map[string]Local, isConnected bool) m
 			continue // no task here is on the network, so none has connections to the role
 		}
 		path := local[t.byNode[node][from].TaskId].Namespace
-		for _, e := range slices.Concat(v.open, v.kept) {
+		for _, e := range slices.Concat(v.active, v.unreachable) {
 			isDoubted := !isConnected || e.Unreachable || t.nodes[e.NodeId].GetSuspect()
 			if a := e.Addresses[v.network]; a != "" && e.NodeId != node && isDoubted {
 				all[path] = append(all[path], a)

@@ -10,7 +10,8 @@ import (
 	"orch/engine/api"
 )
 
-// withRolePorts returns a service's row with its published ports for roles among the others.
+// withRolePorts returns a service's row with its published ports for roles among the others. The engine sends
+// them separately, because an older agent would route them to any ready task.
 func withRolePorts(s *api.EndpointService) *api.EndpointService {
 	if len(s.RolePorts) == 0 {
 		return s
@@ -24,57 +25,62 @@ func withRolePorts(s *api.EndpointService) *api.EndpointService {
 // claim returns a number that is higher the later a task has got a role, or 0 if it doesn't have it. A node knows the
 // roles of its own tasks first, and one that the table doesn't have yet is the latest.
 func claim(e *api.Endpoint, role, node string, local map[string]Local) uint64 {
-	l, known := local[e.TaskId]
-	switch {
-	case e.Stopping:
+	if e.Stopping {
 		return 0
-	case e.NodeId != node || !known:
-		return e.RoleSince[role]
-	case slices.Contains(l.Roles, role):
-		return cmp.Or(e.RoleSince[role], math.MaxUint64)
 	}
-	return 0
+	since := e.RoleSince[role]
+	l, known := local[e.TaskId]
+	if e.NodeId != node || !known {
+		return since
+	}
+	if !slices.Contains(l.Roles, role) {
+		return 0
+	}
+	if since == 0 {
+		return math.MaxUint64 // so a failover to this node's task works here without an engine
+	}
+	return since
 }
 
 // holders returns the tasks that get the new connections for a role, and the others that keep the connections they
 // have. Those are unreachable, which may only mean that their agent is restarting.
-func (t *table) holders(service, role, node string, local map[string]Local) (open, kept []*api.Endpoint) {
+func (t *table) holders(service, role, node string, local map[string]Local) (active, unreachable []*api.Endpoint) {
 	for _, e := range t.byService[service] {
 		if claim(e, role, node, local) == 0 {
 			continue
 		}
 		if e.Unreachable && e.NodeId != node {
-			kept = append(kept, e)
+			unreachable = append(unreachable, e)
 		} else {
-			open = append(open, e)
+			active = append(active, e)
 		}
 	}
 	isSingle := func(r *api.ServiceRole) bool { return r.Name == role && r.Single }
-	if len(open) == 0 || !slices.ContainsFunc(t.services[service].GetRoles(), isSingle) {
-		return open, kept
+	if len(active) == 0 || !slices.ContainsFunc(t.services[service].GetRoles(), isSingle) {
+		return active, unreachable
 	}
 	// The latest claim to a single role wins. All other holders lose their connections, so that a former primary gets
 	// no more writes.
-	latest := slices.MaxFunc(open, func(a, b *api.Endpoint) int {
+	latest := slices.MaxFunc(active, func(a, b *api.Endpoint) int {
 		return cmp.Compare(claim(a, role, node, local), claim(b, role, node, local))
 	})
 	return []*api.Endpoint{latest}, nil
 }
 
-// leadToRole makes the route of a published port lead to the holders of its role, as far as they are among reached.
-func (t *table) leadToRole(
+// routeToRole makes the route of a published port lead to the holders of its role, as far as they are among reached.
+func (t *table) routeToRole(
 	r *api.Route, p *api.PortSpec, reached []*api.Endpoint, node string, local map[string]Local,
 ) {
 	r.ForRole = true
 	r.Steered = false
 	r.Targets = nil
-	open, kept := t.holders(r.Service, p.Role, node, local)
-	for _, e := range open {
+	active, unreachable := t.holders(r.Service, p.Role, node, local)
+	for _, e := range active {
 		if target := t.target(e, p, node, local); target != nil && slices.Contains(reached, e) {
 			r.Targets = append(r.Targets, target)
 		}
 	}
-	for _, e := range kept {
+	for _, e := range unreachable {
 		r.Kept = append(r.Kept, e.TaskId)
 	}
 }
@@ -98,16 +104,16 @@ func (t *table) mergeRoles(into, other *api.Route) {
 
 // roleVirtual is the virtual address of a role in one network.
 type roleVirtual struct {
-	network, address string
-	open, kept       []*api.Endpoint // see holders
+	network, address    string
+	active, unreachable []*api.Endpoint // see holders
 }
 
 func (t *table) roleVirtuals(node string, local map[string]Local) (all []roleVirtual) {
 	for id, s := range t.services {
 		for _, r := range s.Roles {
-			open, kept := t.holders(id, r.Name, node, local)
+			active, unreachable := t.holders(id, r.Name, node, local)
 			for network, address := range r.Addresses {
-				all = append(all, roleVirtual{network, address, open, kept})
+				all = append(all, roleVirtual{network, address, active, unreachable})
 			}
 		}
 	}

@@ -25,6 +25,17 @@ func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string
 	}
 }
 
+// isReady reports whether a task takes new connections, as far as this node knows.
+func (t *table) isReady(e *api.Endpoint, node string, local map[string]Local) bool {
+	if !isInRotation(e) {
+		return false
+	}
+	if l, known := local[e.TaskId]; known && e.NodeId == node {
+		return l.Ready // the node notices a failing check before the engine does
+	}
+	return true
+}
+
 // servesUnready reports whether the name and the published ports of a service lead to its running tasks, because it has
 // serve_unready and no task is ready. Requests for a service with autoscale are held until one is.
 func (t *table) servesUnready(service, node string, local map[string]Local) bool {

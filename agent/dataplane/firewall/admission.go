@@ -103,7 +103,7 @@ func (a *Admission) syncFirewalld(want *api.Inbound) error {
 		if want.Meshed && a.Firewall.isConfining() {
 			return a.Firewall.confine(a.Mesh, a.meshPorts(want))
 		}
-		return a.Firewall.confine("", nil)
+		return a.Firewall.confine(noDevice, nil)
 	}
 	var devices []string
 	for _, n := range want.Networks {
@@ -115,9 +115,10 @@ func (a *Admission) syncFirewalld(want *api.Inbound) error {
 		if err := a.firewalld.trust(ctx, devices, a.Mesh); err != nil {
 			return err // the mesh may still be trusted, so its limits stay
 		}
-		return a.Firewall.confine("", nil)
+		return a.Firewall.confine(noDevice, nil)
 	}
 	if err := a.Firewall.confine(a.Mesh, a.meshPorts(want)); err != nil {
+		// Without orch's own limits, a trusted device would reach every port of the host. So none is trusted.
 		return errors.Join(err, a.firewalld.trust(ctx, nil, a.Mesh))
 	}
 	return a.firewalld.trust(ctx, append(devices, a.Mesh), a.Mesh)
@@ -133,7 +134,7 @@ func (a *Admission) meshPorts(want *api.Inbound) []*api.OpenPort {
 }
 
 // gatewayPorts returns the ports of this host that the tasks of a network reach.
-func gatewayPorts(n *api.InboundNetwork) []*api.OpenPort { return slices.Concat(names, n.Open) }
+func gatewayPorts(n *api.InboundNetwork) []*api.OpenPort { return slices.Concat(dnsPorts, n.Open) }
 
 // report keeps the result of an attempt, and logs an error unless the last one was the same.
 func (a *Admission) report(err error) {

@@ -75,6 +75,7 @@ type bypassing elements
 func (b bypassing) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	first := flow.Forward
 	isQuery := first.DstPort == api.DNSPort && b[key(first.DstIP.To4())] && flow.Reverse.SrcPort != api.SpareDNSPort
+	// An answer that left after its query's flow was deleted has begun a flow in the other direction.
 	isLateAnswer := first.SrcPort == api.DNSPort && b[key(first.SrcIP.To4())]
 	return first.Protocol == unix.IPPROTO_UDP && (isQuery || isLateAnswer)
 }
@@ -87,13 +88,17 @@ func redirectQueries(c *nftables.Conn, t *nftables.Table, gateways *nftables.Set
 		Priority: nftables.ChainPriorityRef(*nftables.ChainPriorityNATDest - 10),
 	})
 	is := func(value ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: field, Data: value} }
-	daddr := &expr.Payload{DestRegister: field, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}
+	daddr := &expr.Payload{
+		DestRegister: field, Base: expr.PayloadBaseNetworkHeader, Offset: destinationAddressOffset, Len: 4,
+	}
+	dport := &expr.Payload{
+		DestRegister: field, Base: expr.PayloadBaseTransportHeader, Offset: destinationPortOffset, Len: 2,
+	}
 	for _, udp := range []bool{true, false} {
 		c.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: []expr.Any{
 			&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: field}, is(unix.NFPROTO_IPV4),
 			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: field}, is(protocol(udp)...),
-			&expr.Payload{DestRegister: field, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-			is(port(api.DNSPort)...),
+			dport, is(port(api.DNSPort)...),
 			daddr, &expr.Lookup{SourceRegister: field, SetName: gateways.Name, SetID: gateways.ID},
 			&expr.Immediate{Register: field, Data: port(api.SpareDNSPort)},
 			&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegProtoMin: field, Specified: true},

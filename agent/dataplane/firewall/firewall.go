@@ -35,17 +35,17 @@ type Firewall struct {
 	networks map[uint32]*api.InternalNetwork // by VNI, as passed to Internal; nil before its first call
 	attached map[uint32]*api.InternalNetwork // those that Internal hasn't been called with yet
 	limits   map[string]elements             // the sets that confine has filled; nil before its first call
-	written  map[string]elements             // the table as it was last written
+	written  map[string]elements             // the table as it was last written; nil before that, and after a failure
 	logged   string                          // the last error logged
 
 	adopted         bool     // the following fields include what the previous agent process has written
 	routesReplies   bool     // see RouteReplies
-	hasRoutingRules bool     // for that
+	hasRoutingRules bool     // the routing rules for the replies have been added
 	gateways        elements // see RedirectDNS; nil before its first call
 }
 
-// Only drops datagrams for a UDP port that don't come from a device.
-func (f *Firewall) Only(port uint16, device string) error {
+// RestrictPort drops datagrams for a UDP port that don't come from a device.
+func (f *Firewall) RestrictPort(port uint16, device string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.port == port && f.device == device {
@@ -88,13 +88,15 @@ func (f *Firewall) Attach(n *api.InternalNetwork) error {
 	return f.sync()
 }
 
-// confine drops everything that arrives on a device except for ICMP, replies and these ports. An empty device
+const noDevice = ""
+
+// confine drops everything that arrives on a device except for ICMP, replies and these ports. noDevice
 // removes that limit.
 func (f *Firewall) confine(device string, ports []*api.OpenPort) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.limits = map[string]elements{}
-	if device != "" {
+	if device != noDevice {
 		f.limits[confined] = elements{key(name(device)): true}
 		f.limits[exposed] = elements{}
 		for _, p := range ports {
@@ -153,7 +155,7 @@ func (f *Firewall) ResetPorts() error {
 }
 
 func (f *Firewall) resetPorts() error {
-	f.adopted = true
+	f.adopted = true // or sync would take both settings over from the table again
 	f.routesReplies = false
 	f.gateways = nil
 	return errors.Join(f.sync(), f.removeRoutingRules())
@@ -182,13 +184,9 @@ func (f *Firewall) isUndecided(set string) bool {
 
 // sync writes the table unless it is up to date; f.mu is held.
 func (f *Firewall) sync() error {
-	there, err := read(f.Table)
+	there, err := read(f.Table) // a table that can't be read is written anew
 	if err == nil && !f.adopted {
-		f.adopted = true
-		f.routesReplies = f.routesReplies || len(there[marked]) > 0
-		if f.gateways == nil {
-			f.gateways = maps.Clone(there[redirected])
-		}
+		f.adopt(there)
 	}
 	want := f.contents()
 	for set, keys := range there { // keep what the previous agent process wrote until this one knows better
@@ -213,8 +211,18 @@ func (f *Firewall) sync() error {
 	return nil
 }
 
-// names are the ports of the DNS server, which is open to the tasks of every network.
-var names = []*api.OpenPort{{Port: api.DNSPort}, {Port: api.DNSPort, Udp: true}}
+// adopt continues to route replies and to redirect DNS if the table of the previous agent process does. The proxy has
+// outlived that process, and still relies on both; f.mu is held.
+func (f *Firewall) adopt(there map[string]elements) {
+	f.adopted = true
+	f.routesReplies = f.routesReplies || len(there[marked]) > 0
+	if f.gateways == nil {
+		f.gateways = maps.Clone(there[redirected])
+	}
+}
+
+// dnsPorts are the ports of the DNS server, which is open to the tasks of every network.
+var dnsPorts = []*api.OpenPort{{Port: api.DNSPort}, {Port: api.DNSPort, Udp: true}}
 
 // contents returns the elements of the table's sets by set name; empty if no table is
 // needed.
@@ -226,10 +234,10 @@ func (f *Firewall) contents() map[string]elements {
 	if f.routesReplies {
 		all[marked] = elements{key(binary.NativeEndian.AppendUint32(nil, transparent.Mark)): true}
 	}
-	dns := names
+	dns := dnsPorts
 	if len(f.gateways) > 0 {
 		all[redirected] = maps.Clone(f.gateways)
-		dns = slices.Concat(names, api.SpareDNSPorts())
+		dns = slices.Concat(dnsPorts, api.SpareDNSPorts())
 	}
 	if f.port > 0 {
 		all[guarded] = elements{key(port(f.port)): true}

@@ -229,13 +229,13 @@ func TestRulesAreWrittenOnce(t *testing.T) {
 	host := newPlace(t)
 	f := newFirewall(t)
 	var all []*api.InternalNetwork
-	for vni := range uint32(2 * atOnce) {
+	for vni := range uint32(2 * elementsPerMessage) {
 		all = append(all, &api.InternalNetwork{Vni: vni + 1, Gateway: "10.7.0.1"})
 	}
 	handle := func(f *Firewall) (n uint64) {
 		t.Helper()
 		host.must(t, func() error {
-			if err := f.Only(4751, "mesh"); err != nil {
+			if err := f.RestrictPort(4751, "mesh"); err != nil {
 				return err
 			}
 			f.Internal(all)

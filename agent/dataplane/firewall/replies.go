@@ -27,10 +27,10 @@ func (f *Firewall) RouteReplies() error {
 	if f.routesReplies && f.written != nil && f.hasRoutingRules {
 		return nil
 	}
-	was := f.routesReplies
+	before := f.routesReplies
 	f.routesReplies = true
 	if err := f.sync(); err != nil {
-		f.routesReplies = was // the table's other rules don't depend on what this kernel may lack
+		f.routesReplies = before // if this kernel lacks a module for these rules, the others must still be written
 		return err
 	}
 	return f.addRoutingRules()
@@ -49,17 +49,18 @@ func markReplies(c *nftables.Conn, t *nftables.Table) {
 	mark := binaryutil.NativeEndian.PutUint32(transparent.Mark)
 	ofConnection := &expr.Ct{Key: expr.CtKeyMARK, Register: field}
 	isMark := &expr.Cmp{Op: expr.CmpOpEq, Register: field, Data: mark}
-	load := &expr.Immediate{Register: field, Data: mark}
+	loadMark := &expr.Immediate{Register: field, Data: mark}
 	const beforeMangle, afterMangle, beforeMasquerade = -160, 0, 90
+	// The mark of the proxy's socket is copied to its connection, and from there to each packet that arrives.
 	add("transparent", nftables.ChainTypeFilter, nftables.ChainHookOutput, beforeMangle,
 		&expr.Meta{Key: expr.MetaKeyMARK, Register: field}, isMark,
-		load, &expr.Ct{Key: expr.CtKeyMARK, Register: field, SourceRegister: true})
+		loadMark, &expr.Ct{Key: expr.CtKeyMARK, Register: field, SourceRegister: true})
 	add("replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterMangle, ofConnection, isMark,
-		load, &expr.Meta{Key: expr.MetaKeyMARK, Register: field, SourceRegister: true})
+		loadMark, &expr.Meta{Key: expr.MetaKeyMARK, Register: field, SourceRegister: true})
 	add("sources", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade, ofConnection, isMark,
 		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: field},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: field, Data: []byte{unix.NFPROTO_IPV4}},
-		&expr.Payload{DestRegister: field, Base: expr.PayloadBaseNetworkHeader, Offset: 12, Len: 4},
+		&expr.Payload{DestRegister: field, Base: expr.PayloadBaseNetworkHeader, Offset: sourceAddressOffset, Len: 4},
 		&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: field})
 }
 
@@ -68,7 +69,9 @@ func markReplies(c *nftables.Conn, t *nftables.Table) {
 func (f *Firewall) routing() ([]*netlink.Rule, *netlink.Route) {
 	h := fnv.New32a()
 	h.Write([]byte(f.Table))
-	priority := 4000 + 2*int(h.Sum32()%500) // before Tailscale's rules
+	// Each node takes one of 500 pairs of priorities, all of which come before Tailscale's rules.
+	const firstPriority, pairs = 4000, 500
+	priority := firstPriority + 2*int(h.Sum32()%pairs)
 	const loopbackIndex, firstTable = 1, 474_800_000
 	local := &netlink.Route{
 		Table: firstTable + priority, Type: unix.RTN_LOCAL, Scope: netlink.SCOPE_HOST, LinkIndex: loopbackIndex,

@@ -111,8 +111,8 @@ func read(table string) (map[string]elements, error) {
 	return all, nil
 }
 
-// atOnce is how many elements fit into one message.
-const atOnce = 500
+// elementsPerMessage is how many elements fit into one message.
+const elementsPerMessage = 500
 
 // write replaces the table in one step, or removes it if it would be empty.
 func write(table string, all map[string]elements) error {
@@ -127,29 +127,9 @@ func write(table string, all map[string]elements) error {
 		return c.Flush()
 	}
 	c.AddTable(t)
-	sets := map[string]*nftables.Set{}
-	for i, n := range slices.Sorted(maps.Keys(types)) {
-		s := &nftables.Set{Table: t, Name: n, ID: uint32(i + 1), KeyType: types[n][0]}
-		if s.KeyType == nftables.TypeIFName || s.KeyType == nftables.TypeMark {
-			s.KeyByteOrder = binaryutil.NativeEndian // else nft doesn't show them properly
-		}
-		if len(types[n]) > 1 {
-			s.KeyType = nftables.MustConcatSetType(types[n]...)
-			s.Concatenation = true
-		}
-		if err := c.AddSet(s, nil); err != nil {
-			return err
-		}
-		for keys := range slices.Chunk(slices.Sorted(maps.Keys(all[n])), atOnce) {
-			some := make([]nftables.SetElement, len(keys))
-			for j, k := range keys {
-				some[j].Key = []byte(k)
-			}
-			if err := c.SetAddElements(s, some); err != nil {
-				return err
-			}
-		}
-		sets[n] = s
+	sets, err := addSets(c, t, all)
+	if err != nil {
+		return err
 	}
 	for chain, rules := range chains(sets) {
 		hook := &nftables.Chain{
@@ -173,6 +153,35 @@ func write(table string, all map[string]elements) error {
 	return c.Flush()
 }
 
+// addSets adds all sets with their elements to a transaction, and returns them by name.
+func addSets(c *nftables.Conn, t *nftables.Table, all map[string]elements) (map[string]*nftables.Set, error) {
+	sets := map[string]*nftables.Set{}
+	for i, n := range slices.Sorted(maps.Keys(types)) {
+		s := &nftables.Set{Table: t, Name: n, ID: uint32(i + 1), KeyType: types[n][0]}
+		if s.KeyType == nftables.TypeIFName || s.KeyType == nftables.TypeMark {
+			s.KeyByteOrder = binaryutil.NativeEndian // else nft doesn't show them properly
+		}
+		if len(types[n]) > 1 {
+			s.KeyType = nftables.MustConcatSetType(types[n]...)
+			s.Concatenation = true
+		}
+		if err := c.AddSet(s, nil); err != nil {
+			return nil, err
+		}
+		for keys := range slices.Chunk(slices.Sorted(maps.Keys(all[n])), elementsPerMessage) {
+			some := make([]nftables.SetElement, len(keys))
+			for j, k := range keys {
+				some[j].Key = []byte(k)
+			}
+			if err := c.SetAddElements(s, some); err != nil {
+				return nil, err
+			}
+		}
+		sets[n] = s
+	}
+	return sets, nil
+}
+
 // chains returns the rules by hook. Accepting a packet only ends its way through this table.
 func chains(sets map[string]*nftables.Set) map[string][][][]expr.Any {
 	in := func(name string) []expr.Any {
@@ -194,26 +203,28 @@ func chains(sets map[string]*nftables.Set) map[string][][][]expr.Any {
 	udp := is(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: field}, unix.IPPROTO_UDP)
 	icmp := is(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: field}, unix.IPPROTO_ICMP)
 	ipv4 := is(&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: field}, unix.NFPROTO_IPV4)
-	answer := is(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: field}, 1)
-	daddr := load(field+4, expr.PayloadBaseNetworkHeader, 16, 4)
+	reply := is(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: field}, directionReply)
+	daddr := load(afterName, expr.PayloadBaseNetworkHeader, destinationAddressOffset, 4)
 	proto := func(at uint32) []expr.Any { return []expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: at}} }
-	portAt := func(at uint32) []expr.Any { return load(at, expr.PayloadBaseTransportHeader, 2, 2) }
+	portAt := func(at uint32) []expr.Any {
+		return load(at, expr.PayloadBaseTransportHeader, destinationPortOffset, 2)
+	}
 	// A rule loads parts of the packet into consecutive registers, and looks them up in a set as one key.
 	return map[string][][][]expr.Any{
 		"input": {
 			// Frames of encrypted networks must come from the mesh.
-			{udp, portAt(field), in(guarded), from(field), portAt(field + 4), notIn(admitted), drop},
+			{udp, portAt(field), in(guarded), from(field), portAt(afterName), notIn(admitted), drop},
 			// The remaining rules only concern internal networks and a confined mesh.
 			{from(field), notIn(internal), notIn(confined), accept},
-			{answer, accept}, // to connections of the host: health checks, and those that it forwards to tasks
+			{reply, accept}, // to connections of the host: health checks, and those that it forwards to tasks
 			{from(field), in(confined), icmp, accept},
-			{from(field), proto(field + 4), portAt(field + 5), in(exposed), accept},
-			{ipv4, from(field), daddr, proto(field + 5), portAt(field + 6), in(open), accept},
+			{from(field), proto(afterName), portAt(afterName + 1), in(exposed), accept},
+			{ipv4, from(field), daddr, proto(afterName + 1), portAt(afterName + 2), in(open), accept},
 			{drop},
 		},
 		"forward": {
 			// Nothing enters or leaves an internal network, and a confined mesh leads no further than this host.
-			{from(field), to(field + 4), in(within), accept},
+			{from(field), to(afterName), in(within), accept},
 			{from(field), in(internal), drop},
 			{to(field), in(internal), drop},
 			{from(field), in(confined), drop},
@@ -221,6 +232,15 @@ func chains(sets map[string]*nftables.Set) map[string][][][]expr.Any {
 	}
 }
 
-// field is the first of the kernel's 4-byte registers (NFT_REG32_00). A device name takes
-// four of them.
-const field = 8
+// The kernel's registers have 4 bytes each, so a device name takes four of them.
+const (
+	field     = 8         // the first register (NFT_REG32_00)
+	afterName = field + 4 // the one that follows a device name in field
+)
+
+const (
+	sourceAddressOffset      = 12 // in an IPv4 header
+	destinationAddressOffset = 16 // in an IPv4 header
+	destinationPortOffset    = 2  // in a TCP or UDP header
+	directionReply           = 1  // IP_CT_DIR_REPLY
+)

@@ -19,13 +19,15 @@ import (
 
 // Relay forwards datagrams. It is safe for concurrent use.
 type Relay struct {
-	mu    sync.Mutex
-	table *table
-	asked map[netip.AddrPort]netip.Addr // this host's address that each side last sent to
+	mu             sync.Mutex
+	table          *table
+	localAddresses map[netip.AddrPort]netip.Addr // this host's address that each side last sent to
 }
 
 // New returns a relay that serves no nodes yet.
-func New() *Relay { return &Relay{table: newTable(), asked: map[netip.AddrPort]netip.Addr{}} }
+func New() *Relay {
+	return &Relay{table: newTable(), localAddresses: map[netip.AddrPort]netip.Addr{}}
+}
 
 // Serve replaces the nodes that are served, by their public keys.
 func (r *Relay) Serve(keys []Key) {
@@ -70,14 +72,14 @@ func (r *Relay) forward(b []byte, from netip.AddrPort, at netip.Addr) (all []hop
 	defer r.mu.Unlock()
 	to := r.table.forward(b, from, time.Now())
 	if len(to) == 0 && !r.table.knows(from) {
-		return nil
+		return nil // arbitrary senders must not fill localAddresses
 	}
-	if len(r.asked) >= maxFlows {
-		clear(r.asked) // active nodes send again within seconds
+	if len(r.localAddresses) >= maxFlows {
+		clear(r.localAddresses) // active nodes send again within seconds
 	}
-	r.asked[from] = at
+	r.localAddresses[from] = at
 	for _, t := range to {
-		all = append(all, hop{t, r.asked[t]})
+		all = append(all, hop{t, r.localAddresses[t]})
 	}
 	return all
 }
@@ -104,13 +106,13 @@ type knownNode struct {
 func (r *Relay) Known() ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k := known{Flows: map[uint32]knownFlow{}, Asked: r.asked}
+	k := known{Flows: map[uint32]knownFlow{}, Asked: r.localAddresses}
 	for i, f := range r.table.flows {
 		if f.confirmed {
-			k.Flows[i] = knownFlow{f.at, f.with, f.used}
+			k.Flows[i] = knownFlow{f.at, f.peer, f.used}
 		}
 	}
-	for key, at := range r.table.at {
+	for key, at := range r.table.addresses {
 		k.At = append(k.At, knownNode{key, at})
 	}
 	return json.Marshal(k)
@@ -125,11 +127,11 @@ func (r *Relay) Learn(text []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, f := range k.Flows {
-		r.table.flows[i] = &flow{at: f.At, with: f.With, confirmed: true, used: f.Used}
+		r.table.flows[i] = &flow{at: f.At, peer: f.With, confirmed: true, used: f.Used}
 	}
 	for _, n := range k.At {
 		r.table.setAddress(n.Key, n.At)
 	}
-	maps.Copy(r.asked, k.Asked)
+	maps.Copy(r.localAddresses, k.Asked)
 	return nil
 }

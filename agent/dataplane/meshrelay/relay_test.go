@@ -145,8 +145,8 @@ func TestNodesMeet(t *testing.T) {
 	defer taken.Close()
 	r.mu.Lock()
 	before := len(r.table.flows)
-	for _, n := range r.table.at {
-		if from := r.asked[n]; from != at.Addr() {
+	for _, n := range r.table.addresses {
+		if from := r.localAddresses[n]; from != at.Addr() {
 			t.Errorf("%s is answered from %s", n, from)
 		}
 	}

@@ -37,7 +37,7 @@ const (
 // flow is one side of a session, identified by the index that this side chose.
 type flow struct {
 	at        netip.AddrPort // address of this side
-	with      Key            // the other side
+	peer      Key            // the other side
 	confirmed bool           // the other side has answered
 	used      time.Time
 }
@@ -46,8 +46,8 @@ type flow struct {
 type table struct {
 	macs      map[Key][32]byte // key of mac1, by node that is served
 	flows     map[uint32]*flow
-	at        map[Key]netip.AddrPort       // addresses of the nodes that have completed a handshake
-	who       map[netip.AddrPort]Key       // the inverse of at
+	addresses map[Key]netip.AddrPort       // addresses of the nodes that have completed a handshake
+	nodes     map[netip.AddrPort]Key       // the inverse of addresses
 	strangers map[netip.AddrPort]time.Time // when unknown senders last sent an initiation
 	swept     time.Time
 }
@@ -55,7 +55,8 @@ type table struct {
 func newTable() *table {
 	return &table{
 		macs: map[Key][32]byte{}, flows: map[uint32]*flow{},
-		at: map[Key]netip.AddrPort{}, who: map[netip.AddrPort]Key{}, strangers: map[netip.AddrPort]time.Time{},
+		addresses: map[Key]netip.AddrPort{}, nodes: map[netip.AddrPort]Key{},
+		strangers: map[netip.AddrPort]time.Time{},
 	}
 }
 
@@ -68,15 +69,15 @@ func (t *table) serve(keys []Key) {
 	t.macs = macs
 	served := func(k Key) bool { _, is := macs[k]; return is }
 	maps.DeleteFunc(t.flows, func(_ uint32, f *flow) bool {
-		if side, known := t.who[f.at]; known && !served(side) {
+		if side, known := t.nodes[f.at]; known && !served(side) {
 			return true
 		}
-		return !served(f.with)
+		return !served(f.peer)
 	})
-	for k, at := range t.at {
+	for k, at := range t.addresses {
 		if !served(k) {
-			delete(t.at, k)
-			delete(t.who, at)
+			delete(t.addresses, k)
+			delete(t.nodes, at)
 		}
 	}
 }
@@ -87,15 +88,15 @@ func (t *table) serve(keys []Key) {
 // for other nodes.
 func (t *table) forward(b []byte, from netip.AddrPort, now time.Time) []netip.AddrPort {
 	t.sweep(now)
-	if len(b) < minDataSize || b[1]|b[2]|b[3] != 0 {
+	if len(b) < minDataSize || b[1]|b[2]|b[3] != 0 { // WireGuard only uses the first byte of the type
 		return nil
 	}
 	index := binary.LittleEndian.Uint32(b[4:])
 	switch kind := b[0]; {
 	case kind == initiation && len(b) == initiationSize:
-		return t.begin(b, index, from, now)
+		return t.forwardInitiation(b, index, from, now)
 	case kind == response && len(b) == responseSize:
-		return t.answer(b, index, from, now)
+		return t.forwardResponse(b, index, from, now)
 	case kind == cookie && len(b) == cookieSize, kind == data:
 		if f := t.flows[index]; f != nil {
 			f.used = now
@@ -105,14 +106,14 @@ func (t *table) forward(b []byte, from netip.AddrPort, now time.Time) []netip.Ad
 	return nil
 }
 
-// begin records a handshake's initiation, and returns all addresses at which its recipient may be.
-func (t *table) begin(b []byte, index uint32, from netip.AddrPort, now time.Time) (to []netip.AddrPort) {
-	with, ok := t.receiver(b)
+// forwardInitiation records a handshake's initiation, and returns all addresses at which its recipient may be.
+func (t *table) forwardInitiation(b []byte, index uint32, from netip.AddrPort, now time.Time) (to []netip.AddrPort) {
+	recipient, ok := t.receiver(b)
 	if !ok || !t.isIndexFree(index, from) {
 		return nil
 	}
-	t.flows[index] = &flow{at: from, with: with, used: now}
-	if at, known := t.at[with]; known && at != from {
+	t.flows[index] = &flow{at: from, peer: recipient, used: now}
+	if at, known := t.addresses[recipient]; known && at != from {
 		to = append(to, at)
 	}
 	for at := range t.strangers {
@@ -120,25 +121,25 @@ func (t *table) begin(b []byte, index uint32, from netip.AddrPort, now time.Time
 			to = append(to, at)
 		}
 	}
-	if _, known := t.who[from]; !known && len(t.strangers) < maxStrangers {
+	if _, known := t.nodes[from]; !known && len(t.strangers) < maxStrangers {
 		t.strangers[from] = now
 	}
 	return to
 }
 
-// answer records a handshake's response, and returns the initiator's address. Each of the two messages names its
-// recipient, so together they show which node is at which address.
-func (t *table) answer(b []byte, index uint32, from netip.AddrPort, now time.Time) []netip.AddrPort {
+// forwardResponse records a handshake's response, and returns the initiator's address. Each of the two messages
+// names its recipient, so together they show which node is at which address.
+func (t *table) forwardResponse(b []byte, index uint32, from netip.AddrPort, now time.Time) []netip.AddrPort {
 	initiated := t.flows[binary.LittleEndian.Uint32(b[8:])]
-	with, ok := t.receiver(b)
+	recipient, ok := t.receiver(b)
 	if initiated == nil || !ok || !t.isIndexFree(index, from) {
 		return nil
 	}
 	initiated.confirmed = true
 	initiated.used = now
-	t.flows[index] = &flow{at: from, with: with, confirmed: true, used: now}
-	t.setAddress(initiated.with, from)
-	t.setAddress(with, initiated.at)
+	t.flows[index] = &flow{at: from, peer: recipient, confirmed: true, used: now}
+	t.setAddress(initiated.peer, from)
+	t.setAddress(recipient, initiated.at)
 	return []netip.AddrPort{initiated.at}
 }
 
@@ -155,18 +156,18 @@ func (t *table) isIndexFree(index uint32, from netip.AddrPort) bool {
 // knows reports whether an address belongs to a node, or has recently sent an initiation.
 func (t *table) knows(at netip.AddrPort) bool {
 	_, stranger := t.strangers[at]
-	_, node := t.who[at]
+	_, node := t.nodes[at]
 	return stranger || node
 }
 
 // setAddress records a node's address.
 func (t *table) setAddress(k Key, at netip.AddrPort) {
-	delete(t.who, t.at[k])
-	if before, other := t.who[at]; other {
-		delete(t.at, before)
+	delete(t.nodes, t.addresses[k])
+	if before, other := t.nodes[at]; other {
+		delete(t.addresses, before)
 	}
-	t.at[k] = at
-	t.who[at] = k
+	t.addresses[k] = at
+	t.nodes[at] = k
 	delete(t.strangers, at)
 }
 

@@ -108,7 +108,7 @@ func TestMostFlows(t *testing.T) {
 	tab.serve([]Key{a, b})
 	tab.forward(message(initiation, initiationSize, 1, 0, b), at(1001), now)
 	for i := uint32(100); len(tab.flows) < maxFlows; i++ {
-		tab.flows[i] = &flow{at: at(1003), with: a, used: now}
+		tab.flows[i] = &flow{at: at(1003), peer: a, used: now}
 	}
 	if to := tab.forward(message(initiation, initiationSize, 2, 0, b), at(1001), now); to != nil {
 		t.Errorf("an initiation was forwarded to %v", to)

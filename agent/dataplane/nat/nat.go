@@ -18,17 +18,17 @@ import (
 // Nodes holds the cluster's nodes by id.
 type Nodes map[string]*api.EndpointNode
 
-// Between reports whether there is a NAT between two nodes.
-func Between(a, b *api.EndpointNode) bool { return a.GetBehind() != b.GetBehind() }
+// IsBetween reports whether there is a NAT between two nodes.
+func IsBetween(a, b *api.EndpointNode) bool { return a.GetBehind() != b.GetBehind() }
 
-// Meshed reports whether a node can take part in the mesh.
-func Meshed(n *api.EndpointNode) bool { return n.GetMeshKey() != "" && n.GetMeshAddress() != "" }
+// CanJoinMesh reports whether a node can take part in the mesh.
+func CanJoinMesh(n *api.EndpointNode) bool { return n.GetMeshKey() != "" && n.GetMeshAddress() != "" }
 
 // Endpoint returns the address to which a node sends the mesh's datagrams for another, or "" if
 // only the other one can start a handshake. ok is false if neither can.
 func (all Nodes) Endpoint(self, other *api.EndpointNode) (address string, ok bool) {
 	switch {
-	case other.GetBehind() == "" || !Between(self, other):
+	case other.GetBehind() == "" || !IsBetween(self, other):
 		return other.GetMeshEndpoint(), true
 	case self.GetBehind() == "":
 		return "", true
@@ -52,26 +52,26 @@ func (all Nodes) meshRelay(a, b *api.EndpointNode) (best *api.EndpointNode) {
 		return weight(n) > weight(than)
 	}
 	for _, n := range all {
-		if forwards(n) && (best == nil || isBetter(n, best)) {
+		if isMeshRelay(n) && (best == nil || isBetter(n, best)) {
 			best = n
 		}
 	}
 	return best
 }
 
-// forwards reports whether a node can be a mesh relay: it has the label, and all nodes reach it.
-func forwards(n *api.EndpointNode) bool {
+// isMeshRelay reports whether a node can be a mesh relay: it has the label, and all nodes reach it.
+func isMeshRelay(n *api.EndpointNode) bool {
 	return n.GetRelays() && n.GetBehind() == "" && n.GetRelay() != ""
 }
 
 // Forwarded returns the sorted mesh keys of the nodes between which a node forwards, or nil if it
 // isn't a mesh relay.
 func (all Nodes) Forwarded(self *api.EndpointNode) (keys []string) {
-	if !forwards(self) {
+	if !isMeshRelay(self) {
 		return nil
 	}
 	for _, n := range all {
-		if n.Behind != "" && Meshed(n) {
+		if n.Behind != "" && CanJoinMesh(n) {
 			keys = append(keys, n.MeshKey)
 		}
 	}
@@ -90,11 +90,11 @@ func (all Nodes) Relays(node string) map[string]string {
 }
 
 func (all Nodes) relay(self, other *api.EndpointNode) string {
-	if other.GetRelay() == "" || other.GetBehind() == "" || !Between(self, other) {
+	if other.GetRelay() == "" || other.GetBehind() == "" || !IsBetween(self, other) {
 		return other.GetRelay()
 	}
 	// The other node is behind a NAT, so its relay can only be reached through the mesh.
-	if !Meshed(self) || !Meshed(other) {
+	if !CanJoinMesh(self) || !CanJoinMesh(other) {
 		return ""
 	}
 	_, ok := all.Endpoint(self, other)

@@ -107,14 +107,14 @@ func readJoined(k *netlink.Handle, bridge, vxlan netlink.Link) (*joined, error) 
 	}
 	for _, n := range arp {
 		if n.State&unix.NUD_PERMANENT != 0 && n.IP.To4() != nil {
-			j.entries[n.IP.String()] = "" // with an unknown host, so that enter adds or removes it
+			j.entries[n.IP.String()] = "" // with an unknown host, so that setNeighbours adds or removes it
 		}
 	}
 	return j, nil
 }
 
-// enter adds and removes neighbours until the kernel has exactly these.
-func (j *joined) enter(neighbours []*api.Neighbour) error {
+// setNeighbours adds and removes neighbours until the kernel has exactly these.
+func (j *joined) setNeighbours(neighbours []*api.Neighbour) error {
 	wanted := make(map[string]bool, len(neighbours))
 	var all []error
 	for _, n := range neighbours {

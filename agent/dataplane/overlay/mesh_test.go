@@ -31,12 +31,12 @@ func TestMeshHangs(t *testing.T) {
 		}()
 		synctest.Wait()
 		o.Attach(7)
-		if n := len(o.Errors()); n > 0 || o.Meshes("10.192.0.2") {
+		if n := len(o.Errors()); n > 0 || o.HasPeer("10.192.0.2") {
 			t.Errorf("%d errors, and the mesh is up", n)
 		}
 		close(mesh)
 		<-done
-		if !o.Meshes("10.192.0.2") {
+		if !o.HasPeer("10.192.0.2") {
 			t.Error("the mesh isn't up")
 		}
 	})

@@ -8,13 +8,11 @@ package overlay
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -59,7 +57,7 @@ type Mesh interface {
 
 // Firewall closes a UDP port to all datagrams that don't come from a device.
 type Firewall interface {
-	Only(port uint16, device string) error
+	RestrictPort(port uint16, device string) error
 }
 
 // Overlay manages a node's vxlan devices. It is safe for concurrent use.
@@ -71,13 +69,13 @@ type Overlay struct {
 	failed   wake.Signal // something is to be retried
 	changing sync.Mutex  // held while everything is applied, which may wait for the mesh
 
-	mu     sync.Mutex      // not held while waiting for the mesh
-	kernel *netlink.Handle // open while want is set
-	want   *api.Overlay
-	meshed *api.Overlay         // the settings of the mesh
-	peered map[string]time.Time // when the mesh got each of its peers, by address
-	made   map[uint32]*joined   // by VNI
-	errors map[string]string    // current errors, by network or "mesh"
+	mu      sync.Mutex      // not held while waiting for the mesh
+	kernel  *netlink.Handle // open while want is set
+	want    *api.Overlay
+	meshed  *api.Overlay         // the settings of the mesh
+	peered  map[string]time.Time // when the mesh got each of its peers, by address
+	devices map[uint32]*joined   // by VNI
+	errors  map[string]string    // current errors, by network or "mesh"
 }
 
 // Overlay replaces the wanted state, and applies only what differs from the last one: most
@@ -93,6 +91,7 @@ func (o *Overlay) Overlay(want *api.Overlay) {
 			o.kernel = &netlink.Handle{} // opens a socket for each request
 		}
 	}
+	// The devices send from this node's addresses. If one of those has changed, every network counts as new.
 	before := map[uint32]*api.OverlayNetwork{}
 	if o.want.GetMeshAddress() == want.MeshAddress && o.want.GetHostAddress() == want.HostAddress {
 		for _, n := range o.want.GetNetworks() {
@@ -118,140 +117,33 @@ func (o *Overlay) Attach(vni uint32) {
 	}
 }
 
-// Run restores devices that other programs change, and retries what has failed, until ctx ends.
-// Devices stay.
-func (o *Overlay) Run(ctx context.Context) error {
-	var retries sync.WaitGroup
-	defer retries.Wait()
-	retries.Go(func() {
-		o.failed.Each(ctx, func() {
-			if wake.Sleep(ctx, retry) {
-				o.resync()
-			}
-		})
-	})
-	for ctx.Err() == nil {
-		if err := o.watch(ctx); err != nil && ctx.Err() == nil {
-			o.Logger.Warn("cannot watch links", "error", err)
-			wake.Sleep(ctx, retry)
-		}
-	}
-	return ctx.Err()
-}
-
-// watch applies everything again whenever one of orch's links changes, until ctx or the subscription ends.
-func (o *Overlay) watch(ctx context.Context) error {
-	links := make(chan netlink.LinkUpdate, 64)
-	done := make(chan struct{})
-	defer close(done)
-	var failed error
-	err := netlink.LinkSubscribeWithOptions(links, done, netlink.LinkSubscribeOptions{
-		ErrorCallback: func(err error) { failed = err }, ReceiveBufferSize: burst, ReceiveBufferForceSize: true,
-	})
-	if err != nil {
-		return err
-	}
-	o.resync() // after subscribing, so that no change is missed
-	for {
-		select {
-		case <-ctx.Done():
-			go func() { // ends once the subscription has
-				for range links {
-				}
-			}()
-			return ctx.Err()
-		case l, ok := <-links:
-			if !ok {
-				if failed != nil {
-					return failed
-				}
-				return errors.New("the kernel ended the subscription")
-			}
-			if !o.concerns(l.Attrs().Name) {
-				continue
-			}
-			wake.Sleep(ctx, settle)
-			discardPending(links) // one resync covers them all
-			o.resync()
-		}
-	}
-}
-
-// discardPending receives the updates that are waiting.
-func discardPending(links <-chan netlink.LinkUpdate) {
-	for {
-		select {
-		case _, isOpen := <-links:
-			if !isOpen {
-				return // the subscription has ended, which watch notices next
-			}
-		default:
-			return
-		}
-	}
-}
-
-func (o *Overlay) concerns(link string) bool {
-	return strings.HasPrefix(link, "orb") || strings.HasPrefix(link, "orv") || link == o.Mesh.Device()
-}
-
-// resync applies everything again, including the mesh.
-func (o *Overlay) resync() {
-	o.changing.Lock()
-	defer o.changing.Unlock()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.meshed = nil
-	o.sync(func(*api.OverlayNetwork) bool { return true })
-	o.sweep()
-}
-
-// sweep removes devices that have lost their bridge and whose networks were removed while this
-// process didn't run; o.mu is held.
-func (o *Overlay) sweep() {
-	if o.want == nil {
-		return
-	}
-	wanted := map[string]bool{}
-	for _, n := range o.want.Networks {
-		wanted[device(n.Vni)] = true
-	}
-	links, err := o.kernel.LinkList()
-	if err != nil {
-		return // the next change of links retries
-	}
-	for _, l := range links {
-		v, ok := l.(*netlink.Vxlan)
-		isOurs := ok && v.Name == device(uint32(v.VxlanId))
-		if isOurs && v.MasterIndex == 0 && !wanted[v.Name] {
-			_ = o.kernel.LinkDel(l)
-		}
-	}
-}
-
 // sync applies the wanted mesh, and the networks that differ; o.changing and o.mu are held.
 func (o *Overlay) sync(differs func(*api.OverlayNetwork) bool) {
 	if o.want == nil {
 		return
 	}
-	if o.made == nil {
-		o.made = map[uint32]*joined{}
+	if o.devices == nil {
+		o.devices = map[uint32]*joined{}
 	}
-	ok := o.report("mesh", o.mesh())
+	ok := o.report("mesh", o.syncMesh())
 	wanted := map[uint32]bool{}
-	current := map[string]bool{"mesh": true}
+	current := map[string]bool{"mesh": true} // the keys of o.errors that still apply
 	for _, n := range o.want.Networks {
 		wanted[n.Vni] = true
 		current[n.Id] = true
 		if differs(n) {
-			ok = o.report(n.Id, o.join(n)) && ok
+			if !o.report(n.Id, o.join(n)) {
+				ok = false
+			}
 		}
 	}
-	for vni := range o.made {
+	for vni := range o.devices {
 		if !wanted[vni] {
 			current[device(vni)] = true
-			ok = o.report(device(vni), remove(o.kernel, device(vni))) && ok
-			delete(o.made, vni)
+			if !o.report(device(vni), remove(o.kernel, device(vni))) {
+				ok = false
+			}
+			delete(o.devices, vni)
 		}
 	}
 	maps.DeleteFunc(o.errors, func(what, _ string) bool { return !current[what] })
@@ -283,8 +175,8 @@ func (o *Overlay) Errors() map[string]string {
 	return maps.Clone(o.errors)
 }
 
-// Meshes reports whether the mesh is up and has a peer with this address.
-func (o *Overlay) Meshes(address string) bool {
+// HasPeer reports whether the mesh is up and has a peer with this address.
+func (o *Overlay) HasPeer(address string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.ContainsFunc(o.meshed.GetPeers(), func(p *api.MeshPeer) bool { return p.Address == address })
@@ -297,8 +189,8 @@ func (o *Overlay) PeeredAt(address string) time.Time {
 	return o.peered[address]
 }
 
-// mesh sets up the mesh once it has peers; o.mu is released meanwhile.
-func (o *Overlay) mesh() error {
+// syncMesh sets up the mesh once it has peers; o.mu is released meanwhile.
+func (o *Overlay) syncMesh() error {
 	want := &api.Overlay{MeshAddress: o.want.MeshAddress, MeshKey: o.want.MeshKey, Peers: o.want.Peers}
 	if want.MeshAddress == "" {
 		return nil // the engine hasn't sent it yet
@@ -332,10 +224,11 @@ func (o *Overlay) join(n *api.OverlayNetwork) error {
 		local = o.want.MeshAddress
 	}
 	hasNoBridge := errors.As(err, &netlink.LinkNotFoundError{})
-	isOnlyLocal := err == nil && len(n.Neighbours) == 0 && o.made[n.Vni] == nil
+	// A device isn't created before another host has a task, but one that exists stays for as long as its bridge.
+	isOnlyLocal := err == nil && len(n.Neighbours) == 0 && o.devices[n.Vni] == nil
 	switch {
 	case hasNoBridge, isOnlyLocal:
-		delete(o.made, n.Vni)
+		delete(o.devices, n.Vni)
 		return remove(o.kernel, device(n.Vni))
 	case err != nil:
 		return err
@@ -347,28 +240,29 @@ func (o *Overlay) join(n *api.OverlayNetwork) error {
 		return err
 	}
 	// This comes before the device opens its port, or anyone could inject frames in between.
-	if err := o.Firewall.Only(EncryptedPort, o.Mesh.Device()); err != nil {
+	if err := o.Firewall.RestrictPort(EncryptedPort, o.Mesh.Device()); err != nil {
 		return err
 	}
 	vxlan, err := ensure(o.kernel, n, bridge, source)
 	if err != nil {
 		if _, gone := o.kernel.LinkByName(Bridge(n.Vni)); errors.As(gone, &netlink.LinkNotFoundError{}) {
-			delete(o.made, n.Vni) // the bridge was removed meanwhile, with the last of its tasks
+			delete(o.devices, n.Vni) // the bridge was removed meanwhile, with the last of its tasks
 			return remove(o.kernel, device(n.Vni))
 		}
 		return fmt.Errorf("cannot create a vxlan device: %w", err)
 	}
-	j := o.made[n.Vni]
+	j := o.devices[n.Vni]
+	// A link that was created again, as by a restart of Docker, has a new index and has lost its neighbours.
 	if j == nil || j.bridge != bridge.Attrs().Index || j.vxlan != vxlan.Attrs().Index {
 		if j, err = readJoined(o.kernel, bridge, vxlan); err != nil {
 			return err
 		}
-		if o.made == nil {
-			o.made = map[uint32]*joined{}
+		if o.devices == nil {
+			o.devices = map[uint32]*joined{}
 		}
-		o.made[n.Vni] = j
+		o.devices[n.Vni] = j
 	}
-	return j.enter(n.Neighbours)
+	return j.setNeighbours(n.Neighbours)
 }
 
 // Disconnect removes the devices that connect some bridges to other hosts, and those whose bridge is gone. links are

@@ -46,7 +46,7 @@ func (noMesh) Set(string, string, []*api.MeshPeer) error { return nil }
 
 type noFirewall struct{}
 
-func (noFirewall) Only(uint16, string) error { return nil }
+func (noFirewall) RestrictPort(uint16, string) error { return nil }
 
 // announced returns the names of the links that the kernel announces while do runs.
 func announced(t *testing.T, do func()) (names []string) {

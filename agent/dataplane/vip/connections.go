@@ -67,7 +67,7 @@ func Connections(virtuals []*api.Virtual) (all []Connection, err error) {
 func socketsTo(virtuals []*api.Virtual) (all []Connection, err error) {
 	wanted := map[string]bool{}
 	for _, v := range virtuals {
-		wanted[v.Address] = len(v.Ports) == 0 // the ingress ends the others
+		wanted[v.Address] = len(v.Ports) == 0 // the others lead to processes through the ingress, which ends them
 	}
 	diag, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
 	if err != nil {

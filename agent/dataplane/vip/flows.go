@@ -23,24 +23,27 @@ func (a *Addresses) forgetLater(path string, targets map[string]bool) {
 	if len(targets) == 0 {
 		return
 	}
-	if len(a.gone) == 0 {
+	if len(a.gone) == 0 { // otherwise the timer is already running
 		a.gone = map[string]map[string]bool{}
-		time.AfterFunc(forgetAfter, func() {
-			a.mu.Lock()
-			all := a.gone
-			a.gone = nil
-			a.mu.Unlock()
-			for path, targets := range all {
-				if err := forgetIn(path, targets); err != nil && !errors.Is(err, os.ErrNotExist) {
-					a.Logger.Warn("datagrams may still go to tasks that stop", "namespace", path, "error", err)
-				}
-			}
-		})
+		time.AfterFunc(forgetAfter, a.forgetPending)
 	}
 	if a.gone[path] == nil {
 		a.gone[path] = map[string]bool{}
 	}
 	maps.Copy(a.gone[path], targets)
+}
+
+// forgetPending deletes the flows that forgetLater has collected.
+func (a *Addresses) forgetPending() {
+	a.mu.Lock()
+	all := a.gone
+	a.gone = nil
+	a.mu.Unlock()
+	for path, targets := range all {
+		if err := forgetIn(path, targets); err != nil && !errors.Is(err, os.ErrNotExist) {
+			a.Logger.Warn("datagrams may still go to tasks that stop", "namespace", path, "error", err)
+		}
+	}
 }
 
 func forgetIn(path string, targets map[string]bool) error {
@@ -60,7 +63,7 @@ func forget(ns netns.NsHandle, gone map[string]bool) error {
 	if err != nil {
 		return err
 	}
-	all, err := r.conn.GetSetElements(r.sets[asked])
+	all, err := r.conn.GetSetElements(r.sets[udpTargets])
 	if err != nil {
 		return err
 	}
@@ -76,7 +79,7 @@ func forget(ns netns.NsHandle, gone map[string]bool) error {
 	if _, err = h.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, flowsTo(gone)); err != nil {
 		return err
 	}
-	if err := r.conn.SetDeleteElements(r.sets[asked], all); err != nil {
+	if err := r.conn.SetDeleteElements(r.sets[udpTargets], all); err != nil {
 		return err
 	}
 	return r.conn.Flush()

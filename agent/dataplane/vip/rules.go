@@ -20,12 +20,12 @@ import (
 // So a connection costs the same with one service and with a thousand, and so does a change,
 // which replaces only the set elements and the chain of one service.
 const (
-	table   = "orch"
-	one     = "one"     // virtual addresses to their only targets
-	many    = "many"    // virtual addresses to chains of their own
-	targets = "targets" // virtual address and number to a target, for those chains
-	none    = "none"    // virtual addresses without targets
-	asked   = "asked"   // targets that datagrams were sent to, see forget
+	table      = "orch"
+	one        = "one"     // virtual addresses to their only targets
+	many       = "many"    // virtual addresses to chains of their own
+	targets    = "targets" // virtual address and number to a target, for those chains
+	none       = "none"    // virtual addresses without targets
+	udpTargets = "asked"   // targets that datagrams were sent to, see forget
 )
 
 // rules is a transaction on a namespace's table.
@@ -43,7 +43,8 @@ const perService = 8 << 10
 // buffers for a number of services.
 func begin(namespace, services int) (*rules, error) {
 	room := func(c *netlink.Conn) error {
-		size := (services + 8) * perService
+		const forTheTable = 8 // its own sets and chains count as this many services
+		size := (services + forTheTable) * perService
 		return cmp.Or(c.SetReadBuffer(size), c.SetWriteBuffer(size))
 	}
 	c, err := nftables.New(nftables.WithNetNSFd(namespace), nftables.WithSockOptions(room))
@@ -54,11 +55,11 @@ func begin(namespace, services int) (*rules, error) {
 	address := nftables.TypeIPAddr
 	numbered := nftables.MustConcatSetType(address, nftables.TypeInteger)
 	r.sets = map[string]*nftables.Set{
-		one:     {IsMap: true, KeyType: address, DataType: address},
-		many:    {IsMap: true, KeyType: address, DataType: nftables.TypeVerdict},
-		targets: {IsMap: true, KeyType: numbered, DataType: address, Concatenation: true},
-		none:    {KeyType: address},
-		asked:   {KeyType: address, Dynamic: true, Size: 1 << 16},
+		one:        {IsMap: true, KeyType: address, DataType: address},
+		many:       {IsMap: true, KeyType: address, DataType: nftables.TypeVerdict},
+		targets:    {IsMap: true, KeyType: numbered, DataType: address, Concatenation: true},
+		none:       {KeyType: address},
+		udpTargets: {KeyType: address, Dynamic: true, Size: 1 << 16},
 	}
 	for i, n := range slices.Sorted(maps.Keys(r.sets)) {
 		r.sets[n].Table = r.table
@@ -81,17 +82,19 @@ func (r *rules) replace() error {
 	}
 	// The first chain translates a virtual address to one of its targets.
 	verdict := &expr.Lookup{SourceRegister: 1, SetName: many, SetID: r.sets[many].ID, IsDestRegSet: true}
-	lead := r.hook("lead", nftables.ChainTypeNAT, nftables.ChainPriorityNATDest)
-	r.add(lead, daddr(), verdict)
-	r.add(lead, daddr(), r.lookup(one), nat())
+	translate := r.hook("lead", nftables.ChainTypeNAT, nftables.ChainPriorityNATDest)
+	r.add(translate, daddr(), verdict)
+	r.add(translate, daddr(), r.lookup(one), nat())
 	// The second sees the result. It refuses the addresses without targets, and records the targets of new UDP flows.
-	led := r.hook("led", nftables.ChainTypeFilter, nftables.ChainPriorityFilter)
-	r.add(led, daddr(), &expr.Lookup{SourceRegister: 1, SetName: none, SetID: r.sets[none].ID},
+	filter := r.hook("led", nftables.ChainTypeFilter, nftables.ChainPriorityFilter)
+	r.add(filter, daddr(), &expr.Lookup{SourceRegister: 1, SetName: none, SetID: r.sets[none].ID},
 		&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpPort})
-	note := &expr.Dynset{SrcRegKey: 1, SetName: asked, SetID: r.sets[asked].ID, Operation: unix.NFT_DYNSET_OP_UPDATE}
-	r.add(led, slices.Concat(
+	record := &expr.Dynset{
+		SrcRegKey: 1, SetName: udpTargets, SetID: r.sets[udpTargets].ID, Operation: unix.NFT_DYNSET_OP_UPDATE,
+	}
+	r.add(filter, slices.Concat(
 		is(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, unix.IPPROTO_UDP),
-		has(expr.CtKeySTATE, expr.CtStateBitNEW), has(expr.CtKeySTATUS, translated), []expr.Any{daddr(), note})...)
+		has(expr.CtKeySTATE, expr.CtStateBitNEW), has(expr.CtKeySTATUS, translated), []expr.Any{daddr(), record})...)
 	return nil
 }
 
@@ -105,7 +108,8 @@ func (r *rules) hook(name string, kind nftables.ChainType, priority *nftables.Ch
 // translated is IPS_DST_NAT, a flow's status once its destination has been translated.
 const translated = 1 << 5
 
-// change removes and adds virtual addresses.
+// change removes and adds virtual addresses. A chain must exist for as long as an element refers to it, so elements are
+// deleted first and added last.
 func (r *rules) change(d *difference) error {
 	gone := r.elements(d.removed)
 	for _, n := range slices.Sorted(maps.Keys(gone)) {
@@ -123,7 +127,7 @@ func (r *rules) change(d *difference) error {
 	}
 	for _, v := range d.added {
 		if setOf(v) == many {
-			r.lead(r.conn.AddChain(r.chain(v)), v)
+			r.fillChain(r.conn.AddChain(r.chain(v)), v)
 		}
 	}
 	added := r.elements(d.added)
@@ -175,11 +179,11 @@ func (r *rules) chain(v *api.Virtual) *nftables.Chain {
 	return &nftables.Chain{Table: r.table, Name: "to-" + v.Address}
 }
 
-// lead fills the chain of a virtual address, which leads port by port to this host, or to
+// fillChain fills the chain of a virtual address, which leads port by port to this host, or to
 // its targets in turn.
-func (r *rules) lead(c *nftables.Chain, v *api.Virtual) {
+func (r *rules) fillChain(c *nftables.Chain, v *api.Virtual) {
 	for _, p := range v.Ports {
-		r.add(c, through(p)...)
+		r.add(c, translatePort(p)...)
 	}
 	if n := uint32(len(v.Targets)); n > 0 {
 		turn := &expr.Numgen{Register: second, Modulus: n, Type: unix.NFT_NG_INCREMENTAL}
@@ -227,8 +231,8 @@ func daddr() expr.Any {
 	return &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}
 }
 
-// through translates one port to another on this host.
-func through(p *api.VirtualPort) []expr.Any {
+// translatePort translates one port to another on this host.
+func translatePort(p *api.VirtualPort) []expr.Any {
 	proto := byte(unix.IPPROTO_TCP)
 	if p.Udp {
 		proto = unix.IPPROTO_UDP

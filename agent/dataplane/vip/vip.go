@@ -15,8 +15,8 @@ import (
 	"orch/engine/api"
 )
 
-// atOnce is how many namespaces are changed at the same time.
-const atOnce = 4
+// maxParallelWrites is how many namespaces are changed at the same time.
+const maxParallelWrites = 4
 
 // Addresses manages the rules. It is safe for concurrent use.
 type Addresses struct {
@@ -37,58 +37,80 @@ func (a *Addresses) Virtual(all []*api.Namespace) (settled map[string]bool, agai
 		a.done = map[string]*api.Namespace{}
 		a.logged = map[string]string{}
 	}
-	settled = map[string]bool{}
-	there := map[string]bool{}
-	differences := differences{}
-	var mu sync.Mutex // guards a's maps and the results among the goroutines of this call
+	u := &update{a: a, differences: differences{}, settled: map[string]bool{}}
+	isListed := map[string]bool{}
 	var work sync.WaitGroup
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxParallelWrites)
 	for _, n := range all {
-		there[n.Task] = true
-		mu.Lock()
-		old := a.done[n.Task]
-		if old != nil && old.Path != n.Path {
-			old = nil // the task has a new namespace
-		}
-		d := differences.between(old.GetVirtuals(), n.Virtuals)
+		isListed[n.Task] = true
+		old, d := u.plan(n)
 		if old != nil && d.isEmpty() {
-			a.done[n.Task] = n
-			settled[n.Task] = true
-			mu.Unlock()
+			u.recordUnchanged(n)
 			continue
 		}
-		mu.Unlock()
 		slots <- struct{}{}
 		work.Go(func() {
 			defer func() { <-slots }()
 			err := write(old, n, d)
-			mu.Lock()
-			defer mu.Unlock()
-			if errors.Is(err, os.ErrNotExist) { // the task has ended
-				return
-			}
-			if err != nil {
-				again = true
-				if a.logged[n.Task] != err.Error() {
-					a.logged[n.Task] = err.Error()
-					a.Logger.Error("cannot set up virtual addresses for a task; retrying", "task", n.Task, "error", err)
-				}
-				return
-			}
-			delete(a.logged, n.Task)
-			a.forgetLater(n.Path, d.lostTargets())
-			a.done[n.Task] = n
-			settled[n.Task] = true
+			u.recordWrite(n, d, err)
 		})
 	}
 	work.Wait()
 	for id := range a.done {
-		if !there[id] {
+		if !isListed[id] {
 			delete(a.done, id)
 			delete(a.logged, id)
 		}
 	}
-	return settled, again
+	return u.settled, u.needsRetry
+}
+
+// update is the state of one call of Virtual, which holds a.mu on behalf of all of its goroutines.
+type update struct {
+	mu          sync.Mutex // guards the following, including a's maps, among those goroutines
+	a           *Addresses
+	differences differences
+	settled     map[string]bool
+	needsRetry  bool
+}
+
+// plan returns the rules that a namespace has, or nil if they are unknown, and how they differ from the wanted ones.
+func (u *update) plan(n *api.Namespace) (old *api.Namespace, d *difference) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	old = u.a.done[n.Task]
+	if old != nil && old.Path != n.Path {
+		old = nil // the task has a new namespace
+	}
+	return old, u.differences.between(old.GetVirtuals(), n.Virtuals)
+}
+
+func (u *update) recordUnchanged(n *api.Namespace) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.a.done[n.Task] = n // so that it keeps sharing its slice with the other tasks; see differences
+	u.settled[n.Task] = true
+}
+
+func (u *update) recordWrite(n *api.Namespace, d *difference, err error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	a := u.a
+	if errors.Is(err, os.ErrNotExist) {
+		return // the task has ended
+	}
+	if err != nil {
+		u.needsRetry = true
+		if a.logged[n.Task] != err.Error() {
+			a.logged[n.Task] = err.Error()
+			a.Logger.Error("cannot set up virtual addresses for a task; retrying", "task", n.Task, "error", err)
+		}
+		return
+	}
+	delete(a.logged, n.Task)
+	a.forgetLater(n.Path, d.lostTargets())
+	a.done[n.Task] = n
+	u.settled[n.Task] = true
 }
 
 // write changes a namespace's rules from old to n, which differ by d.
@@ -106,16 +128,27 @@ func write(old, n *api.Namespace, d *difference) error {
 		}
 	}
 	if old != nil {
-		r, err := begin(int(ns), d.size())
-		if err == nil {
-			err = r.change(d)
-		}
-		if err == nil && r.commit() == nil {
+		if err := changeRules(ns, d); err == nil {
 			return nil
 		}
 	}
-	// There are no rules yet, or they aren't those of old.
-	all := &difference{added: n.Virtuals}
+	// There are no rules yet, or they aren't those of old, as when the task has flushed its ruleset.
+	return replaceRules(ns, n.Virtuals)
+}
+
+func changeRules(ns netns.NsHandle, d *difference) error {
+	r, err := begin(int(ns), d.size())
+	if err != nil {
+		return err
+	}
+	if err := r.change(d); err != nil {
+		return err
+	}
+	return r.commit()
+}
+
+func replaceRules(ns netns.NsHandle, virtuals []*api.Virtual) error {
+	all := &difference{added: virtuals}
 	r, err := begin(int(ns), all.size())
 	if err != nil {
 		return err

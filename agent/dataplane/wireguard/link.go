@@ -10,10 +10,10 @@ import (
 	"orch/engine/api"
 )
 
-// address gives the device its address and routes its peers. It writes only settings that
+// setUpLink gives the device its address and routes its peers. It writes only settings that
 // differ: the kernel announces every write, and Overlay.Run would set up the device again each
 // time.
-func (m *Mesh) address(self net.IP, peers []*api.MeshPeer) error {
+func (m *Mesh) setUpLink(self net.IP, peers []*api.MeshPeer) error {
 	link, err := netlink.LinkByName(m.name)
 	if err != nil {
 		return err

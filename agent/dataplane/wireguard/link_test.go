@@ -38,7 +38,7 @@ func TestAddressesAreWrittenOnce(t *testing.T) {
 	defer close(done)
 	set := func(peers []*api.MeshPeer) {
 		t.Helper()
-		if err := m.address(net.IPv4(10, 192, 0, 1), peers); err != nil {
+		if err := m.setUpLink(net.IPv4(10, 192, 0, 1), peers); err != nil {
 			t.Fatal(err)
 		}
 	}

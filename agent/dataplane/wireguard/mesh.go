@@ -8,12 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"maps"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -140,8 +137,8 @@ func (m *Mesh) Kind() string { return m.kind }
 // Device returns the name of the network device.
 func (m *Mesh) Device() string { return m.name }
 
-// known returns the private key to use if the peers know this public key.
-func (m *Mesh) known(public string) (wgtypes.Key, error) {
+// privateKeyFor returns the private key to use if the peers know this public key. It completes a renewal.
+func (m *Mesh) privateKeyFor(public string) (wgtypes.Key, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	err := m.keys.known(public)
@@ -153,7 +150,7 @@ func (m *Mesh) known(public string) (wgtypes.Key, error) {
 func (m *Mesh) Set(address, known string, peers []*api.MeshPeer) error {
 	m.setting.Lock()
 	defer m.setting.Unlock()
-	key, err := m.known(known)
+	key, err := m.privateKeyFor(known)
 	if err != nil {
 		return err
 	}
@@ -168,7 +165,7 @@ func (m *Mesh) Set(address, known string, peers []*api.MeshPeer) error {
 	if err != nil {
 		return fmt.Errorf("cannot set up the mesh's device %s: %w", m.name, err)
 	}
-	err = m.address(ip, peers)
+	err = m.setUpLink(ip, peers)
 	if rekeyed {
 		greet(peers)
 	}
@@ -192,141 +189,18 @@ func greet(peers []*api.MeshPeer) {
 
 // create creates the device unless it exists.
 func (m *Mesh) create() error {
-	if _, err := m.device(); err == nil || errors.Is(err, errHangs) {
-		return err
+	_, err := m.device()
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, errHangs) {
+		return err // it exists, but can't be configured
 	}
 	clear(m.endpoints)
 	if m.kind == "kernel" {
 		return netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: m.name}})
 	}
 	return spawn(m.name)
-}
-
-// configure changes only settings that differ, so that sessions with unchanged peers continue. It
-// reports whether the private key was changed.
-func (m *Mesh) configure(private wgtypes.Key, peers []*api.MeshPeer) (rekeyed bool, err error) {
-	now, err := m.device()
-	if err != nil {
-		return false, err
-	}
-	endpoints := maps.Clone(m.endpoints)
-	var cfg wgtypes.Config
-	if now.PrivateKey != private {
-		cfg.PrivateKey = &private
-	}
-	if now.ListenPort != m.port {
-		cfg.ListenPort = &m.port
-	}
-	known := map[wgtypes.Key]wgtypes.Peer{}
-	wanted := map[wgtypes.Key]bool{}
-	for _, p := range now.Peers {
-		known[p.PublicKey] = p
-	}
-	var invalid []error
-	for _, p := range peers {
-		key, err := wgtypes.ParseKey(p.Key)
-		ip := net.ParseIP(p.Address).To4()
-		if err != nil || ip == nil {
-			continue // the node announced an invalid key or address
-		}
-		wanted[key] = true
-		peer := peerOf(key, []net.IPNet{{IP: ip, Mask: net.CIDRMask(32, 32)}})
-		old, exists := known[key]
-		previous := m.endpoints[key]
-		hasMoved := previous != "" && p.Endpoint != "" && previous != p.Endpoint
-		if exists && hasMoved {
-			// A relay at the new endpoint doesn't know the old session: both sides need a new handshake.
-			cfg.Peers = append(cfg.Peers, removalOf(key))
-		}
-		// An unchanged endpoint isn't written: the peer may have moved, and WireGuard knows its newest address.
-		needsEndpoint := p.Endpoint != "" && (!exists || previous != p.Endpoint)
-		hasAddress := exists && len(old.AllowedIPs) == 1 && old.AllowedIPs[0].IP.Equal(ip)
-		if hasAddress && !needsEndpoint {
-			continue
-		}
-		if needsEndpoint {
-			peer.Endpoint, err = parse(p.Endpoint)
-			if err != nil {
-				invalid = append(invalid, err)
-			} else {
-				endpoints[key] = p.Endpoint
-			}
-		}
-		cfg.Peers = append(cfg.Peers, peer)
-	}
-	for key := range known {
-		if !wanted[key] {
-			cfg.Peers = append(cfg.Peers, removalOf(key))
-			delete(endpoints, key)
-		}
-	}
-	if err := m.change(cfg); err != nil {
-		return false, errors.Join(append(invalid, err)...)
-	}
-	m.endpoints = endpoints
-	return cfg.PrivateKey != nil, errors.Join(invalid...)
-}
-
-// Again starts a new handshake with a peer. After a restart, neither the peer nor a relay
-// between knows the old session.
-func (m *Mesh) Again(public string) error {
-	m.setting.Lock()
-	defer m.setting.Unlock()
-	key, err := wgtypes.ParseKey(public)
-	if err != nil {
-		return err
-	}
-	d, err := m.device()
-	if err != nil {
-		return err
-	}
-	i := slices.IndexFunc(d.Peers, func(p wgtypes.Peer) bool { return p.PublicKey == key })
-	if i < 0 || m.endpoints[key] == "" {
-		return nil // only the peer can start a handshake
-	}
-	peer := peerOf(key, d.Peers[i].AllowedIPs)
-	if peer.Endpoint, err = parse(m.endpoints[key]); err != nil {
-		return err
-	}
-	return m.change(wgtypes.Config{Peers: []wgtypes.PeerConfig{removalOf(key), peer}})
-}
-
-// peerOf returns the configuration of a peer to which these addresses are routed.
-func peerOf(key wgtypes.Key, addresses []net.IPNet) wgtypes.PeerConfig {
-	every := keepalive
-	return wgtypes.PeerConfig{
-		PublicKey: key, PersistentKeepaliveInterval: &every, ReplaceAllowedIPs: true, AllowedIPs: addresses,
-	}
-}
-
-// parse returns the address of an endpoint. Names have been resolved before.
-func parse(endpoint string) (*net.UDPAddr, error) {
-	a, err := netip.ParseAddrPort(endpoint)
-	return net.UDPAddrFromAddrPort(a), err
-}
-
-// removalOf returns the configuration that removes a peer.
-func removalOf(key wgtypes.Key) wgtypes.PeerConfig {
-	return wgtypes.PeerConfig{PublicKey: key, Remove: true}
-}
-
-// PeerState is the state of a peer.
-type PeerState struct {
-	Key       string    // public, in base64
-	Handshake time.Time // time of the last one; zero if there was none
-}
-
-// Peers returns the state of all peers.
-func (m *Mesh) Peers() ([]PeerState, error) {
-	d, err := m.device()
-	if err != nil {
-		return nil, err
-	}
-	var all []PeerState
-	for _, p := range d.Peers {
-		all = append(all, PeerState{Key: p.PublicKey.String(), Handshake: p.LastHandshakeTime})
-	}
-	return all, nil
 }
 
 // isDeviceProcess reports whether a process is that of a device.
