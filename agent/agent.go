@@ -86,8 +86,8 @@ type Agent struct {
 	evict     wake.Signal   // ends the session
 	detached  chan struct{} // closed when the session has ended for good
 
-	stale     wake.Signal // the facts may have changed
-	connected atomic.Bool // it has a session
+	factsChanged wake.Signal // the facts may have changed
+	connected    atomic.Bool // it has a session
 
 	mu       sync.Mutex          // never held during a call to a runtime
 	runtimes []*api.RuntimeFacts // results of the latest queries
@@ -99,17 +99,19 @@ func New(cfg Config) (*Agent, error) {
 	a := &Agent{cfg: cfg, engines: engines.New(cfg.TLS, cfg.Engines), detached: make(chan struct{})}
 	a.plane = dataplane.New(dataplane.Config{
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
-		RemoteDocker: !docker.Local(), Changed: a.stale.Set, Logger: cfg.Logger,
+		RemoteDocker: !docker.Local(), Changed: a.factsChanged.Set, Logger: cfg.Logger,
 	})
-	own := docker.Config{Cluster: cfg.Cluster, Node: cfg.Name, DataDir: cfg.Dir, Engines: a.engines, Logger: cfg.Logger}
-	own.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
-	a.cleaner = &clean.Cleaner{Ledger: own.Ledger, Kept: a.keptImages, Logger: cfg.Logger}
-	own.MakeRoom = a.cleaner.MakeRoom
-	if n := a.plane.Networks(); n != nil {
-		own.Plane = n
+	dockerConfig := docker.Config{
+		Cluster: cfg.Cluster, Node: cfg.Name, DataDir: cfg.Dir, Engines: a.engines, Logger: cfg.Logger,
+	}
+	dockerConfig.Ledger = clean.Open(filepath.Join(cfg.Dir, "images.json"), cfg.Logger)
+	a.cleaner = &clean.Cleaner{Ledger: dockerConfig.Ledger, Kept: a.keptImages, Logger: cfg.Logger}
+	dockerConfig.MakeRoom = a.cleaner.MakeRoom
+	if n := a.plane.Networks(); n != nil { // a nil pointer would make an interface that isn't nil
+		dockerConfig.Plane = n
 	}
 	var err error
-	if a.docker, err = docker.New(own); err != nil {
+	if a.docker, err = docker.New(dockerConfig); err != nil {
 		return nil, err
 	}
 	a.images = image.NewBackground(image.BackgroundConfig{
@@ -167,7 +169,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	// Frozen tasks serve nothing, so they are thawed without waiting for the proxy.
 	work.Go(func() { a.worker.ThawLeftovers(ctx) })
 	work.Go(func() { a.plane.Run(ctx, up) })
-	<-up
+	<-up // no task starts before its ports can be published
 	work.Go(func() { a.worker.Run(ctx) })
 	work.Go(func() { a.volumes.Run(ctx) })
 	work.Go(func() { a.transfers.Run(ctx) })
@@ -186,7 +188,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	work.Go(func() { a.watchSymptoms(ctx) })
 	awaitFirst(ctx, runtimesKnown, resticKnown)
 	facts := session.NewFacts(a.facts())
-	work.Go(func() { a.stale.Each(ctx, func() { facts.Set(a.facts()) }) })
+	work.Go(func() { a.factsChanged.Each(ctx, func() { facts.Set(a.facts()) }) })
 	attached, detach := context.WithCancel(ctx)
 	defer detach()
 	work.Go(func() { a.evict.Each(attached, detach) })
@@ -253,7 +255,7 @@ func (a *Agent) Connected() bool { return a.connected.Load() }
 const dialTimeout = time.Second
 
 // Bare reports whether this node has no tasks, no resources of earlier ones, and no service that it may wake.
-func (a *Agent) Bare() bool { return a.worker.Bare() }
+func (a *Agent) Bare() bool { return a.worker.IsEmpty() }
 
 // Evict ends the session for good, and starts to stop and remove all tasks. With a session, the engine would assign
 // new ones, and take the others for running.
@@ -285,7 +287,11 @@ const proxyStopTimeout = 5 * time.Second
 
 // endProxy stops the proxy if this host has neither peers nor tasks.
 func (a *Agent) endProxy() {
-	if a.cfg.Peers != nil || !a.plane.Known() || !a.Bare() {
+	if a.cfg.Peers != nil {
+		return // its ports also lead to the tasks of other nodes
+	}
+	// Without an endpoint table, the agent can't tell what the proxy still serves.
+	if !a.plane.Known() || !a.Bare() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), proxyStopTimeout)

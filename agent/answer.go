@@ -47,7 +47,7 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		return &api.Answer{BackupWork: a.backups.Progress()}
 	case *api.Ask_Target:
 		a.restic.Update(ctx) // a plan that follows the test must find it in the facts
-		a.stale.Set()
+		a.factsChanged.Set()
 		work, err := probe.Answer(ctx, k.Target)
 		if err != nil {
 			return &api.Answer{Error: err.Error(), ErrorCode: repository.ErrorCode(err)}

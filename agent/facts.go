@@ -39,7 +39,7 @@ func (a *Agent) pollRuntimes(ctx context.Context, known chan struct{}) {
 		if !isFirst && hadDocker != a.isUsable(api.RuntimeDocker) {
 			a.plane.Disrupted(dockerRestart)
 		}
-		a.stale.Set()
+		a.factsChanged.Set()
 		if isFirst {
 			close(known)
 		}
@@ -65,7 +65,7 @@ func (a *Agent) pollRestic(ctx context.Context, known chan struct{}) {
 		old := a.restic.Version()
 		a.restic.Update(ctx)
 		if a.restic.Version() != old {
-			a.stale.Set()
+			a.factsChanged.Set()
 		}
 	}
 	update()
@@ -93,7 +93,8 @@ func (a *Agent) isUsable(name string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return name == api.RuntimeProcess || slices.ContainsFunc(a.runtimes, func(f *api.RuntimeFacts) bool {
-		return f.Name == name && (f.Error == "" || f.Unwritable)
+		responds := f.Error == "" || f.Unwritable // with a disk that takes no writes, it can still list its volumes
+		return f.Name == name && responds
 	})
 }
 
@@ -105,7 +106,7 @@ func (a *Agent) renewCredentials(ctx context.Context) {
 			return
 		case <-a.cfg.Trusts:
 			a.plane.Admit()
-			a.stale.Set() // last: these facts let the engine continue the CA's rotation
+			a.factsChanged.Set() // last: these facts let the engine continue the CA's rotation
 		}
 	}
 }
@@ -122,7 +123,7 @@ func (a *Agent) facts() *api.NodeFacts {
 		Version: a.cfg.Version, Runtimes: runtimes, Pid: int32(os.Getpid()),
 		CommandSet: api.CommandSet, Restic: a.restic.Version(), Symptoms: symptoms,
 	}
-	f.Executable, _ = os.Executable() // for people
+	f.Executable, _ = os.Executable() // it is only displayed, so it may be missing
 	f.Gpus = gpus()
 	a.plane.Describe(f)
 	if a.cfg.Trust != nil {

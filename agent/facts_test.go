@@ -43,14 +43,14 @@ func TestFactsDontWaitForRestic(t *testing.T) {
 	work.Go(func() { a.pollRestic(ctx, resticKnown) })
 	work.Go(func() { a.pollRuntimes(ctx, runtimesKnown) })
 	<-runtimesKnown
-	<-a.stale.C()
+	<-a.factsChanged.C()
 	require.NotEmpty(t, a.facts().Runtimes)
 	require.Empty(t, a.facts().Restic)
 
 	_, err = gate.WriteString("0.14.0\n")
 	require.NoError(t, err)
 	<-resticKnown
-	<-a.stale.C()
+	<-a.factsChanged.C()
 	require.Equal(t, "0.14.0", a.facts().Restic, "restic was still running, and hadn't timed out")
 }
 

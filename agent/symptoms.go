@@ -28,43 +28,65 @@ const (
 // watchSymptoms updates the symptoms in the node's facts until ctx ends.
 func (a *Agent) watchSymptoms(ctx context.Context) {
 	var w symptom.Watch
-	open := map[string]time.Time{} // when all ports of a task were last found open
+	openAt := map[string]time.Time{} // when all ports of a task were last found open, by task
 	for {
 		now := time.Now()
 		processes := a.worker.Processes()
-		s := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
-		for id, parts := range processes {
-			c := a.usage.Condition(parts)
-			c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom
-			s.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
-			if said := a.worker.Warning(id); said.Text != "" {
-				y := symptom.OfTask(api.SymptomWarning, id)
-				y.Text = said.Text
-				y.Advice = said.Advice
-				s.Current = append(s.Current, y)
-			}
-		}
-		maps.DeleteFunc(open, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
-		for id, ports := range a.plane.ServedPorts() {
-			if parts := processes[id]; len(parts) > 0 && open[id].IsZero() {
-				closed := a.closedPorts(ctx, a.withoutListener(ports, parts[0]), parts)
-				s.Current = append(s.Current, closed...)
-				if closed == nil {
-					open[id] = now
-				}
-			}
-		}
-		found := w.Next(s, now)
-		a.mu.Lock()
-		if len(a.symptoms)+len(found) > 0 {
-			a.symptoms = found
-			a.stale.Set()
-		}
-		a.mu.Unlock()
+		sample := a.sampleTasks(ctx, processes)
+		sample.Current = append(sample.Current, a.checkPorts(ctx, processes, openAt, now)...)
+		a.setSymptoms(w.Next(sample, now))
 		if !wake.Sleep(ctx, wake.Aligned(symptom.Interval)) {
 			return
 		}
 	}
+}
+
+// sampleTasks collects the counters of the proxy and the kernel, and the warnings of health checks.
+func (a *Agent) sampleTasks(ctx context.Context, processes map[string][]task.Processes) symptom.Sample {
+	sample := symptom.Sample{Tasks: map[string]symptom.Task{}, Traffic: a.totals(ctx)}
+	for id, parts := range processes {
+		c := a.usage.Condition(parts)
+		c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom
+		sample.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
+		if warning := a.worker.Warning(id); warning.Text != "" {
+			s := symptom.OfTask(api.SymptomWarning, id)
+			s.Text = warning.Text
+			s.Advice = warning.Advice
+			sample.Current = append(sample.Current, s)
+		}
+	}
+	return sample
+}
+
+// checkPorts returns a symptom for each served port that refuses connections. It skips the tasks whose ports were all
+// open recently, and updates openAt.
+func (a *Agent) checkPorts(
+	ctx context.Context, processes map[string][]task.Processes, openAt map[string]time.Time, now time.Time,
+) (symptoms []*api.Symptom) {
+	maps.DeleteFunc(openAt, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
+	for id, ports := range a.plane.ServedPorts() {
+		parts := processes[id]
+		if _, wasOpen := openAt[id]; wasOpen || len(parts) == 0 {
+			continue
+		}
+		suspects := a.withoutListener(ports, parts[0]) // a task and its sidecars share one network namespace
+		closed := a.closedPorts(ctx, suspects, parts)
+		if len(closed) == 0 {
+			openAt[id] = now
+		}
+		symptoms = append(symptoms, closed...)
+	}
+	return symptoms
+}
+
+func (a *Agent) setSymptoms(found []*api.Symptom) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.symptoms) == 0 && len(found) == 0 {
+		return // a healthy node needn't collect its facts again
+	}
+	a.symptoms = found
+	a.factsChanged.Set()
 }
 
 // withoutListener returns the ports for which the kernel lists no socket. Only these are worth a connection: programs

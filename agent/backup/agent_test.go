@@ -138,7 +138,7 @@ func (h *host) startTask() {
 func (h *host) stopTask() {
 	h.tasks = nil
 	h.node.cfg.Worker.Assign(&api.Assignments{Full: true})
-	h.until("the task is gone", h.node.cfg.Worker.Bare)
+	h.until("the task is gone", h.node.cfg.Worker.IsEmpty)
 }
 
 // newOrder returns the order for the first step of a new backup.

@@ -3,21 +3,19 @@ package health
 import (
 	"context"
 	"errors"
-	"syscall"
 	"time"
 
 	"orch/engine/api"
 	"orch/internal/wake"
 )
 
-var errRefused, errNoRoute, errReset = syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ECONNRESET
-
 // Result is the state of a check after its latest probe.
 type Result struct {
 	Healthy  bool
 	Failures int    // consecutive, without those of the start period
 	Error    string // of the latest failed probe; empty after a success
-	// Slow is set if the latest probe has timed out, and so have all failures among as many probes as the check allows.
+	// Slow is set if the latest probe has timed out, and no probe has recently failed in another way. Such a failure
+	// counts until a probe passes, or until as many have timed out as the check has retries.
 	Slow    bool
 	Warning Warning // of the latest probe that has passed, while the task is healthy
 }
@@ -45,7 +43,12 @@ func awaitThaw(ctx context.Context) uint64 {
 // about an eighth to the time that the start takes. Probes that are costly, as commands are on a busy host, leave three
 // quarters of the time to the task, unless that would double the time of its start.
 func eagerPause(sinceStart, probeTook time.Duration) time.Duration {
-	return max(5*time.Millisecond, sinceStart/8, min(3*probeTook, sinceStart+100*time.Millisecond))
+	const (
+		minPause  = 5 * time.Millisecond
+		headStart = 100 * time.Millisecond // lets the first probes pause, too, when hardly any time has passed
+	)
+	forCostlyProbe := min(3*probeTook, sinceStart+headStart)
+	return max(minPause, sinceStart/8, forCostlyProbe)
 }
 
 // eagerFor is how long after its start period a task that was never healthy is probed more often than once an interval.
@@ -69,7 +72,7 @@ func Run(
 	hasReported := false
 	started := time.Now()
 	for {
-		pauses := awaitThaw(ctx)
+		freezes := awaitThaw(ctx)
 		probed := time.Now()
 		bounded, cancel := context.WithTimeout(ctx, t.timeout)
 		warning, err := probe(bounded)
@@ -77,7 +80,7 @@ func Run(
 			err = bounded.Err() // an answer after the timeout is a failure
 		}
 		cancel()
-		wasFrozen := awaitThaw(ctx) != pauses
+		wasFrozen := awaitThaw(ctx) != freezes
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"orch/engine/api"
@@ -62,23 +63,27 @@ func Probe(ctx context.Context, c *api.HealthCheck, t Target) (Warning, error) {
 	case api.HealthNone:
 		return Warning{}, nil
 	case api.HealthCmd:
-		if t.Exec == nil {
-			return Warning{}, errors.New("the runtime can't run commands in a task")
-		}
-		exit, output, err := t.Exec(ctx, c.Command)
-		if err != nil {
-			if ctx.Err() != nil && !errors.Is(err, ErrNotProbed) {
-				err = ctx.Err() // however the runtime words it
-			}
-			return Warning{}, fmt.Errorf("%s: %w", api.CheckCommand(c), cause(err))
-		}
-		if exit != 0 {
-			return Warning{}, errors.New(strings.TrimSuffix(
-				fmt.Sprintf("%s: exit %d: %s", api.CheckCommand(c), exit, firstLine(output)), ": "))
-		}
-		return warningIn(output), nil
+		return probeCommand(ctx, c, t)
 	}
 	return Warning{}, fmt.Errorf("unknown health check type %q", c.Type)
+}
+
+func probeCommand(ctx context.Context, c *api.HealthCheck, t Target) (Warning, error) {
+	if t.Exec == nil {
+		return Warning{}, errors.New("the runtime can't run commands in a task")
+	}
+	exit, output, err := t.Exec(ctx, c.Command)
+	if err != nil {
+		if ctx.Err() != nil && !errors.Is(err, ErrNotProbed) {
+			err = ctx.Err() // it has timed out, whichever error the runtime returns for that
+		}
+		return Warning{}, fmt.Errorf("%s: %w", api.CheckCommand(c), cause(err))
+	}
+	if exit != 0 {
+		return Warning{}, errors.New(strings.TrimSuffix(
+			fmt.Sprintf("%s: exit %d: %s", api.CheckCommand(c), exit, firstLine(output)), ": "))
+	}
+	return warningIn(output), nil
 }
 
 func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, where string) (Warning, error) {
@@ -121,7 +126,7 @@ func cause(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	for _, sys := range []error{errRefused, errNoRoute, errReset} {
+	for _, sys := range []error{syscall.ECONNREFUSED, syscall.EHOSTUNREACH, syscall.ECONNRESET} {
 		if errors.Is(err, sys) {
 			return sys
 		}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -241,7 +242,7 @@ func TestATimeoutIsToldFromAFailure(t *testing.T) {
 			var got string
 			fail := func(ctx context.Context) error {
 				if probes[len(got)-1] == 'r' {
-					return errRefused
+					return syscall.ECONNREFUSED
 				}
 				<-ctx.Done()
 				return os.ErrDeadlineExceeded // as the poller may say, instead of the context

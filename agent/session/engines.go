@@ -13,20 +13,20 @@ import (
 
 // next returns the address of the engine to connect to: the leader if it is known, else each engine in turn.
 func (s *keeper) next() string {
-	s.hinted = s.leader != ""
-	s.asked = s.leader
+	s.isReferred = s.leader != ""
+	s.current = s.leader
 	s.leader = "" // a hint is only followed once
-	if s.hinted {
-		return s.asked
+	if s.isReferred {
+		return s.current
 	}
 	if len(s.untried) == 0 {
 		s.untried = s.Engines()
 	}
 	if len(s.untried) > 0 {
-		s.asked = s.untried[0]
+		s.current = s.untried[0]
 		s.untried = s.untried[1:]
 	}
-	return s.asked
+	return s.current
 }
 
 // othersFirst returns the engines in the order in which to try them after a session with one has ended. That one has
@@ -40,13 +40,13 @@ func othersFirst(engines []string, lost string) []string {
 	return all
 }
 
-// learn reads the leader's address and the reason of a refusal from an engine's error.
-func (s *keeper) learn(err error) {
+// noteRefusal reads the leader's address and the reason of a refusal from an engine's error.
+func (s *keeper) noteRefusal(err error) {
 	var refused *connect.Error
 	if !errors.As(err, &refused) {
 		return
 	}
-	if leader := refused.Meta().Get(api.LeaderHeader); leader != s.asked {
+	if leader := refused.Meta().Get(api.LeaderHeader); leader != s.current {
 		s.leader = leader
 	}
 	if reason := apiconnect.ReasonOf(err); reason != "" && s.Refused != nil {

@@ -27,38 +27,38 @@ type commands struct {
 
 // do runs a command and sends its result to results, unless ctx, the session's, ends
 // before that.
-func (c *commands) do(ctx context.Context, ask *api.ExecRequest) {
+func (c *commands) do(ctx context.Context, req *api.ExecRequest) {
 	select {
-	case c.results <- c.result(ctx, ask):
+	case c.results <- c.result(ctx, req):
 	case <-ctx.Done():
 	}
 }
 
-func (c *commands) result(ctx context.Context, ask *api.ExecRequest) *api.ExecResult {
-	timeout := ask.Timeout.AsDuration()
+func (c *commands) result(ctx context.Context, req *api.ExecRequest) *api.ExecResult {
+	timeout := req.Timeout.AsDuration()
 	if timeout <= 0 {
 		timeout = commandTimeout
 	}
 	failed := func(output, why string) *api.ExecResult {
-		return &api.ExecResult{Id: ask.Id, ExitCode: -1, Output: text(output), Error: text(why)}
+		return &api.ExecResult{Id: req.Id, ExitCode: -1, Output: text(output), Error: text(why)}
 	}
 	// The timeout includes the wait for a slot, as the engine doesn't wait longer.
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if !c.enter(ctx) {
 		return failed("", fmt.Sprintf("cannot run %q in task %q: %d other commands ran on its node for %s",
-			ask.Command, ask.TaskId, cap(c.slots), timeout))
+			req.Command, req.TaskId, cap(c.slots), timeout))
 	}
 	defer func() { <-c.slots }()
-	exit, output, err := c.run(ctx, ask.TaskId, ask.Command)
+	exit, output, err := c.run(ctx, req.TaskId, req.Command)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return failed(output, fmt.Sprintf("%q in task %q was killed: it did not end within %s",
-			ask.Command, ask.TaskId, timeout))
+			req.Command, req.TaskId, timeout))
 	case err != nil:
 		return failed(output, err.Error())
 	}
-	return &api.ExecResult{Id: ask.Id, ExitCode: int32(exit), Output: text(output)}
+	return &api.ExecResult{Id: req.Id, ExitCode: int32(exit), Output: text(output)}
 }
 
 // enter waits for a slot. It returns false if ctx ends first.

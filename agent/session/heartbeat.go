@@ -29,6 +29,8 @@ func beat(ctx context.Context, every time.Duration, send func() error) {
 // the interval. Rounding lets those with synchronized clocks send in small groups, each of which wakes the leader once.
 // An idle leader's own heartbeats leave at the same times.
 func untilBeat(now time.Time, every time.Duration) time.Duration {
-	next := now.Add(every - every/10 + rand.N(every/5))
-	return next.Round(min(every/5, 200*time.Millisecond)).Sub(now)
+	const maxGroupInterval = 200 * time.Millisecond
+	jitter := rand.N(every/5) - every/10 // up to 10 % either way, and the rounding adds as much
+	groupInterval := min(every/5, maxGroupInterval)
+	return now.Add(every + jitter).Round(groupInterval).Sub(now)
 }

@@ -11,8 +11,12 @@ import (
 )
 
 // Memory is what engines have sent to this process, so that the next session can resume from it. The zero value has
-// nothing. A session starts with Offer, Recall and Welcome. Then one goroutine may call Assign and Follow, and another
-// one News.
+// nothing. A session starts in three steps:
+//  1. Offer puts a short digest of each task into the hello, instead of its whole status.
+//  2. Recall returns the statuses for the digests that the engine doesn't recognize.
+//  3. Welcome notes that both sides agree on the others, which neither has to send again.
+//
+// Then one goroutine may call Assign and Follow, and another one News.
 type Memory struct {
 	resumes bool                   // the last engine can resume sessions
 	tasks   map[string]resume.Task // by id
@@ -35,7 +39,9 @@ func (m *Memory) Offer(h *api.Hello, all []*api.TaskStatus) {
 	var hasher resume.Hasher
 	for _, s := range all {
 		t, assigned := m.tasks[s.TaskId]
-		if digest, ok := hasher.Digest(s.TaskId, t, s); assigned && ok && m.offered[digest] == nil {
+		digest, hasDigest := hasher.Digest(s.TaskId, t, s)
+		collides := m.offered[digest] != nil
+		if assigned && hasDigest && !collides {
 			h.Resume.Tasks = append(h.Resume.Tasks, digest)
 			m.offered[digest] = s
 		} else {
@@ -91,23 +97,32 @@ func (m *Memory) Assign(a *api.Assignments) *api.Assignments {
 		m.tasks[as.TaskId] = t
 	}
 	if a.Resumed {
-		a = &api.Assignments{Full: true, Tasks: slices.Clip(a.Tasks), Removed: a.Removed}
-		for _, s := range m.offered {
-			if _, listed := m.tasks[s.TaskId]; !listed && !slices.Contains(a.Removed, s.TaskId) {
-				t := before[s.TaskId]
-				m.tasks[s.TaskId] = t
-				a.Tasks = append(a.Tasks, &api.Assignment{
-					TaskId: s.TaskId, CreatedAt: timestamppb.New(time.Unix(0, t.Created)),
-					Desired: t.Desired, Hold: t.Hold, Drained: t.Drained, Status: s,
-				})
-			}
-		}
+		a = m.withUnchanged(a, before)
 	}
 	for _, id := range a.Removed {
 		delete(m.tasks, id)
 	}
 	m.offered = nil
 	return a
+}
+
+// withUnchanged returns the first assignments of a resumed session together with the offered tasks that they don't
+// mention, and remembers those, too. before has the tasks of the previous session.
+func (m *Memory) withUnchanged(a *api.Assignments, before map[string]resume.Task) *api.Assignments {
+	full := &api.Assignments{Full: true, Tasks: slices.Clip(a.Tasks), Removed: a.Removed}
+	for _, s := range m.offered {
+		_, isListed := m.tasks[s.TaskId]
+		if isListed || slices.Contains(a.Removed, s.TaskId) {
+			continue
+		}
+		t := before[s.TaskId]
+		m.tasks[s.TaskId] = t
+		full.Tasks = append(full.Tasks, &api.Assignment{
+			TaskId: s.TaskId, CreatedAt: timestamppb.New(time.Unix(0, t.Created)),
+			Desired: t.Desired, Hold: t.Hold, Drained: t.Drained, Status: s,
+		})
+	}
+	return full
 }
 
 // Follow remembers the stamps of an update of the endpoint table.
@@ -121,7 +136,7 @@ func (m *Memory) Follow(e *api.Endpoints) {
 }
 
 // News removes the statuses that the engine had at the start of the session. A worker reports all of them again after
-// full assignments, and replaces a status that changes.
+// full assignments. It never modifies a status, so the same pointer means that nothing has changed.
 func (m *Memory) News(all []*api.TaskStatus) (news []*api.TaskStatus) {
 	for _, s := range all {
 		if m.agreed[s.TaskId] != s {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 
 	"orch/engine/api"
 )
@@ -27,43 +26,40 @@ func read(receive func() (*api.EngineMessage, error), inbox chan<- *api.EngineMe
 }
 
 // handle handles the engine's messages in order until inbox is closed, or one is invalid.
-func (s *keeper) handle(
-	ctx context.Context, inbox <-chan *api.EngineMessage, work *sync.WaitGroup,
-	commands *commands, answers chan<- *api.Answer,
-) error {
+func (c *conversation) handle(ctx context.Context, inbox <-chan *api.EngineMessage) error {
 	logs := map[string]context.CancelFunc{}
 	for m := range inbox {
-		m, err := s.Unpack(m)
+		m, err := c.Unpack(m)
 		if err != nil {
 			return err
 		}
 		switch k := m.Kind.(type) {
 		case *api.EngineMessage_Membership:
-			if s.Membership != nil {
-				s.Membership(k.Membership)
+			if c.Membership != nil {
+				c.Membership(k.Membership)
 			}
 		case *api.EngineMessage_Volumes:
-			if s.Volumes != nil {
-				s.ordered.Store(true) // first, or the report that answers them might be skipped
-				s.Volumes.Follow(k.Volumes)
+			if c.Volumes != nil {
+				c.hasVolumeOrders.Store(true) // first, or the report that answers them might be skipped
+				c.Volumes.Follow(k.Volumes)
 			}
 		case *api.EngineMessage_Backups:
-			if s.Backups != nil {
-				s.Backups.Follow(k.Backups)
+			if c.Backups != nil {
+				c.Backups.Follow(k.Backups)
 			}
 		case *api.EngineMessage_Assignments:
-			s.Worker.Assign(s.memory.Assign(k.Assignments))
+			c.Worker.Assign(c.memory.Assign(k.Assignments))
 		case *api.EngineMessage_Endpoints:
-			if s.Network != nil {
-				s.memory.Follow(k.Endpoints)
-				s.Network.Follow(k.Endpoints)
+			if c.Network != nil {
+				c.memory.Follow(k.Endpoints)
+				c.Network.Follow(k.Endpoints)
 			}
 		case *api.EngineMessage_Logs:
 			ctx, cancel := context.WithCancel(ctx)
 			logs[k.Logs.Subscription] = cancel
-			work.Go(func() {
+			c.work.Go(func() {
 				defer cancel()
-				s.publish(ctx, k.Logs)
+				c.publish(ctx, k.Logs)
 			})
 		case *api.EngineMessage_LogCancel:
 			if cancel := logs[k.LogCancel.Subscription]; cancel != nil {
@@ -71,27 +67,30 @@ func (s *keeper) handle(
 				delete(logs, k.LogCancel.Subscription)
 			}
 		case *api.EngineMessage_Ask:
-			if s.Answer != nil {
-				work.Go(func() {
-					a := s.Answer(ctx, k.Ask)
-					a.Id = k.Ask.Id
-					select {
-					case answers <- a:
-					case <-ctx.Done():
-					}
-				})
+			if c.Answer != nil {
+				c.work.Go(func() { c.respond(ctx, k.Ask) })
 			}
 		case *api.EngineMessage_Exec:
-			work.Go(func() { commands.do(ctx, k.Exec) })
+			c.work.Go(func() { c.commands.do(ctx, k.Exec) })
 		}
 	}
 	return nil
 }
 
+// respond passes the response to one of the engine's queries to report, which sends it.
+func (c *conversation) respond(ctx context.Context, query *api.Ask) {
+	response := c.Answer(ctx, query)
+	response.Id = query.Id
+	select {
+	case c.answers <- response:
+	case <-ctx.Done():
+	}
+}
+
 // publish sends the requested logs to the engine.
-func (s *keeper) publish(ctx context.Context, ask *api.LogRequest) {
+func (s *keeper) publish(ctx context.Context, req *api.LogRequest) {
 	stream := s.client.PublishLogs(ctx)
-	err := s.Worker.Logs(ctx, ask, stream.Send)
+	err := s.Worker.Logs(ctx, req, stream.Send)
 	if _, closeErr := stream.CloseAndReceive(); err == nil {
 		err = closeErr
 	}

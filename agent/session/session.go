@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
@@ -93,15 +92,15 @@ const (
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
 
-	// welcomeTimeout is the timeout of the engine's welcome. It doubles after each timeout, up to maxWelcome, as
+	// The timeout of the engine's welcome doubles after each timeout, up to maxWelcomeTimeout, as
 	// abandoned requests only make a slow engine slower.
-	welcomeTimeout = 3 * time.Second
-	maxWelcome     = 4 * welcomeTimeout
+	firstWelcomeTimeout = 3 * time.Second
+	maxWelcomeTimeout   = 4 * firstWelcomeTimeout
 )
 
 // Run keeps the agent connected until ctx ends.
 func Run(ctx context.Context, c Config) error {
-	s := &keeper{Config: c, patience: welcomeTimeout}
+	s := &keeper{Config: c, welcomeTimeout: firstWelcomeTimeout}
 	if s.Unpack == nil {
 		s.Unpack = packed.Unpack
 	}
@@ -118,24 +117,24 @@ func Run(ctx context.Context, c Config) error {
 		// Only a session that has lasted resets the backoff, or an engine that drops each one would be flooded.
 		if !s.welcomed.IsZero() && time.Since(s.welcomed) > maxPause {
 			// Heartbeats are further apart in large clusters, whose nodes shouldn't all connect during the election.
-			wait = min(max(s.every-time.Second, firstPause), maxPause)
+			wait = min(max(s.heartbeat-time.Second, firstPause), maxPause)
 			pause = firstPause
-			s.untried = othersFirst(s.Engines(), s.asked)
+			s.untried = othersFirst(s.Engines(), s.current)
 		}
-		s.learn(err)
+		s.noteRefusal(err)
 		// A referral to the leader is followed at once. A second one in a row waits, or two engines that name each
 		// other would keep the agent in a busy loop.
-		if s.leader != "" && !s.hinted {
+		if s.leader != "" && !s.isReferred {
 			continue
 		}
-		// A warning is not repeated for the same reason.
+		// An unavailable engine is normal, as during an election. Other reasons get a warning, but only one in a row.
 		level := slog.LevelDebug
 		if text := err.Error(); text != logged && connect.CodeOf(err) != connect.CodeUnavailable {
 			level = slog.LevelWarn
 			logged = text
 		}
 		s.Logger.Log(ctx, level, "the session with the engine ended; reconnecting", "error", err)
-		wake.Sleep(ctx, wait/2+rand.N(wait))
+		wake.Sleep(ctx, wait/2+rand.N(wait)) // with jitter, so that the agents spread out
 		pause = min(2*pause, maxPause)
 	}
 	return ctx.Err()
@@ -147,19 +146,19 @@ type stream = connect.BidiStreamForClient[api.AgentMessage, api.EngineMessage]
 // keeper is the state of Run.
 type keeper struct {
 	Config
-	client  apiconnect.AgentServiceClient // of the current engine
-	leader  string                        // address of the leader as named by the last engine; empty: unknown
-	untried []string                      // engines to try while the leader is unknown
-	asked   string                        // address of the current engine
-	hinted  bool                          // the current engine was named as the leader
+	client     apiconnect.AgentServiceClient // of the current engine
+	leader     string                        // address of the leader as named by the last engine; empty: unknown
+	untried    []string                      // engines to try while the leader is unknown
+	current    string                        // address of the current engine
+	isReferred bool                          // the current engine was named as the leader
 
-	welcomed time.Time     // when the current engine sent its welcome; zero: not yet
-	patience time.Duration // timeout of the welcome
-	every    time.Duration // of the heartbeats in the last session
+	welcomed       time.Time     // when the current engine sent its welcome; zero: not yet
+	welcomeTimeout time.Duration // for the next attempt
+	heartbeat      time.Duration // the interval of the heartbeats in the last session
 
-	memory  Memory
-	ordered atomic.Bool    // the current engine has sent orders for volumes
-	closing sync.WaitGroup // closes ended streams; one whose engine hangs must not delay the next session
+	memory          Memory
+	hasVolumeOrders atomic.Bool    // the current engine has sent orders for volumes
+	closing         sync.WaitGroup // closes ended streams; one whose engine hangs must not delay the next session
 
 	heard atomic.Pointer[func()] // is called when a part of a message arrives; nil: no session is open
 }
@@ -200,11 +199,11 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 	})
 	facts := s.Facts.newest.Load()
 	hello := &api.Hello{NodeId: s.NodeID, Name: s.Name, Facts: facts, Follows: s.Network != nil, Unpacks: true}
-	late := time.AfterFunc(s.patience, cancel)
+	late := time.AfterFunc(s.welcomeTimeout, cancel)
 	welcome, err := s.greet(stream, hello)
-	if !late.Stop() {
-		waited := s.patience
-		s.patience = min(2*waited, maxWelcome)
+	if hasTimedOut := !late.Stop(); hasTimedOut {
+		waited := s.welcomeTimeout
+		s.welcomeTimeout = min(2*waited, maxWelcomeTimeout)
 		return fmt.Errorf("the engine did not answer a hello within %s", waited)
 	}
 	if err != nil {
@@ -214,8 +213,8 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 		return errors.New("the engine did not welcome this agent")
 	}
 	s.welcomed = time.Now()
-	s.patience = welcomeTimeout
-	s.every = welcome.Heartbeat.AsDuration()
+	s.welcomeTimeout = firstWelcomeTimeout
+	s.heartbeat = welcome.Heartbeat.AsDuration()
 	if s.Connected != nil {
 		s.Connected(true)
 		defer s.Connected(false)
@@ -225,16 +224,16 @@ func (s *keeper) connect(ctx context.Context, engine string) error {
 
 // greet sends a hello and the statuses that the engine lacks, and returns its welcome, or nil if it sends none.
 func (s *keeper) greet(stream *stream, hello *api.Hello) (*api.Welcome, error) {
-	ask := func(m *api.AgentMessage) (*api.EngineMessage, error) {
+	exchange := func(m *api.AgentMessage) (*api.EngineMessage, error) {
 		if err := stream.Send(m); err != nil && !errors.Is(err, io.EOF) { // on EOF, Receive returns the engine's error
 			return nil, err
 		}
 		return stream.Receive()
 	}
 	s.memory.Offer(hello, s.Worker.All())
-	m, err := ask(&api.AgentMessage{Kind: &api.AgentMessage_Hello{Hello: hello}})
+	m, err := exchange(&api.AgentMessage{Kind: &api.AgentMessage_Hello{Hello: hello}})
 	if recall := m.GetRecall(); recall != nil {
-		m, err = ask(reportOf(s.memory.Recall(recall)))
+		m, err = exchange(reportOf(s.memory.Recall(recall)))
 	}
 	if m.GetWelcome() == nil {
 		return nil, err
@@ -247,132 +246,4 @@ func (s *keeper) greet(stream *stream, hello *api.Hello) (*api.Welcome, error) {
 
 func reportOf(statuses []*api.TaskStatus) *api.AgentMessage {
 	return &api.AgentMessage{Kind: &api.AgentMessage_Report{Report: &api.ReportStatus{Statuses: statuses}}}
-}
-
-// serve runs a session after the engine's welcome until the session ends. cancel ends ctx. known are the facts that the
-// engine already has.
-func (s *keeper) serve(
-	ctx context.Context, cancel context.CancelFunc, stream *stream, welcome *api.Welcome, known *api.NodeFacts,
-) error {
-	s.ordered.Store(false)
-	if s.Volumes != nil && !welcome.OrdersVolumes {
-		s.Volumes.Follow(nil)
-	}
-	every := welcome.Heartbeat.AsDuration()
-	silence := time.AfterFunc(silenceTimeout(every), cancel)
-	defer silence.Stop() // once the reader, which resets it, has ended
-	heard := func() { silence.Reset(silenceTimeout(every)) }
-	s.heard.Store(&heard)
-	defer s.heard.Store(nil)
-	var work sync.WaitGroup
-	defer work.Wait()
-	defer cancel()
-	if s.Observed != nil {
-		work.Go(func() { s.Observed(welcome.Observed) })
-	}
-	received := make(chan error, 2)
-	answers := make(chan *api.Answer)
-	commands := &commands{
-		run: s.Worker.Exec, slots: make(chan struct{}, maxCommands), results: make(chan *api.ExecResult),
-	}
-	inbox := make(chan *api.EngineMessage, maxUnread)
-	work.Go(func() { received <- read(stream.Receive, inbox, heard) })
-	work.Go(func() {
-		if err := s.handle(ctx, inbox, &work, commands, answers); err != nil {
-			received <- err
-			for range inbox { // until the reader has ended
-			}
-		}
-	})
-	out := &sender{stream: stream}
-	work.Go(func() {
-		beat(ctx, every, func() error {
-			return out.send(&api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}})
-		})
-	})
-	if s.Backups != nil {
-		work.Go(func() { s.reportBackups(ctx, out) })
-	}
-	if s.Requests != nil {
-		work.Go(func() { s.sendWakes(ctx, out) })
-	}
-	err := s.report(ctx, out, known, received, commands.results, answers)
-	if ctx.Err() != nil {
-		err = errors.New("the engine stopped sending")
-	}
-	return err
-}
-
-// silenceTimeout returns the time without a message after which an engine counts as dead.
-func silenceTimeout(heartbeat time.Duration) time.Duration { return 2*heartbeat + 200*time.Millisecond }
-
-// sender sends one message at a time.
-type sender struct {
-	mu     sync.Mutex // held only during stream.Send, as heartbeats need it
-	stream *stream
-}
-
-func (s *sender) send(m *api.AgentMessage) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stream.Send(m)
-}
-
-// report sends changes on this node to the engine until the session ends.
-func (s *keeper) report(
-	ctx context.Context, out *sender, known *api.NodeFacts,
-	received <-chan error, results <-chan *api.ExecResult, answers <-chan *api.Answer,
-) error {
-	var followed <-chan struct{}
-	if s.Network != nil {
-		followed = s.Network.Changed()
-	}
-	var held <-chan struct{}
-	if s.Volumes != nil {
-		held = s.Volumes.Changed()
-	}
-	for {
-		var m *api.AgentMessage
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case err := <-received:
-			return err
-		case <-s.Facts.changed.C():
-			now := s.Facts.newest.Load()
-			if proto.Equal(now, known) {
-				continue
-			}
-			known = now
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Facts{Facts: now}}
-		case <-followed:
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Followed{Followed: s.Network.Followed()}}
-		case <-held:
-			report := s.Volumes.Report()
-			if report == nil || !s.ordered.Load() {
-				continue // this session's orders will bring another one
-			}
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Volumes{Volumes: report}}
-		case a := <-answers:
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Answer{Answer: a}}
-		case r := <-results:
-			m = &api.AgentMessage{Kind: &api.AgentMessage_Exec{Exec: r}}
-		case <-s.Worker.Changed():
-			statuses := s.memory.News(s.Worker.Statuses())
-			if len(statuses) == 0 {
-				continue
-			}
-			m = reportOf(statuses)
-		}
-		if err := out.send(m); err != nil {
-			if !errors.Is(err, io.EOF) {
-				return err
-			}
-			select { // the engine's reason
-			case err = <-received:
-			case <-ctx.Done():
-			}
-			return err
-		}
-	}
 }

@@ -48,18 +48,25 @@ func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
 	if o.Reason == "" || ended(s.State) {
 		return s
 	}
-	if o.Unobserved.IsZero() && s.Ready && !o.Drained {
+	isKnownToRun := o.Unobserved.IsZero()
+	if isKnownToRun && s.Ready && !o.Drained {
 		return s // it keeps serving, and needs nothing from its runtime
 	}
 	s = proto.CloneOf(s)
-	if o.Unobserved.IsZero() {
-		if o.Drained {
-			s.Ready, s.Message = false, "cannot stop it: "+o.Reason
-		} else if !strings.Contains(s.Message, o.Reason) {
-			s.Message = strings.TrimPrefix(s.Message+"; "+o.Reason, "; ")
-		}
-		return s
+	switch {
+	case !isKnownToRun:
+		o.markUnobserved(s)
+	case o.Drained:
+		s.Ready = false
+		s.Message = "cannot stop it: " + o.Reason
+	case !strings.Contains(s.Message, o.Reason): // it isn't ready, and the outage may be why
+		s.Message = strings.TrimPrefix(s.Message+"; "+o.Reason, "; ")
 	}
+	return s
+}
+
+// markUnobserved takes a task out of rotation of which nothing shows that it runs.
+func (o Outage) markUnobserved(s *api.TaskStatus) {
 	s.Ready = false
 	s.Message = "its state is unknown: " + o.Reason
 	s.UnobservedSince = timestamppb.New(o.Unobserved)
@@ -75,5 +82,4 @@ func (o Outage) Apply(s *api.TaskStatus) *api.TaskStatus {
 	for _, sidecar := range s.Sidecars {
 		sidecar.Ready = false
 	}
-	return s
 }

@@ -61,8 +61,8 @@ func Holder(s *api.TaskSpec) *api.Sidecar {
 	return &api.Sidecar{Name: holder, Start: api.StartBefore, Restart: api.RestartTask, Task: h}
 }
 
-// Holds reports whether a sidecar is the one that Holder returns.
-func Holds(s *api.Sidecar) bool { return s.GetName() == holder }
+// IsHolderSidecar reports whether a sidecar is the one that Holder returns.
+func IsHolderSidecar(s *api.Sidecar) bool { return s.GetName() == holder }
 
 // IsHolder reports whether an id belongs to that sidecar.
 func IsHolder(id string) bool { return id == SidecarID(MainID(id), holder, 1) }
@@ -93,7 +93,7 @@ func RestartDelay(failures int) time.Duration {
 	return min(delay, maxDelay)
 }
 
-// Steady reports whether a sidecar that has ended was ready for so long that earlier failures don't count.
-func Steady(s *api.TaskStatus) bool {
+// WasStable reports whether a sidecar that has ended was ready for so long that earlier failures don't count.
+func WasStable(s *api.TaskStatus) bool {
 	return s.GetReadySince() != nil && s.StateSince.AsTime().Sub(s.ReadySince.AsTime()) >= steadyFor
 }

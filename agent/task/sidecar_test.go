@@ -30,7 +30,8 @@ func TestNetworkOf(t *testing.T) {
 	s.Sidecars = []*api.Sidecar{{Name: "proxy", Task: &api.TaskSpec{Runtime: api.RuntimeDocker}}}
 	h := task.Holder(s)
 	id := task.SidecarID(main, h.Name, 1)
-	if !task.Holds(h) || task.Holds(s.Sidecars[0]) || len(h.Task.HostPorts) != 1 || len(h.Task.Sysctls) != 1 {
+	if !task.IsHolderSidecar(h) || task.IsHolderSidecar(s.Sidecars[0]) ||
+		len(h.Task.HostPorts) != 1 || len(h.Task.Sysctls) != 1 {
 		t.Errorf("the holder is %v", h)
 	}
 	if task.NetworkOf(main, s) != id || task.NetworkOf(main+"/proxy", s.Sidecars[0].Task) != id ||
@@ -51,10 +52,10 @@ func TestRestartDelay(t *testing.T) {
 	}
 	at := time.Unix(1000, 0)
 	st := &api.TaskStatus{StateSince: timestamppb.New(at)}
-	if task.Steady(st) {
+	if task.WasStable(st) {
 		t.Error("steady without having been ready")
 	}
-	if st.ReadySince = timestamppb.New(at.Add(-10 * time.Second)); !task.Steady(st) {
+	if st.ReadySince = timestamppb.New(at.Add(-10 * time.Second)); !task.WasStable(st) {
 		t.Error("not steady after 10 s")
 	}
 }

@@ -145,7 +145,7 @@ func (o Observed) Code() int32 {
 type Processes struct {
 	PID     int    // of the first one; 0: none, or unknown
 	Cgroup  string // the path of the cgroup that the task has to itself contains this
-	Reaper  int    // their supervisor, which adopts orphans; 0: none, and without the cgroup, PID isn't of this host
+	Reaper  int    // the pid of a process task's supervisor, which adopts orphans; 0 for a container
 	Network bool   // they have a network namespace to themselves
 }
 

@@ -31,7 +31,7 @@ func groupOf(all []procfs.Cgroup, root, name string) *group {
 	}
 	switch {
 	case len(g.folders) > 0:
-		g.unified = "" // then version 2 has no controllers
+		g.unified = "" // a host that mounts both versions has its controllers in version 1
 	case g.unified == "":
 		return nil
 	}

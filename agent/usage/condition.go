@@ -25,14 +25,15 @@ type Condition struct {
 // Condition returns the condition of a task, given by the processes of its parts. Its counters come from cgroups, so a
 // task without one has none.
 func (r *Reader) Condition(parts []task.Processes) (c Condition) {
-	buf := make([]byte, 8*page)
+	buf := make([]byte, bufferSize)
 	for _, p := range parts {
 		g, isHere := r.locate(p)
 		if !isHere {
 			continue
 		}
-		stat, _ := readFile(r.path+"/"+strconv.Itoa(p.PID)+"/stat", buf) // "7 (name) T 1 ..."
-		c.Paused = c.Paused || bytes.HasPrefix(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" T"))
+		if r.isStopped(p.PID, buf) {
+			c.Paused = true
+		}
 		if g == nil {
 			continue
 		}
@@ -47,6 +48,13 @@ func (r *Reader) Condition(parts []task.Processes) (c Condition) {
 		c.Paused = c.Paused || bytes.Contains(text, []byte("frozen 1")) || bytes.Contains(text, []byte("FROZEN"))
 	}
 	return c
+}
+
+// isStopped reports whether a signal has stopped a process.
+func (r *Reader) isStopped(pid int, buf []byte) bool {
+	stat, _ := readFile(r.path+"/"+strconv.Itoa(pid)+"/stat", buf) // "7 (name) T 1 ..."
+	afterName := stat[bytes.LastIndexByte(stat, ')')+1:]           // the name may contain parentheses, too
+	return bytes.HasPrefix(afterName, []byte(" T"))
 }
 
 // dockerResolver is where Docker's DNS server listens in the network namespace of each container.

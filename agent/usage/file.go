@@ -8,8 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// page is the least that one read returns of a kernel's file unless that ends, so a shorter read needs no second one.
-const page = 2048
+// The kernel fills a read of its files with whole lines, up to a page of 4 KiB. So a read of less than fullRead bytes
+// has reached the end, which saves the system call that would confirm it.
+const fullRead = 2048
+
+// bufferSize is the size of a buffer for readFile that seldom has to grow.
+const bufferSize = 16 << 10
 
 // readFile returns a file of the kernel, in buf if that is large enough. It takes a third of the time of os.ReadFile:
 // for 1,000 tasks, 6,000 files are read.
@@ -21,15 +25,15 @@ func readFile(path string, buf []byte) ([]byte, error) {
 	defer unix.Close(fd)
 	text := buf[:0]
 	for {
-		if cap(text)-len(text) < 4*page {
-			text = append(make([]byte, 0, 2*cap(text)+8*page), text...)
+		if cap(text)-len(text) < bufferSize/2 {
+			text = append(make([]byte, 0, 2*cap(text)+bufferSize), text...)
 		}
 		n, err := unix.Read(fd, text[len(text):cap(text)])
 		if err != nil {
 			return nil, err
 		}
 		text = text[:len(text)+n]
-		if n < page {
+		if n < fullRead {
 			return text, nil
 		}
 	}

@@ -2,6 +2,7 @@ package usage
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,26 +30,28 @@ func (r *Reader) children() map[int][]procfs.ProcStat {
 // processes returns the first process of a task, or its supervisor, and all descendants. The supervisor's own usage is
 // left out, but not the usage of the ended processes that it has waited for.
 func (r *reading) processes(p task.Processes) []procfs.ProcStat {
-	var all []procfs.ProcStat
-	root := p.PID
-	supervised := false
-	for _, c := range r.children()[p.Reaper] {
-		if c.PID == p.PID && p.Reaper > 0 {
-			root = p.Reaper
-			supervised = true
-		}
+	isFirstProcess := func(s procfs.ProcStat) bool { return s.PID == p.PID }
+	// If the supervisor was killed, its pid may belong to another process.
+	isSupervised := p.Reaper > 0 && slices.ContainsFunc(r.children()[p.Reaper], isFirstProcess)
+	rootPID := p.PID
+	if isSupervised {
+		rootPID = p.Reaper
 	}
-	if proc, err := r.proc.Proc(root); err == nil {
-		if s, err := proc.Stat(); err == nil {
-			if supervised {
-				s.UTime = 0
-				s.STime = 0
-				s.RSS = 0
-			}
-			all = append(all, s)
-		}
+	proc, err := r.proc.Proc(rootPID)
+	if err != nil {
+		return nil // it has ended
 	}
-	for i := 0; i < len(all); i++ {
+	root, err := proc.Stat()
+	if err != nil {
+		return nil
+	}
+	if isSupervised {
+		root.UTime = 0
+		root.STime = 0
+		root.RSS = 0
+	}
+	all := []procfs.ProcStat{root}
+	for i := 0; i < len(all); i++ { // all grows, so this visits every descendant
 		all = append(all, r.children()[all[i].PID]...)
 	}
 	return all
@@ -59,8 +62,10 @@ func (r *reading) processes(p task.Processes) []procfs.ProcStat {
 func (r *reading) sum(all []procfs.ProcStat) *api.TaskUsage {
 	u := &api.TaskUsage{}
 	for _, s := range all {
-		u.CpuSeconds += float64(s.UTime+s.STime+uint(max(0, s.CUTime)+max(0, s.CSTime))) / ticks
-		if s.RSS > 0 {
+		own := s.UTime + s.STime
+		ofEndedChildren := uint(max(0, s.CUTime) + max(0, s.CSTime))
+		u.CpuSeconds += float64(own+ofEndedChildren) / ticks
+		if s.RSS > 0 { // neither a zombie nor the supervisor
 			u.Processes++
 			u.Memory += uint64(s.RSS * os.Getpagesize())
 		}

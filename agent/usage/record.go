@@ -13,7 +13,8 @@ import (
 const (
 	// Interval is the time between two calls of Recorder.Add.
 	Interval = 15 * time.Second
-	kept     = int(time.Hour / Interval)
+	// maxIntervals is the length of the history.
+	maxIntervals = int(time.Hour / Interval)
 )
 
 // Recorder keeps what a host and its tasks used during the last hour, in at most 3 KB for each task, and the host's
@@ -71,7 +72,7 @@ func (s *series) add(cpuSeconds float64, memory uint64, seconds float64) {
 	}
 	s.cpus = append(s.cpus, float32(used/seconds))
 	s.memory = append(s.memory, memory)
-	if n := len(s.cpus) - kept; n > 0 {
+	if n := len(s.cpus) - maxIntervals; n > 0 {
 		s.cpus, s.memory = s.cpus[n:], s.memory[n:]
 	}
 }

@@ -27,7 +27,10 @@ func (r *Reader) locate(p task.Processes) (g *group, isHere bool) {
 		return nil, false
 	}
 	g = groupOf(all, r.cgroups, p.Cgroup)
-	return g, g != nil || p.Reaper != 0 // otherwise another process has this id here
+	// A process task always runs here. A container runs elsewhere if Docker is remote or in a virtual machine, and its
+	// pid then belongs to an unrelated process, which isn't in the container's cgroup.
+	isProcessTask := p.Reaper != 0
+	return g, isProcessTask || g != nil
 }
 
 // read sets what a part of a task uses, unless its processes have ended or aren't on this host. buf is for files.
@@ -39,34 +42,35 @@ func (r *reading) read(p *part, buf []byte) {
 			return
 		}
 	}
-	u := r.grouped(p, buf)
+	u := r.readCgroup(p, buf)
 	if u == nil {
 		u = r.sum(r.processes(p.of))
 	}
 	if u.Processes == 0 {
 		return
 	}
-	if p.of.Network && u != p.last {
+	wasIdle := u == p.last // readCgroup has returned the previous sample, which has the network's counters
+	if p.of.Network && !wasIdle {
 		u.Network = r.network(p.of.PID, buf)
 	}
 	p.usage = u
 }
 
-// grouped returns what the processes in the cgroup of a part use, or nil if it has none or that can't be read. What the
-// cgroup doesn't count is the sum over its processes.
-func (r *reading) grouped(p *part, buf []byte) *api.TaskUsage {
+// readCgroup returns what the processes in the cgroup of a part use, or nil if it has none or that can't be read. What
+// the cgroup doesn't count is the sum over its processes.
+func (r *reading) readCgroup(p *part, buf []byte) *api.TaskUsage {
 	if p.group == nil {
 		return nil
 	}
-	cpu, uncounted := p.group.cpu(buf)
-	if uncounted == nil && p.last != nil && cpu == p.last.CpuSeconds {
+	cpu, cpuErr := p.group.cpu(buf)
+	if cpuErr == nil && p.last != nil && cpu == p.last.CpuSeconds {
 		return p.last // it hasn't run since then; most tasks wait most of the time, and each file takes 10 us
 	}
 	pids, err := p.group.processes(buf)
 	if err != nil {
 		return nil
 	}
-	if uncounted != nil {
+	if cpuErr != nil {
 		cpu = r.sum(r.processes(p.of)).CpuSeconds // with those that have ended
 	}
 	u := &api.TaskUsage{CpuSeconds: cpu, Processes: uint32(len(pids))}

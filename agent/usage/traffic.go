@@ -38,22 +38,28 @@ func (t *traffic) add(totals *api.TotalsResponse, endsInterval bool) {
 		t.intervals = append(t.intervals, nil)
 		t.uncounted++
 	}
-	if totals != nil && (endsInterval || t.last == nil) {
-		now := make(map[version]*api.ServiceTraffic, len(totals.Services))
-		for _, s := range totals.Services {
-			v := version{s.Service, s.Version}
-			now[v] = s
-			if t.last != nil { // the proxy may have run for days before the first sample
-				t.spread(v, increase(t.last[v], s))
-			}
-		}
-		t.last = now
-		t.uncounted = 0
+	needsBaseline := t.last == nil
+	if totals != nil && (endsInterval || needsBaseline) {
+		t.count(totals)
 	}
-	for len(t.intervals) > kept || t.counts > maxCounts {
+	for len(t.intervals) > maxIntervals || t.counts > maxCounts {
 		t.counts -= len(t.intervals[0])
 		t.intervals = slices.Delete(t.intervals, 0, 1)
 	}
+}
+
+// count adds the traffic since the last counted sample to the intervals that have ended since.
+func (t *traffic) count(totals *api.TotalsResponse) {
+	now := make(map[version]*api.ServiceTraffic, len(totals.Services))
+	for _, s := range totals.Services {
+		v := version{s.Service, s.Version}
+		now[v] = s
+		if t.last != nil { // the proxy may have run for days before the first sample
+			t.spread(v, increase(t.last[v], s))
+		}
+	}
+	t.last = now
+	t.uncounted = 0
 }
 
 // increase returns the failures and latencies that were counted between two samples. last may be nil.
@@ -77,29 +83,35 @@ func (t *traffic) spread(v version, s *api.ServiceTraffic) {
 	for age := range min(parts, uint64(len(t.intervals))) {
 		// As differences of rounded totals, the shares add up to exactly n.
 		share := func(n uint64) uint32 { return uint32(n*(age+1)/parts - n*age/parts) }
-		c := trafficCount{failures: share(s.Failures)}
-		var latency [api.LatencyBuckets]uint32
-		end := 0
-		for i, n := range s.Latency[:min(len(s.Latency), len(latency))] {
-			latency[i] = share(n)
-			if latency[i] == 0 {
-				continue
-			}
-			if end == 0 {
-				c.firstBucket = uint32(i)
-			}
-			c.requests += latency[i]
-			end = i + 1
-		}
+		c := shareOf(s, share)
 		if c.requests == 0 && c.failures == 0 {
 			continue
 		}
 		c.version = unique.Make(v)
-		c.latency = slices.Clone(latency[c.firstBucket:end])
 		i := len(t.intervals) - 1 - int(age)
 		t.intervals[i] = append(t.intervals[i], c)
 		t.counts++
 	}
+}
+
+// shareOf returns one interval's share of some traffic. Its histogram lacks the empty buckets at both ends.
+func shareOf(s *api.ServiceTraffic, share func(total uint64) uint32) trafficCount {
+	c := trafficCount{failures: share(s.Failures)}
+	var latency [api.LatencyBuckets]uint32
+	end := 0 // after the last bucket that isn't empty
+	for i, n := range s.Latency[:min(len(s.Latency), len(latency))] {
+		latency[i] = share(n)
+		if latency[i] == 0 {
+			continue
+		}
+		if end == 0 {
+			c.firstBucket = uint32(i)
+		}
+		c.requests += latency[i]
+		end = i + 1
+	}
+	c.latency = slices.Clone(latency[c.firstBucket:end])
+	return c
 }
 
 // Traffic returns the traffic history of the services that a query selects. It returns nil if the query has no filter,

@@ -66,18 +66,7 @@ func (r *Reader) Tasks(all map[string][]task.Processes) []*api.TaskUsage {
 			parts = append(parts, now)
 		}
 	}
-	reading := &reading{Reader: r, children: sync.OnceValue(r.children)}
-	var work sync.WaitGroup
-	readers := runtime.GOMAXPROCS(0)
-	for first := range readers {
-		work.Go(func() {
-			buf := make([]byte, 8*page)
-			for i := first; i < len(parts); i += readers {
-				reading.read(parts[i], buf)
-			}
-		})
-	}
-	work.Wait()
+	r.readAll(parts)
 	now := map[string]map[task.Processes]*part{}
 	for _, p := range parts {
 		if p.usage == nil {
@@ -91,8 +80,24 @@ func (r *Reader) Tasks(all map[string][]task.Processes) []*api.TaskUsage {
 	return r.totals(now)
 }
 
-// totals adds up the parts of each task. What a sidecar had used still counts after it was restarted: counters that
-// fall would be taken for those of a task that has used all the rest just now.
+// readAll sets the usage of the parts, which it divides among one goroutine for each core.
+func (r *Reader) readAll(parts []*part) {
+	reading := &reading{Reader: r, children: sync.OnceValue(r.children)}
+	var work sync.WaitGroup
+	readers := runtime.GOMAXPROCS(0)
+	for first := range readers {
+		work.Go(func() {
+			buf := make([]byte, bufferSize)
+			for i := first; i < len(parts); i += readers {
+				reading.read(parts[i], buf)
+			}
+		})
+	}
+	work.Wait()
+}
+
+// totals adds up the parts of each task. What a sidecar had used still counts after it was restarted: a counter
+// that falls looks as if it had started from 0, and its whole value would show as a spike.
 func (r *Reader) totals(now map[string]map[task.Processes]*part) []*api.TaskUsage {
 	maps.DeleteFunc(r.last, func(id string, _ *history) bool { return now[id] == nil })
 	all := make([]*api.TaskUsage, 0, len(now))

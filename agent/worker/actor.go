@@ -17,25 +17,26 @@ import (
 // actor drives one task: it repeatedly observes the task and carries out the action
 // that task.Next returns.
 type actor struct {
-	w       *Worker
-	t       *task.Task
-	runtime Runtime
-	created time.Time   // identifies the task together with its id
-	changes wake.Signal // what Next considers may have changed
-	revised wake.Signal // revision has changed
-	resync  wake.Signal // its volumes may have the files of a task that has ended
-	doubt   wake.Signal // what watchOutages considers may have changed
-	// announced is set with each change of the status, for checkRoles.
-	announced wake.Signal
-	// sidecars are those of the task; nil: it has none.
-	sidecars *sidecars
-	logged   logarchive.Task // identifies the task in the log archive
-	deadline *deadline       // nil: it has none
+	w         *Worker
+	t         *task.Task
+	runtime   Runtime         // nil if this node lacks the task's runtime
+	created   time.Time       // identifies the task together with its id
+	notBefore time.Time       // the end of its restart delay
+	logged    logarchive.Task // identifies the task in the log archive
+	sidecars  *sidecars       // nil if it has none
+	deadline  *deadline       // nil if it has none
 	// operator passes the one command of a console to run's goroutine; nil for other tasks.
 	operator chan *consoleRequest
 	// hurry cancels unhurried once a later task waits for this one's id. Only the end of its log is archived then.
 	unhurried context.Context
 	hurry     context.CancelFunc
+
+	// Each signal wakes one of the actor's goroutines.
+	changes       wake.Signal // run: knowledge has changed
+	revised       wake.Signal // keepReloading: revision has changed
+	filesOutdated wake.Signal // keepFiles: the volumes may have the files of a task that has ended
+	outageChanged wake.Signal // watchOutages: an outage may have begun or ended, or needs a new report
+	announced     wake.Signal // checkRoles: status has changed
 
 	launched  bool   // its goroutine is running; guarded by w.mu
 	forgotten bool   // nothing is left of the task, and the actor is about to be deleted; guarded by w.mu
@@ -43,44 +44,43 @@ type actor struct {
 	// filesSince is when the task has started, for syncFiles; guarded by w.syncing.
 	filesSince time.Time
 
-	// savedMessage is the task's message from before its runtime became
-	// unavailable, or nil if the runtime is available. Only run's goroutine uses it.
-	savedMessage *string
-	// observed is the task's state as the last action has just returned it, or nil. Only run's goroutine uses it.
-	observed *task.Observed
-	// blocked is set from when the task has to wait for its data until it is prepared. Only run's goroutine uses it.
-	blocked bool
-	// blockedAtStart is set for good once its start has had to wait for its data. blocked then stays set, too.
-	blockedAtStart bool
+	// Only run's goroutine uses these.
+	savedMessage *string        // the message that an error of the runtime has replaced, or nil
+	observed     *task.Observed // the task's state as the last action has just returned it, or nil
+	blockage     blockage
 
-	mu           sync.Mutex
-	notBefore    time.Time // the end of its restart delay
-	knowledge    task.Knowledge
-	revision     task.Revision // that the task should have; t.Files are those of its first assignment
-	secrets      task.Concealer
-	warnings     [checkKinds]health.Warning
-	status       *api.TaskStatus   // the last one known; see outage
+	mu sync.Mutex // guards all of the following
+
+	// These say what the engine wants, and how far the actor has got.
+	knowledge      task.Knowledge
+	revision       task.Revision // that the task should have; t.Files are those of its first assignment
+	secrets        task.Concealer
+	stopReason     string             // of a console
+	cancelAction   context.CancelFunc // interrupts the action in progress
+	givenUp        bool               // the engine counts the task as ended, although its runtime hasn't confirmed that
+	mayHaveStarted bool               // this agent or an earlier one may have asked the runtime to start it
+	hasSeenRunning bool               // this agent has started or adopted it
+	isKnownStopped bool               // the task was seen not to run, and isn't being started
+
+	// These describe the task as it was last observed.
+	status       *api.TaskStatus   // is replaced, and never modified
+	isOwnStatus  bool              // status is from this agent's own observation, and not from the assignment
 	stale        []*api.StaleFiles // without those of its sidecars
-	failedAt     time.Time         // when it last stopped being healthy
-	reported     bool              // status is from this agent's own observation
-	attached     bool              // this agent has seen the task run
-	tried        bool              // an agent may have tried to start it
-	idle         bool              // the task was seen not to run, and isn't being started
-	givenUp      bool              // an assignment has said that the task has ended
-	healthy      bool              // the task is ready, apart from its sidecars
-	slow         bool              // its own check has passed before, and only times out now
 	namespace    string
 	processes    task.Processes
-	cancelAction context.CancelFunc // interrupts the action in progress
-	stopReason   string             // of a console
-	// outage changes what is reported of status while the runtime doesn't answer.
-	outage       task.Outage
-	inspectError string // of the latest attempt to observe the task
+	outage       task.Outage // changes what is reported of status while the runtime doesn't respond
+	inspectError string      // of the latest attempt to observe the task
+
+	// These are the results of its checks.
+	healthy  bool      // the task is ready, apart from its sidecars
+	slow     bool      // its own check has passed before, and only times out now
+	failedAt time.Time // when it last stopped being healthy
+	warnings [checkKinds]health.Warning
+	// unprovenCheck is the check of an adopted task's image, if nothing shows that it has ever passed. Its failures
+	// don't count until it has; see recordImageCheck.
+	unprovenCheck *api.HealthCheck
 	// endRoleChecks makes checkRoles start over. It is nil until that has begun.
 	endRoleChecks context.CancelFunc
-	// unproven is the health check of the task's image if an older orch has started the task, which didn't run it. It
-	// only counts once it has succeeded: perhaps it never did.
-	unproven *api.HealthCheck
 }
 
 func (w *Worker) newActor(as *api.Assignment) *actor {
@@ -134,7 +134,9 @@ func (a *actor) restoreStatus(as *api.Assignment) {
 		a.status.HostFaultSince = nil
 		a.status.Message = ""
 	}
-	a.tried = a.status.PreparedAt != nil && !as.Hold // the start follows the preparation at once
+	// Unless a task is on hold, its start follows its preparation at once. The earlier agent may have ended before it
+	// could report that.
+	a.mayHaveStarted = a.status.PreparedAt != nil && !as.Hold
 }
 
 // assign applies a change of the desired state.
@@ -142,6 +144,7 @@ func (a *actor) assign(as *api.Assignment) {
 	files := resolveFiles(as.Files, a.w.urls(a.t))
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The desired state only advances, from RUN to STOP. A task that is to stop keeps serving until it is drained.
 	isNewlyDrained := as.Drained && !a.knowledge.Drained
 	if as.Desired > a.knowledge.Desired || isNewlyDrained {
 		a.stopReason = as.StopReason
@@ -179,7 +182,7 @@ func (a *actor) interrupt() {
 		a.cancelAction()
 	}
 	a.changes.Set()
-	a.doubt.Set()
+	a.outageChanged.Set()
 }
 
 func (a *actor) hasEnded() bool {

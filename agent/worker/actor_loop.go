@@ -19,6 +19,7 @@ func (a *actor) run(ctx context.Context) {
 	} else if a.t.Console {
 		a.console(ctx)
 	}
+	// In both of those cases the task has ended, but it still needs the loop below, which waits for its removal.
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -46,14 +47,14 @@ func (a *actor) reconcile(ctx context.Context) (isForgotten bool) {
 		}
 		a.setInspectError(err)
 		if err != nil {
-			a.rest(ctx, retryDelay)
+			a.sleep(ctx, retryDelay)
 			return false
 		}
 		a.clearRuntimeError()
 	}
 	if a.isEarlier(seen) {
 		a.removeEarlier(ctx)
-		a.rest(ctx, retryDelay/10) // a removal that fails must not become a busy loop
+		a.sleep(ctx, retryDelay/10) // a removal that fails must not become a busy loop
 		return false
 	}
 	a.expectLog() // after isEarlier, which reads the record that this replaces
@@ -63,7 +64,7 @@ func (a *actor) reconcile(ctx context.Context) (isForgotten bool) {
 		if a.deadline != nil {
 			a.w.storeDeadline(a.t.ID, nil)
 		}
-		a.wakeSharers() // they get their own files back
+		a.wakeSharers() // the tasks that share a project's volume with it restore their own files there
 	}
 	// Only the actions that a change of the desired state makes pointless get act.ctx. The others run to their end.
 	switch act.action {
@@ -96,7 +97,10 @@ func (a *actor) awaitChange(ctx context.Context, seen task.Observed) {
 	if seen.Phase == task.Exited {
 		a.archiveLog(ctx)
 	}
-	a.rest(ctx, 0)
+	select {
+	case <-ctx.Done():
+	case <-a.changes.C():
+	}
 }
 
 // observe returns the task's state. It only asks the runtime if the last action hasn't returned that.
@@ -125,8 +129,8 @@ func (a *actor) next(ctx context.Context, seen task.Observed) (task.Knowledge, s
 		a.knowledge.TimedOut = true
 	}
 	s := step{action: task.Next(a.knowledge)}
-	a.idle = seen.Phase != task.Running && s.action != task.Start
-	a.tried = a.tried || s.action == task.Start
+	a.isKnownStopped = seen.Phase != task.Running && s.action != task.Start
+	a.mayHaveStarted = a.mayHaveStarted || s.action == task.Start
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	a.cancelAction = s.cancel
 	select { // Next has just considered all changes so far
@@ -136,15 +140,11 @@ func (a *actor) next(ctx context.Context, seen task.Observed) (task.Knowledge, s
 	return a.knowledge, s
 }
 
-// rest waits for a change, for at most d unless that is 0.
-func (a *actor) rest(ctx context.Context, d time.Duration) {
-	var timeout <-chan time.Time
-	if d > 0 {
-		timeout = time.After(d)
-	}
+// sleep waits for d, unless the desired state changes or ctx ends first.
+func (a *actor) sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-a.changes.C():
-	case <-timeout:
+	case <-time.After(d):
 	}
 }

@@ -17,7 +17,9 @@ import (
 // Ready and Slow that it sees and sets are the task's own, without regard to its sidecars.
 func (a *actor) update(change func(*api.TaskStatus)) {
 	a.mu.Lock()
-	if a.reported && hasEnded(a.status) { // an action that hung may return after cancelUnstarted
+	// A final status never changes. For example, cancelUnstarted may have reported the task as stopped while its
+	// preparation hung, and that preparation returns later.
+	if a.isOwnStatus && hasEnded(a.status) {
 		a.mu.Unlock()
 		return
 	}
@@ -30,10 +32,10 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 	a.healthy = s.Ready
 	a.slow = s.Slow
 	a.completeStatus(s)
-	isUnchanged := a.reported && proto.Equal(s, a.status)
+	isUnchanged := a.isOwnStatus && proto.Equal(s, a.status)
 	a.status = s
 	a.knowledge.State = s.State
-	a.reported = true
+	a.isOwnStatus = true
 	a.mu.Unlock()
 	if !isUnchanged {
 		a.announce() // it takes w.mu, which must not be locked after a.mu
@@ -82,7 +84,7 @@ func (a *actor) announce() {
 func (a *actor) report() *api.TaskStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.reported {
+	if !a.isOwnStatus {
 		return nil
 	}
 	s := a.outage.Apply(a.status)
@@ -117,20 +119,10 @@ func (a *actor) failWithOutput(ctx context.Context, how string, seen task.Observ
 		lines = append(lines, l)
 		return nil
 	})
-	reason, more := task.LastWords(lines)
-	if err != nil {
-		reason, more = "", false
-	}
-	reason = strings.ToValidUTF8(reason, "?")
-	if len(reason) > maxReason {
-		reason, more = strings.ToValidUTF8(reason[:maxReason], "")+task.Ellipsis, true
-	}
-	text := reason + "; " + how
-	switch {
-	case reason == "":
-		text = how
-	case seen.Error != "": // the runtime knows the cause, such as out of memory
-		text = how + "; last output: " + reason
+	text := how
+	hasMoreOutput := false
+	if err == nil { // otherwise the lines may lack the end of the output
+		text, hasMoreOutput = withLastWords(how, lines, seen)
 	}
 	text = seen.ExplainFormat(text)
 	if volume := a.t.Unwritable(lines); volume != "" {
@@ -140,9 +132,26 @@ func (a *actor) failWithOutput(ctx context.Context, how string, seen task.Observ
 		s.State = api.TaskState_TASK_STATE_FAILED
 		s.Ready = false
 		s.Message = text
-		s.MoreOutput = more
+		s.MoreOutput = hasMoreOutput
 		s.ExitCode = seen.Code()
 	})
+}
+
+// withLastWords combines how a task has ended with the line of its output that explains why. The cause comes first.
+func withLastWords(how string, lines []task.Line, seen task.Observed) (message string, hasMoreOutput bool) {
+	reason, hasMoreOutput := task.LastWords(lines)
+	if reason == "" {
+		return how, hasMoreOutput
+	}
+	reason = strings.ToValidUTF8(reason, "?")
+	if len(reason) > maxReason {
+		reason = strings.ToValidUTF8(reason[:maxReason], "") + task.Ellipsis // the cut may have split a character
+		hasMoreOutput = true
+	}
+	if seen.Error != "" { // the runtime knows the cause, such as out of memory
+		return how + "; last output: " + reason, hasMoreOutput
+	}
+	return reason + "; " + how, hasMoreOutput
 }
 
 // reportRuntimeError reports an error of the runtime as the task's message, and waits before the next attempt.
@@ -153,7 +162,7 @@ func (a *actor) reportRuntimeError(ctx context.Context, err error) {
 		}
 		s.Message = err.Error()
 	})
-	a.rest(ctx, retryDelay)
+	a.sleep(ctx, retryDelay)
 }
 
 // clearRuntimeError restores the message from before reportRuntimeError.
@@ -189,3 +198,7 @@ func (a *actor) finish(state api.TaskState, message string, seen task.Observed) 
 		s.ExitCode = seen.Code()
 	})
 }
+
+func hasStarted(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_STARTING }
+
+func hasEnded(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }

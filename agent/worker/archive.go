@@ -13,7 +13,8 @@ import (
 // When logs are archived, and why, is in agent/logs/logarchive/DESIGN.md.
 const (
 	archiveTimeout = 2 * time.Minute // for one attempt, including the wait for its turn
-	keptTail       = 5000            // lines of a log that can't be archived whole
+	allLines       = -1              // as in task.LogOptions.Tail
+	salvagedLines  = 5000            // lines of a log that can't be archived whole
 	hurryTimeout   = time.Second     // for those lines, once another task waits for the id
 )
 
@@ -29,7 +30,7 @@ func (w *Worker) archive(ctx context.Context, r Runtime, t logarchive.Task) erro
 		return err
 	}
 	defer unlock()
-	return w.Archive.Save(ctx, t, r, -1)
+	return w.Archive.Save(ctx, t, r, allLines)
 }
 
 // salvageLog archives as much as it can of the log of a task that is about to be removed. unhurried ends when another
@@ -50,7 +51,7 @@ func (w *Worker) salvageLog(ctx, unhurried context.Context, r Runtime, t logarch
 	defer cancel()
 	tail, cancel = context.WithTimeout(tail, archiveTimeout)
 	defer cancel()
-	if err := w.Archive.Save(tail, t, r, keptTail); err != nil && ctx.Err() == nil {
+	if err := w.Archive.Save(tail, t, r, salvagedLines); err != nil && ctx.Err() == nil {
 		w.Logger.Warn("cannot archive the log of a task", "task", t.ID, "error", err)
 	}
 	return ctx.Err() == nil
@@ -90,7 +91,7 @@ func (a *actor) isEarlier(seen task.Observed) bool {
 	}
 	// A slot that is removed and created again may get the same id and version. Only the archive's record then tells
 	// the tasks apart. Without it, the new task would report the old one's exit as its own.
-	isNew := !a.tried && a.knowledge.State < api.TaskState_TASK_STATE_STARTING
+	isNew := !a.mayHaveStarted && a.knowledge.State < api.TaskState_TASK_STATE_STARTING
 	hasOtherLog := isRecorded && recorded.Key != a.logged.Key
 	return isNew && seen.Phase == task.Exited && hasOtherLog
 }

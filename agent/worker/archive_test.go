@@ -127,7 +127,7 @@ func TestALogThatHangsKeepsNoTask(t *testing.T) {
 		r.write(main, time.Hour, "b")
 		r.removeMain()
 		r.settle(4 * time.Minute)
-		require.True(r, r.w.Bare())
+		require.True(r, r.w.IsEmpty())
 	})
 }
 
@@ -140,7 +140,7 @@ func TestLogsThatHangTimeOutTogether(t *testing.T) {
 		}
 		r.assign(true)
 		r.settle(7 * time.Minute)
-		require.True(r, r.w.Bare())
+		require.True(r, r.w.IsEmpty())
 	})
 }
 

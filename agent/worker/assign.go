@@ -16,13 +16,13 @@ func (w *Worker) Assign(m *api.Assignments) {
 		w.assignTask(as)
 	}
 	for _, id := range m.Removed {
-		delete(w.next, id)
+		delete(w.successors, id)
 		if a := w.actors[id]; a != nil {
 			a.remove()
 		}
 	}
 	if m.Full {
-		maps.DeleteFunc(w.next, func(id string, _ *api.Assignment) bool { return !listed[id] })
+		maps.DeleteFunc(w.successors, func(id string, _ *api.Assignment) bool { return !listed[id] })
 		for id, a := range w.actors {
 			if !listed[id] {
 				a.remove()
@@ -48,7 +48,7 @@ func (w *Worker) assignTask(as *api.Assignment) {
 	case a != nil: // its slot was removed and created again, so the new task has to wait for the id
 		a.remove()
 		a.hurry()
-		w.next[as.TaskId] = as
+		w.successors[as.TaskId] = as
 	default:
 		w.add(as)
 	}
@@ -56,7 +56,7 @@ func (w *Worker) assignTask(as *api.Assignment) {
 
 // changeWaiting applies a change to a task that has no actor yet, as an earlier one still has its id; w.mu is held.
 func (w *Worker) changeWaiting(as *api.Assignment) {
-	waiting := w.next[as.TaskId]
+	waiting := w.successors[as.TaskId]
 	if waiting == nil {
 		w.Logger.Error("the engine changed a task that this agent does not have", "task", as.TaskId)
 		return

@@ -8,6 +8,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/wake"
 )
 
 // killed is the exit code of a command that got a SIGKILL.
@@ -15,6 +16,9 @@ const killed = 128 + 9
 
 // exitNoticeTimeout is how long after the death of a task's processes its runtime may notice that it has ended.
 const exitNoticeTimeout = 500 * time.Millisecond
+
+// certainExitTimeout replaces exitNoticeTimeout for a task that is known to be ending. It only matters on a busy host.
+const certainExitTimeout = 30 * time.Second
 
 // Enter runs a command inside the task with this id for an operator, and kills it when ctx ends. It returns
 // task.ErrEnded if the task ends first.
@@ -34,13 +38,10 @@ func (w *Worker) Enter(ctx context.Context, id string, c *task.Command) (exit in
 	})
 	a.awaitThaw(ctx)
 	exit, err = a.runtime.Exec(ctx, id, c)
-	if exit == killed && err == nil { // perhaps because the task has ended
-		late := time.NewTimer(a.exitTimeout())
-		defer late.Stop()
-		select {
-		case <-ctx.Done():
-		case <-late.C:
-		}
+	// The end of a task kills the commands in it, and the runtime may report their exit before the task's. The wait
+	// tells that from a command that was killed by itself.
+	if exit == killed && err == nil {
+		wake.Sleep(ctx, a.exitTimeout())
 	}
 	if context.Cause(ctx) == task.ErrEnded && (err != nil || exit == killed) {
 		return killed, task.ErrEnded
@@ -54,7 +55,7 @@ func (a *actor) exitTimeout() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP && a.knowledge.Drained {
-		return startTimeout
+		return certainExitTimeout
 	}
 	return exitNoticeTimeout
 }
@@ -78,16 +79,18 @@ func (w *Worker) Attach(ctx context.Context, id string, c *task.Command) (exit i
 	if err := a.runtime.Attach(ctx, id, c); err != nil {
 		return -1, err
 	}
-	patience := startTimeout // without a terminal, only the end of the task closes its streams
+	// The streams have closed. Without a terminal, only the end of the task does that. With one, the operator may have
+	// pressed the keys that detach, and shouldn't have to wait for an exit that doesn't come.
+	timeout := certainExitTimeout
 	if a.t.Spec.Tty {
-		patience = a.exitTimeout()
+		timeout = a.exitTimeout()
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if seen, err := a.runtime.Wait(ctx, id); err == nil {
 		return seen.ExitCode, task.ErrEnded
 	}
-	return 0, nil
+	return 0, nil // the operator has detached
 }
 
 // Address returns where this node reaches the task with this id, without a port, and the path of its network namespace

@@ -64,15 +64,23 @@ func (w *Worker) Capture(
 		return -1, "", err
 	}
 	var tail task.Tail
-	a.awaitThaw(ctx) // for the backup of another of its volumes
+	a.awaitThaw(ctx) // it may be frozen for the backup of another of its volumes
 	exit, err = w.Enter(ctx, id, &task.Command{Argv: argv, Stdout: out, Stderr: &tail, Whole: true})
-	if exit == 0 && err == nil { // a pipeline hides the failure of a client whose server has gone
-		var seen task.Observed
-		if seen, err = a.inspect(ctx, inspectTimeout); err != nil {
-			err = fmt.Errorf("cannot check that task %q still runs: %w", id, err)
-		} else if seen.Phase != task.Running {
-			err = task.ErrEnded
-		}
+	// A pipeline such as `pg_dump | gzip` exits with 0 even if the database has stopped in the middle of the dump.
+	if exit == 0 && err == nil {
+		err = a.checkStillRunning(ctx)
 	}
 	return a.concealResult(exit, tail.String(), err)
+}
+
+// checkStillRunning returns an error unless the runtime confirms that the task runs.
+func (a *actor) checkStillRunning(ctx context.Context) error {
+	seen, err := a.inspect(ctx, inspectTimeout)
+	if err != nil {
+		return fmt.Errorf("cannot check that task %q still runs: %w", a.t.ID, err)
+	}
+	if seen.Phase != task.Running {
+		return task.ErrEnded
+	}
+	return nil
 }

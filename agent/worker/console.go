@@ -64,23 +64,19 @@ func (w *Worker) Console(ctx context.Context, id string, c *task.Command) (exit 
 func (a *actor) console(ctx context.Context) {
 	_, act := a.next(ctx, task.Observed{})
 	defer act.cancel()
+	// A console is prepared and started in one action, so next never sees its start.
 	a.mu.Lock()
-	a.idle = false
-	a.tried = true
+	a.isKnownStopped = false
+	a.mayHaveStarted = true
 	a.mu.Unlock()
 	// The operator gets the result after the first attempt to remove the task, whether or not that succeeds.
 	respond := func() {}
-	if act.action == task.Prepare {
+	if act.action == task.Prepare { // otherwise it has run before, or is already to stop
 		select {
 		case r := <-a.operator:
-			r.exit, r.err = a.runConsole(act.ctx, r)
-			if r.err != nil && act.ctx.Err() != nil {
-				r.exit, r.err = killed, a.consoleEnded()
-			} else if r.err != nil {
-				r.err = errors.New(a.conceal(r.err.Error()))
-			}
+			r.exit, r.err = a.serveConsole(act.ctx, r)
 			respond = sync.OnceFunc(func() { close(r.done) })
-		case <-time.After(consoleTimeout):
+		case <-time.After(consoleTimeout): // the operator's tunnel never arrived
 		case <-act.ctx.Done():
 		}
 	}
@@ -93,11 +89,23 @@ func (a *actor) console(ctx context.Context) {
 		}
 		respond()
 		a.setMessage("cannot remove it: " + err.Error())
-		a.rest(ctx, retryDelay)
+		a.sleep(ctx, retryDelay)
 		if ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+// serveConsole is runConsole with an error that is fit for the operator.
+func (a *actor) serveConsole(ctx context.Context, r *consoleRequest) (exit int, err error) {
+	exit, err = a.runConsole(ctx, r)
+	if err == nil {
+		return exit, nil
+	}
+	if ctx.Err() != nil {
+		return killed, a.consoleEnded()
+	}
+	return exit, errors.New(a.conceal(err.Error()))
 }
 
 // consoleEnded returns the error for a console that the cluster has ended.
@@ -133,6 +141,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 	if err != nil {
 		return -1, err
 	}
+	// The gate is left as soon as the console runs, or no backup could freeze its volumes while it is open.
 	leave = sync.OnceFunc(leave)
 	defer leave()
 	return a.runtime.Console(ctx, &t, &c, func(seen task.Observed) {
@@ -151,7 +160,7 @@ func (a *actor) runConsole(ctx context.Context, r *consoleRequest) (exit int, er
 func (a *actor) removeConsole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), consoleRemoveTimeout)
 	defer cancel()
-	leave, err := a.w.gate.enter(ctx, a.t, awaitPauses) // this is no reason to fail a backup
+	leave, err := a.w.gate.enter(ctx, a.t, awaitPauses) // unlike a stop, this isn't worth failing a backup
 	if err != nil {
 		return err
 	}

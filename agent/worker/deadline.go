@@ -93,27 +93,44 @@ func (w *Worker) resumeDeadlines(ctx context.Context) {
 			_ = os.Remove(path)
 			continue
 		}
-		w.work.Go(func() {
-			wait := time.Until(d.At)
-			for wake.Sleep(ctx, wait) {
-				if w.stopOverdue(ctx, d) {
-					return
-				}
-				wait = retryDelay
-			}
-		})
+		w.work.Go(func() { w.enforceDeadline(ctx, d) })
 	}
 }
 
-// stopOverdue stops a task and its sidecars, unless it has been assigned by now. It returns false if that failed.
-func (w *Worker) stopOverdue(ctx context.Context, d deadline) bool {
+// enforceDeadline waits for a stored deadline, and then tries to stop its task until that succeeds or ctx ends.
+func (w *Worker) enforceDeadline(ctx context.Context, d deadline) {
+	wait := time.Until(d.At)
+	for wake.Sleep(ctx, wait) {
+		if err := w.stopOverdue(ctx, d); err == nil {
+			return
+		}
+		wait = retryDelay
+	}
+}
+
+// stopOverdue stops a task and its sidecars, unless it has been assigned by now.
+func (w *Worker) stopOverdue(ctx context.Context, d deadline) error {
 	r := w.runtimes[d.Runtime]
 	listing, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	found, err := r.List(listing)
+	found, listErr := r.List(listing)
+	// This comes after the listing, because the assignment may have arrived during a slow one.
 	if _, isAssigned := w.status(d.Task); isAssigned {
-		return true
+		return nil // its actor enforces the deadline
 	}
+	if err := errors.Join(listErr, w.stopParts(ctx, r, d, found)); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.actors[d.Task] == nil { // otherwise the file belongs to that actor
+		w.storeDeadline(d.Task, nil)
+	}
+	return nil
+}
+
+// stopParts stops the overdue task and its sidecars all at once, so that they share one grace period.
+func (w *Worker) stopParts(ctx context.Context, r Runtime, d deadline, found []task.Observed) (err error) {
 	failures := make(chan error)
 	stopping := 0
 	for _, o := range found {
@@ -131,10 +148,5 @@ func (w *Worker) stopOverdue(ctx context.Context, d deadline) bool {
 	for range stopping {
 		err = errors.Join(err, <-failures)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err == nil && w.actors[d.Task] == nil {
-		w.storeDeadline(d.Task, nil)
-	}
-	return err == nil
+	return err
 }

@@ -11,7 +11,9 @@
 //   - A turn is one of a limited number of permissions to start or remove a task.
 //   - A revision is one content of the files that a task reloads without a restart.
 //   - A run is one start of a sidecar. Each run is a task of a second, inner worker.
-//   - A row is the engine's record of a volume.
+//   - A row is the engine's record of a volume. A claim is what the row says about the copy that a task may use.
+//   - A task on hold may be prepared, but not started yet. A drained task has no requests in flight.
+//   - A console is a temporary task that runs an operator's command instead of its service's program.
 //
 // Worker.mu is locked before the mu of any of its actors.
 package worker

@@ -71,16 +71,16 @@ func (w *Worker) pause(
 ) (*freeze.Pause, error) {
 	waiting, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	if err := w.awaitKnown(waiting, row); err != nil {
+	if err := w.awaitUnknownWriters(waiting, row); err != nil {
 		return nil, fmt.Errorf("cannot freeze the tasks: %w", err)
 	}
 	ctx, abort := context.WithCancelCause(ctx)
-	open, err := w.gate.close(waiting, &closure{selects, abort}, w.selected(selects))
+	open, err := w.gate.close(waiting, &barrier{selects, abort}, w.selected(selects))
 	if err != nil {
 		abort(nil)
 		return nil, fmt.Errorf("cannot freeze the tasks: %w", err)
 	}
-	over := func() {
+	endPause := func() {
 		open()
 		abort(nil)
 	}
@@ -88,10 +88,10 @@ func (w *Worker) pause(
 	// The actors are selected again, because tasks may have started while the gate was still open.
 	tasks, err := w.runningOf(ctx, w.selected(selects))
 	if err != nil {
-		over()
+		endPause()
 		return nil, fmt.Errorf("cannot freeze the tasks: %w", err)
 	}
-	return w.freezer.Freeze(ctx, tasks, maxPause, over)
+	return w.freezer.Freeze(ctx, tasks, maxPause, endPause)
 }
 
 // selected returns the actors whose tasks selects returns true for.
@@ -119,6 +119,7 @@ func (w *Worker) countPause(selects func(*task.Task) bool) {
 // runningOf returns what runs of the actors' tasks and their sidecars.
 func (w *Worker) runningOf(ctx context.Context, actors []*actor) (all []freeze.Task, err error) {
 	for _, a := range actors {
+		// The holder of the network mounts nothing, so it needn't be frozen.
 		isPart := func(id string) bool { return task.MainID(id) == a.t.ID && id != a.t.Network }
 		ids, err := w.runningAmong(ctx, a.runtime, isPart)
 		if err != nil {
@@ -131,45 +132,63 @@ func (w *Worker) runningOf(ctx context.Context, actors []*actor) (all []freeze.T
 	return all, nil
 }
 
-// runningAmong returns the ids of the running tasks and sidecars that selects, which is called with w.mu held, returns
-// true for. It only asks the runtime about those, because a listing fails if any task can't be inspected. Whatever
-// exists has an actor or was found by a sweep; before the first one, there has to be a listing after all.
-func (w *Worker) runningAmong(ctx context.Context, r Runtime, selects func(id string) bool) (all []string, err error) {
+// runningAmong returns the ids of the selected tasks and sidecars that run. selects is called with w.mu held. It
+// inspects them one by one, because a listing fails if any task of the node hangs.
+func (w *Worker) runningAmong(ctx context.Context, r Runtime, selects func(id string) bool) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
+	candidates, err := w.idsThatMayExist(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	var selected []string
+	w.mu.Lock()
+	for _, id := range candidates {
+		if selects(id) {
+			selected = append(selected, id)
+		}
+	}
+	w.mu.Unlock()
+	var running []string
+	for _, id := range selected {
+		seen, err := r.Inspect(ctx, id)
+		if err != nil {
+			return nil, fmt.Errorf("it is unknown whether task %s runs: %w", id, err)
+		}
+		if seen.Phase == task.Running {
+			running = append(running, id)
+		}
+	}
+	return running, nil
+}
+
+// idsThatMayExist returns the sorted ids of the tasks and sidecars that a runtime may have. Each of them has an actor
+// or was found by a sweep, so the runtime only has to list them before the first sweep.
+func (w *Worker) idsThatMayExist(ctx context.Context, r Runtime) (ids []string, err error) {
 	w.mu.Lock()
 	found, isListed := w.found[r.Name()]
 	w.mu.Unlock()
 	if !isListed {
-		if found, err = r.List(ctx); err != nil {
+		found, err = r.List(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
-	var ids []string
 	for _, o := range found {
 		ids = append(ids, o.TaskID)
 	}
-	isHere := func(t *task.Task) bool { return t.Spec.Runtime == r.Name() }
-	for _, a := range append(w.selected(isHere), w.inner.selected(isHere)...) {
+	usesRuntime := func(t *task.Task) bool { return t.Spec.Runtime == r.Name() }
+	for _, a := range append(w.selected(usesRuntime), w.inner.selected(usesRuntime)...) {
 		ids = append(ids, a.t.ID)
 	}
-	w.mu.Lock()
-	ids = slices.DeleteFunc(ids, func(id string) bool { return !selects(id) })
-	w.mu.Unlock()
 	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
-		if o, err := r.Inspect(ctx, id); err != nil {
-			return nil, fmt.Errorf("it is unknown whether task %s runs: %w", id, err)
-		} else if o.Phase == task.Running {
-			all = append(all, id)
-		}
-	}
-	return all, nil
+	return slices.Compact(ids), nil
 }
 
-// awaitKnown waits until no task runs that may write to a row and has no actor, as its mounts are unknown. That is so
-// before the first assignments arrive, and until the tasks that they lack have stopped.
-func (w *Worker) awaitKnown(ctx context.Context, row *api.Volume) error {
+// awaitUnknownWriters waits until every running task that may write to a row has an actor. The mounts of the others
+// are unknown, so a pause would miss them. Before the first assignments, that is any task. Afterwards, it is the strays
+// of the row's stack, until the sweep has stopped them.
+func (w *Worker) awaitUnknownWriters(ctx context.Context, row *api.Volume) error {
 	r := w.runtimes[row.GetRuntime()]
 	if r == nil {
 		return nil // there is no row, or no task of this node can mount it

@@ -9,16 +9,17 @@ import (
 	"orch/agent/task"
 )
 
-// gate keeps pauses apart from what would let their tasks run: starts, stops and signals.
+// gate makes pauses and the calls that could let a frozen task run (starts, stops and signals) exclude each other. Such
+// a call enters the gate and leaves it afterwards. A pause closes the gate for its tasks once none of them is inside.
 type gate struct {
 	mu      sync.Mutex
-	closed  []*closure
+	closed  []*barrier
 	inside  map[*task.Task]int // how many calls for a task are in progress
-	changed chan struct{}      // closed and replaced when either shrinks
+	changed chan struct{}      // closed and replaced by change, to wake those who wait
 }
 
-// closure closes the gate for the tasks of one pause, including those that are assigned later.
-type closure struct {
+// barrier closes the gate for the tasks of one pause, including those that are assigned later.
+type barrier struct {
 	selects func(*task.Task) bool
 	abort   context.CancelCauseFunc // ends the pause early
 }
@@ -53,7 +54,7 @@ func (g *gate) change(do func()) {
 
 // isClosed reports whether a pause selects a task; g.mu is held.
 func (g *gate) isClosed(t *task.Task) bool {
-	return slices.ContainsFunc(g.closed, func(c *closure) bool { return c.selects(t) })
+	return slices.ContainsFunc(g.closed, func(c *barrier) bool { return c.selects(t) })
 }
 
 // pausePolicy says what a caller of enter does about the pauses that select its task.
@@ -88,9 +89,9 @@ func (g *gate) enter(ctx context.Context, t *task.Task, policy pausePolicy) (lea
 	}, err
 }
 
-// close waits until no task of a closure is being started or stopped and none of the actors is in another pause, and
+// close waits until no task of a barrier is being started or stopped and none of the actors is in another pause, and
 // closes the gate until open is called.
-func (g *gate) close(ctx context.Context, c *closure, actors []*actor) (open func(), err error) {
+func (g *gate) close(ctx context.Context, c *barrier, actors []*actor) (open func(), err error) {
 	var busy string
 	err = g.await(ctx, func() bool {
 		for t := range g.inside {
@@ -112,6 +113,6 @@ func (g *gate) close(ctx context.Context, c *closure, actors []*actor) (open fun
 		return nil, fmt.Errorf("%s: %w", busy, err)
 	}
 	return func() {
-		g.change(func() { g.closed = slices.DeleteFunc(g.closed, func(o *closure) bool { return o == c }) })
+		g.change(func() { g.closed = slices.DeleteFunc(g.closed, func(o *barrier) bool { return o == c }) })
 	}, nil
 }

@@ -27,5 +27,6 @@ func (a *actor) local() (t LocalTask, known bool) {
 	defer a.mu.Unlock()
 	s := a.outage.Apply(a.status)
 	ready := s.Ready && s.State == api.TaskState_TASK_STATE_RUNNING
-	return LocalTask{Address: s.Address, Ready: ready, Slow: s.Slow, Namespace: a.namespace, Roles: s.Roles}, a.reported
+	t = LocalTask{Address: s.Address, Ready: ready, Slow: s.Slow, Namespace: a.namespace, Roles: s.Roles}
+	return t, a.isOwnStatus
 }

@@ -19,49 +19,63 @@ import (
 // to send, until all logs have ended or ctx ends. Calls of send don't overlap.
 func (w *Worker) Logs(ctx context.Context, req *api.LogRequest, send func(*api.LogBatch) error) error {
 	if req.AccessOf != "" {
+		// The first batch confirms that this agent knows access logs, even if it has no lines.
 		if err := send(&api.LogBatch{Subscription: req.Subscription, Access: true}); err != nil {
 			return err
 		}
 		access := reader{what: "access log", read: w.accessLog}
 		return merge(ctx, req, [][]reader{{access}}, nil, send)
 	}
-	var missing []string
-	var all [][]reader
-	var archived []*logarchive.Log
+	var sources logSources
 	for i, id := range req.TaskIds {
 		k := logarchive.Key{ID: id}
-		if i < len(req.Created) {
+		if i < len(req.Created) { // an older engine sends no times
 			k.Created = req.Created[i]
 		}
-		a, isWaiting := w.actorOf(k)
-		for isWaiting && req.Follow && wake.Sleep(ctx, startPollInterval) {
-			a, isWaiting = w.actorOf(k)
-		}
-		if a != nil && a.runtime != nil {
-			all = append(all, []reader{a.reader(id)})
-			all = append(all, a.sidecars.readers(req)...)
-			continue
-		}
-		// The task has no actor. A sweep saves its log and then forgets that it is expected, so looking in the opposite
-		// order finds it in at least one place.
-		unsaved, _ := w.Archive.Expected(id)
-		logs := w.Archive.Logs(k)
-		archived = append(archived, logs...)
-		isSaved := slices.ContainsFunc(logs, func(l *logarchive.Log) bool { return l.Key == k })
-		if r := w.runtimes[unsaved.Runtime]; r != nil && unsaved.Key == k && !isSaved { // a sweep has yet to reach it
-			all = append(all, []reader{w.reader(r, k)})
-		} else if len(logs) == 0 && !isWaiting {
-			missing = append(missing, fmt.Sprintf("task %s is no longer on this node", id))
-		}
+		w.findLogs(ctx, req, k, &sources)
 	}
-	for _, logs := range logarchive.Chains(archived) {
+	for _, logs := range logarchive.Chains(sources.archived) {
 		var chain []reader
 		for _, l := range logs {
-			chain = append(chain, w.logReader(nil, l.Key, true))
+			chain = append(chain, storedLog{archive: w.Archive, key: l.Key, wasArchived: true}.reader())
 		}
-		all = append(all, chain)
+		sources.chains = append(sources.chains, chain)
 	}
-	return merge(ctx, req, all, missing, send)
+	return merge(ctx, req, sources.chains, sources.missing, send)
+}
+
+// logSources says where the logs of a request are.
+type logSources struct {
+	chains   [][]reader        // a chain has logs that follow each other in time, such as the runs of a sidecar
+	archived []*logarchive.Log // of tasks without an actor; not yet in chains
+	missing  []string          // a message for each task without any log
+}
+
+// findLogs adds the logs of one task and its sidecars to sources.
+func (w *Worker) findLogs(ctx context.Context, req *api.LogRequest, k logarchive.Key, sources *logSources) {
+	a, isWaiting := w.actorOf(k)
+	for isWaiting && req.Follow && wake.Sleep(ctx, startPollInterval) {
+		a, isWaiting = w.actorOf(k)
+	}
+	if a != nil && a.runtime != nil {
+		sources.chains = append(sources.chains, []reader{a.reader(k.ID)})
+		sources.chains = append(sources.chains, a.sidecars.readers(req)...)
+		return
+	}
+	// The task has no actor. A sweep saves its log and then forgets that it is expected, so looking in the opposite
+	// order finds it in at least one place.
+	expected, _ := w.Archive.Expected(k.ID)
+	logs := w.Archive.Logs(k)
+	sources.archived = append(sources.archived, logs...)
+	isSaved := slices.ContainsFunc(logs, func(l *logarchive.Log) bool { return l.Key == k })
+	awaitsSweep := expected.Key == k && !isSaved
+	if r := w.runtimes[expected.Runtime]; r != nil && awaitsSweep {
+		sources.chains = append(sources.chains, []reader{w.reader(r, k)})
+		return
+	}
+	if len(logs) == 0 && !isWaiting {
+		sources.missing = append(sources.missing, fmt.Sprintf("task %s is no longer on this node", k.ID))
+	}
 }
 
 // actorOf returns the actor of a task, or nil and whether the task waits for the removal of an earlier one. A key
@@ -72,7 +86,7 @@ func (w *Worker) actorOf(k logarchive.Key) (a *actor, isWaiting bool) {
 	if a := w.actors[k.ID]; a != nil && (k.Created == 0 || a.logged.Key == k) {
 		return a, false
 	}
-	next := w.next[k.ID]
+	next := w.successors[k.ID]
 	return nil, next != nil && next.CreatedAt.AsTime().UnixNano() == k.Created
 }
 

@@ -18,8 +18,8 @@ type entry struct {
 	problem string
 }
 
-// patience is how long a line waits for older ones of other tasks, if new lines are followed.
-const patience = 50 * time.Millisecond
+// reorderWindow is how long a line waits for older ones of other tasks, if new lines are followed.
+const reorderWindow = 50 * time.Millisecond
 
 // merge passes the lines of several logs to send, in the order of their times, what went wrong with them, and what is
 // missing. The logs of each chain are read one after another.
@@ -28,7 +28,7 @@ func merge(
 ) error {
 	m := &timeline.Merge[entry]{At: func(e entry) time.Time { return e.at }}
 	if req.Follow {
-		m.Patience = patience
+		m.Patience = reorderWindow
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var readers sync.WaitGroup

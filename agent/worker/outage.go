@@ -12,8 +12,8 @@ import (
 // goroutine of the actor finds out what it can without the runtime, and reports that instead of the last known state.
 
 const (
-	// answerTimeout is how long a runtime may take to answer a query.
-	answerTimeout = 5 * time.Second
+	// responseTimeout is how long a runtime may take to answer a query.
+	responseTimeout = 5 * time.Second
 	// factsTimeout is how long a runtime may take for its facts. It notices sooner by itself if it hangs.
 	factsTimeout = 30 * time.Second
 	// inspectTimeout is how long a runtime that answers other queries may take to find one task.
@@ -36,10 +36,10 @@ func (w *Worker) setOutages(facts []*api.RuntimeFacts) {
 		}
 		w.outages[f.Name] = f
 		for _, a := range w.actors {
-			a.doubt.Set()
+			a.outageChanged.Set()
 		}
 		if f.Error == "" {
-			w.sweep(nil) // the last one couldn't list or remove anything
+			w.sweep(nil) // the outage has ended, and a sweep during it couldn't list or remove anything
 		}
 	}
 }
@@ -51,9 +51,13 @@ func (a *actor) outageReason() string {
 	a.w.mu.Unlock()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	// A disk that takes no writes only matters here if the actor may hang on it, before it has found a fault itself.
-	isObserved := outage.GetUnwritable() && (hasStarted(a.status) || a.status.HostFaultSince != nil)
-	if outage.GetError() == "" || isObserved {
+	if outage.GetError() == "" {
+		return a.inspectError
+	}
+	// A runtime whose disk takes no writes still responds, so the actor can observe a started task, or report the
+	// fault itself. Only an actor that has done neither may be hanging on the disk, and needs a witness.
+	reportsItself := hasStarted(a.status) || a.status.HostFaultSince != nil
+	if outage.Unwritable && reportsItself {
 		return a.inspectError
 	}
 	return outage.Error
@@ -70,7 +74,7 @@ func (a *actor) setInspectError(err error) {
 	defer a.mu.Unlock()
 	if a.inspectError != text {
 		a.inspectError = text
-		a.doubt.Set()
+		a.outageChanged.Set()
 	}
 }
 
@@ -81,12 +85,13 @@ func (a *actor) inspect(ctx context.Context, timeout time.Duration) (task.Observ
 	return a.runtime.Inspect(ctx, a.t.ID)
 }
 
-// isAnswered reports whether the runtime answers now. A command that timed out says nothing about the task otherwise.
-func (a *actor) isAnswered(ctx context.Context) bool {
+// isRuntimeResponsive reports whether the runtime responds at the moment. If it doesn't, a command that has timed
+// out says nothing about the task.
+func (a *actor) isRuntimeResponsive(ctx context.Context) bool {
 	if a.outageReason() != "" {
 		return false
 	}
-	_, err := a.inspect(ctx, answerTimeout)
+	_, err := a.inspect(ctx, responseTimeout)
 	return err == nil
 }
 
@@ -99,7 +104,7 @@ func (a *actor) watchOutages(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-a.doubt.C():
+		case <-a.outageChanged.C():
 		}
 	}
 }
@@ -110,11 +115,14 @@ func (a *actor) reportOutage(ctx context.Context, reason string) {
 	w := a.newWitness(ctx)
 	defer w.checks.Wait()
 	defer cancel()
-	for ctx.Err() == nil && a.setOutage(reason, w) {
-		a.w.doubts.Set()
+	for ctx.Err() == nil {
+		if isCurrent := a.setOutage(reason, w); !isCurrent {
+			return // watchOutages starts over with a new witness, unless the task has ended
+		}
+		a.w.doubts.Set() // the agent then polls the runtime, and notices soon when it is back
 		select {
 		case <-ctx.Done():
-		case <-a.doubt.C():
+		case <-a.outageChanged.C():
 		case <-time.After(retryDelay):
 		}
 		a.cancelUnstarted()
@@ -122,7 +130,7 @@ func (a *actor) reportOutage(ctx context.Context, reason string) {
 			reason = latest
 			continue
 		}
-		seen, err := a.inspect(ctx, answerTimeout)
+		seen, err := a.inspect(ctx, responseTimeout)
 		if err != nil {
 			continue
 		}
@@ -139,42 +147,55 @@ func (a *actor) reportOutage(ctx context.Context, reason string) {
 
 // setOutage reports the task as w sees it or, without a reason, as its actor does. It returns false if the task has
 // started or ended since w began.
-func (a *actor) setOutage(reason string, w *witness) bool {
+func (a *actor) setOutage(reason string, w *witness) (isCurrent bool) {
 	signs := w.collectSigns()
 	a.mu.Lock()
-	current := !hasEnded(a.status) && hasStarted(a.status) == w.started
+	isCurrent = !hasEnded(a.status) && hasStarted(a.status) == w.started
 	signs.ToStop = a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP
 	var next task.Outage
-	if current && reason != "" {
-		next.Reason = reason
-		next.Drained = signs.ToStop && a.knowledge.Drained
-		if !signs.Runs() {
-			next.Alive = signs.Alive
-			next.Unobserved = a.outage.Unobserved
-			if next.Unobserved.IsZero() {
-				next.Unobserved = time.Now()
-				a.dropRoles()
-			}
-		}
+	if isCurrent && reason != "" {
+		next = a.outageFor(reason, signs)
+	}
+	if a.outage.Unobserved.IsZero() && !next.Unobserved.IsZero() {
+		a.dropRoles()
 	}
 	changed := next != a.outage
 	a.outage = next
-	a.reported = a.reported || changed
+	if changed {
+		a.isOwnStatus = true // or an agent that starts during an outage would report nothing
+	}
 	a.mu.Unlock()
 	if changed {
 		a.announce()
 	}
-	return current
+	return isCurrent
+}
+
+// outageFor describes the outage of a task that gives these signs of life; a.mu is held.
+func (a *actor) outageFor(reason string, signs task.Signs) task.Outage {
+	outage := task.Outage{Reason: reason, Drained: signs.ToStop && a.knowledge.Drained}
+	if signs.Runs() {
+		return outage
+	}
+	outage.Alive = signs.Alive
+	outage.Unobserved = a.outage.Unobserved
+	if outage.Unobserved.IsZero() {
+		outage.Unobserved = time.Now()
+	}
+	return outage
 }
 
 // cancelUnstarted reports a task as stopped if it is to stop and no attempt was made to start it. That needs no
 // runtime, and lets its successor start on another node.
 func (a *actor) cancelUnstarted() {
 	a.mu.Lock()
-	cancel := a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP && !a.tried && !hasStarted(a.status)
-	a.givenUp = a.givenUp || cancel
+	isUnstarted := !a.mayHaveStarted && !hasStarted(a.status)
+	canCancel := isUnstarted && a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP
+	if canCancel {
+		a.givenUp = true
+	}
 	a.mu.Unlock()
-	if cancel {
+	if canCancel {
 		a.finish(api.TaskState_TASK_STATE_STOPPED, "", task.Observed{})
 	}
 }
@@ -185,5 +206,3 @@ func (a *actor) lastKnown() *api.TaskStatus {
 	defer a.mu.Unlock()
 	return a.status
 }
-
-func hasStarted(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_STARTING }

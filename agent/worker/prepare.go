@@ -19,7 +19,7 @@ const progressInterval = 2 * time.Second
 // prepare makes one attempt to provide what the task and its sidecars need in order to start.
 func (a *actor) prepare(ctx context.Context) {
 	if wait := time.Until(a.notBefore); wait > 0 {
-		a.rest(ctx, wait)
+		a.sleep(ctx, wait)
 		return // so that Next is asked again: the task may have to stop
 	}
 	t := *a.t
@@ -31,7 +31,7 @@ func (a *actor) prepare(ctx context.Context) {
 		return
 	}
 	showProgress := a.reportPreparing()
-	a.sidecars.fetch() // their images are pulled at the same time
+	a.sidecars.prepare() // their images are pulled at the same time
 	err := a.runtime.Prepare(ctx, &t, showProgress)
 	if err == nil {
 		a.rescan()
@@ -59,7 +59,7 @@ func (a *actor) reportPreparing() (showProgress func(string)) {
 	isRetry := false
 	a.update(func(s *api.TaskStatus) {
 		s.State = api.TaskState_TASK_STATE_PREPARING
-		isRetry = s.HostFaultSince != nil || a.blocked
+		isRetry = s.HostFaultSince != nil || a.blockage != notBlocked
 		if !isRetry {
 			s.Message = ""
 		}
@@ -80,10 +80,10 @@ func (a *actor) markPrepared() {
 	a.mu.Unlock()
 	// A task whose start is blocked is prepared again before each attempt. If that were reported, its status would
 	// alternate between prepared and waiting every second.
-	if a.blockedAtStart {
+	if a.blockage == blockedAtStart {
 		return
 	}
-	a.blocked = false
+	a.blockage = notBlocked
 	a.update(func(s *api.TaskStatus) {
 		s.PreparedAt = timestamppb.Now()
 		s.Message = ""
@@ -91,14 +91,15 @@ func (a *actor) markPrepared() {
 	})
 }
 
-// isHostFault is like task.HostFault. It asks the runtime about a read-only file system, which may be the task's own.
+// isHostFault is like task.HostFault. A read-only file system may be a failing disk or one of the task's own
+// read-only mounts. The error is the same, so the runtime has to check its disk.
 func (a *actor) isHostFault(ctx context.Context, err error) bool {
 	if err == nil || !strings.Contains(err.Error(), syscall.EROFS.Error()) {
 		return task.HostFault(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	a.w.doubts.Set()
+	a.w.doubts.Set() // if it is the disk, the node's facts should say so soon
 	return task.HostFault(err) || a.runtime.Facts(ctx).Unwritable
 }
 
@@ -111,5 +112,5 @@ func (a *actor) reportHostFault(ctx context.Context, err error) {
 			s.HostFaultSince, s.Message = timestamppb.Now(), err.Error()
 		}
 	})
-	a.rest(ctx, retryDelay)
+	a.sleep(ctx, retryDelay)
 }

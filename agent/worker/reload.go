@@ -24,20 +24,22 @@ func (a *actor) revisions() (wanted task.Revision, loadedID string) {
 
 // keepReloading keeps the files of a running task up to date until ctx ends.
 func (a *actor) keepReloading(ctx context.Context) {
-	var loaded []*api.TaskFile // nil: unknown
-	failed := false            // the files may be of any revision
+	var loaded []*api.TaskFile // nil while they are unknown; each file then counts as changed
+	// A failed attempt may have rewritten some of the files. So they have to be loaded again even if the engine
+	// returns to the revision in the status.
+	hasFailed := false
 	for ctx.Err() == nil {
 		wanted, loadedID := a.revisions()
-		if wanted.ID != loadedID || failed {
-			err := a.load(ctx, wanted, wanted.Signals(loaded))
-			failed = err != nil
-			if failed {
+		if wanted.ID != loadedID || hasFailed {
+			if err := a.load(ctx, wanted, wanted.Signals(loaded)); err != nil {
+				hasFailed = true
 				loaded = nil
 				a.update(func(s *api.TaskStatus) { s.ReloadError = err.Error() })
 				wake.Sleep(ctx, retryDelay)
 				continue
 			}
 		}
+		hasFailed = false
 		loaded = wanted.Files
 		select {
 		case <-ctx.Done():
@@ -54,8 +56,9 @@ func (a *actor) load(ctx context.Context, r task.Revision, signals []string) err
 	if err := a.runtime.Rewrite(a.t.ID, r.Files); err != nil {
 		return err
 	}
-	a.sidecars.fetch()    // assigns the files to them, too
-	if len(signals) > 0 { // Docker may thaw a container to deliver one
+	a.sidecars.prepare() // assigns the files to them, too
+	// Docker may thaw a container to deliver a signal, which would spoil a snapshot.
+	if len(signals) > 0 {
 		leave, err := a.w.gate.enter(ctx, a.t, awaitPauses)
 		if err != nil {
 			return nil // ctx has ended, and the status still has the earlier revision

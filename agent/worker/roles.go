@@ -57,7 +57,7 @@ func (a *actor) awaitOtherTarget(ctx context.Context, checked *api.TaskStatus) {
 func (a *actor) checkable() *api.TaskStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.reported || !mayHaveRoles(a.status) || !a.outage.Unobserved.IsZero() {
+	if !a.isOwnStatus || !mayHaveRoles(a.status) || !a.outage.Unobserved.IsZero() {
 		return nil
 	}
 	return a.status

@@ -22,11 +22,11 @@ import (
 // The methods with a context return false if it ended first. They start from the observed state, so they can be
 // retried.
 type sidecars struct {
-	a     *actor
-	inner *Worker
-	news  wake.Signal // the status of a sidecar may have changed
+	a       *actor
+	inner   *Worker
+	changed wake.Signal // the status of a sidecar may have changed
 
-	mu  sync.Mutex
+	mu  sync.Mutex // guards the fields of the sidecars; the slice never changes
 	all []*sidecar // the one that holds the network is the first
 }
 
@@ -37,8 +37,8 @@ type sidecar struct {
 	failures      int    // runs that ended in a row
 	lastMessage   string // how the previous run ended
 	hadImageCheck bool   // the previous run had a health check of its image
-	// before is its status from before this agent started, or nil.
-	before *api.SidecarStatus
+	// inherited is its status from before this agent started, or nil.
+	inherited *api.SidecarStatus
 }
 
 // label returns a sidecar's name for messages.
@@ -66,7 +66,7 @@ func (s *sidecar) gatesReadiness(st *api.TaskStatus) bool {
 
 // newSidecars returns the sidecars of a's task, whose earlier runs are in known.
 func (w *Worker) newSidecars(a *actor, known []*api.SidecarStatus) *sidecars {
-	if w.inner == nil || len(a.t.Spec.GetSidecars()) == 0 {
+	if w.isInner() || len(a.t.Spec.GetSidecars()) == 0 {
 		return nil
 	}
 	c := &sidecars{a: a, inner: w.inner}
@@ -76,7 +76,7 @@ func (w *Worker) newSidecars(a *actor, known []*api.SidecarStatus) *sidecars {
 	for _, s := range a.t.Spec.Sidecars {
 		next := &sidecar{Sidecar: s, run: 1}
 		if i := slices.IndexFunc(known, func(k *api.SidecarStatus) bool { return k.Name == s.Name }); i >= 0 {
-			next.before = known[i]
+			next.inherited = known[i]
 			next.run = max(1, known[i].Run)
 		}
 		c.all = append(c.all, next)
@@ -123,19 +123,20 @@ func (c *sidecars) assign(s *sidecar, run uint32, change func(*api.Assignment)) 
 		ImageRights:    t.ImageRights,
 		StackCreatedAt: timestamppb.New(time.Unix(0, c.a.logged.StackCreated)), Run: c.a.logged.Run,
 	}
-	if !task.Holds(s.Sidecar) {
+	if isDeclared(s) {
 		wanted, _ := c.a.revisions()
 		spec.Mounts = t.Spec.Mounts
 		as.Volumes = t.Volumes
 		as.Revision = wanted.ID
 		as.Files = wanted.Files
 		spec.KeepImageVolumes = t.Spec.KeepImageVolumes
+		// A sidecar that keeps failing its declared check is restarted. The check of its image only affects readiness.
 		if spec.GetHealth().GetType() != api.HealthNone {
-			spec.Liveness = spec.Health // it is restarted if it stays unhealthy; the check of an image doesn't do that
+			spec.Liveness = spec.Health
 		}
 	}
 	// A run that was ready for the earlier agent stays so, or a restart of the agent would make its task unready.
-	if b := s.before; b.GetRun() == run && b.Ready {
+	if b := s.inherited; b.GetRun() == run && b.Ready {
 		as.Status = &api.TaskStatus{TaskId: as.TaskId, State: b.State, Ready: true, RuntimeId: b.RuntimeId}
 	}
 	change(as)
@@ -162,8 +163,9 @@ func (c *sidecars) assignAll(which func(*sidecar) bool, change func(*api.Assignm
 	}
 }
 
+// These select sidecars for assignAll. All but the holder of the network (see task.Holder) are declared by the user.
 func every(*sidecar) bool         { return true }
-func isHolder(s *sidecar) bool    { return task.Holds(s.Sidecar) }
+func isHolder(s *sidecar) bool    { return task.IsHolderSidecar(s.Sidecar) }
 func isDeclared(s *sidecar) bool  { return !isHolder(s) }
 func startsEarly(s *sidecar) bool { return isDeclared(s) && s.Start != api.StartAfter }
 
@@ -199,16 +201,14 @@ func (s *sidecar) report(st *api.TaskStatus) *api.SidecarStatus {
 		Name: s.Name, Run: s.run, State: st.GetState(), Ready: st.GetReady(), Message: st.GetMessage(),
 		RuntimeId: st.GetRuntimeId(), StateSince: st.GetStateSince(),
 	}
-	if st == nil && s.before.GetRun() == s.run {
-		report = proto.CloneOf(s.before) // this agent hasn't observed it yet
+	if st == nil && s.inherited.GetRun() == s.run {
+		report = proto.CloneOf(s.inherited) // this agent hasn't observed it yet
 	}
 	if !report.Ready && report.Message == "" {
 		report.Message = s.lastMessage
 	}
 	return report
 }
-
-func hasEnded(s *api.TaskStatus) bool { return s.GetState() >= api.TaskState_TASK_STATE_COMPLETE }
 
 // status returns the status of a task as this worker has observed it, or nil. known is false if it has no such task.
 func (w *Worker) status(id string) (s *api.TaskStatus, known bool) {
@@ -222,14 +222,14 @@ func (w *Worker) status(id string) (s *api.TaskStatus, known bool) {
 	return a.report(), true
 }
 
-// sidecarNews lets all tasks look at their sidecars.
-func (w *Worker) sidecarNews() {
+// notifyOfSidecars wakes the actors that have sidecars, after a status in the inner worker has changed.
+func (w *Worker) notifyOfSidecars() {
 	w.inner.Statuses() // clears its list of changes, which no session reads
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.actors {
 		if a.sidecars != nil {
-			a.sidecars.news.Set()
+			a.sidecars.changed.Set()
 		}
 	}
 }

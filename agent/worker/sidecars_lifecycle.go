@@ -11,8 +11,9 @@ import (
 	"orch/engine/api"
 )
 
-// fetch begins to prepare the sidecars. Those that run only get the task's newest files.
-func (c *sidecars) fetch() {
+// prepare begins to prepare the sidecars, without starting them. An actor never returns to being on hold, so those that
+// already run only get the task's newest files.
+func (c *sidecars) prepare() {
 	if c != nil {
 		c.assignAll(every, hold)
 	}
@@ -115,7 +116,7 @@ func oldestRunInRuntime(newest uint32) uint32 {
 
 // restart starts the next run of a sidecar whose last one has ended with status st.
 func (c *sidecars) restart(s *sidecar, st *api.TaskStatus) {
-	if task.Steady(st) {
+	if task.WasStable(st) {
 		s.failures = 0
 	}
 	s.failures++
@@ -149,11 +150,11 @@ func (c *sidecars) stop(ctx context.Context) bool {
 
 // remove deletes what is left of the sidecars. No other method but those that read may follow.
 func (c *sidecars) remove(ctx context.Context) bool {
-	if !c.stop(ctx) {
-		return false
-	}
 	if c == nil {
 		return true
+	}
+	if !c.stop(ctx) {
+		return false
 	}
 	var ids []string
 	for _, s := range c.all {
@@ -162,7 +163,9 @@ func (c *sidecars) remove(ctx context.Context) bool {
 			ids = append(ids, c.id(s, run))
 		}
 	}
-	defer context.AfterFunc(c.a.unhurried, func() { c.inner.hurry(c.a.t.ID) })()
+	// A later task that waits for the task's id also waits while the sidecars' logs are archived.
+	stopForwarding := context.AfterFunc(c.a.unhurried, func() { c.inner.hurry(c.a.t.ID) })
+	defer stopForwarding()
 	known := func(id string) bool {
 		_, known := c.inner.status(id)
 		return known
@@ -180,7 +183,7 @@ func (c *sidecars) await(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-c.news.C():
+	case <-c.changed.C():
 		return ctx.Err() == nil
 	}
 }

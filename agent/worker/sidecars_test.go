@@ -88,7 +88,7 @@ func TestSidecarsInOrder(t *testing.T) {
 
 		r.w.Assign(&api.Assignments{Removed: []string{main}})
 		r.settle(time.Second)
-		if left, _ := r.rt.List(r.Context()); len(left) > 0 || !r.w.Bare() {
+		if left, _ := r.rt.List(r.Context()); len(left) > 0 || !r.w.IsEmpty() {
 			r.Errorf("left: %v", left)
 		}
 	})
@@ -160,7 +160,7 @@ func TestSidecarRestartsAlone(t *testing.T) {
 		}
 		r.w.Assign(&api.Assignments{Removed: []string{main}})
 		r.settle(time.Second)
-		if left, _ := r.rt.List(r.Context()); len(left) > 0 || !r.w.Bare() {
+		if left, _ := r.rt.List(r.Context()); len(left) > 0 || !r.w.IsEmpty() {
 			r.Errorf("left: %v", left)
 		}
 	})

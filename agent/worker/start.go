@@ -10,8 +10,8 @@ import (
 	"orch/engine/api"
 )
 
-// startTimeout is how long a runtime may still take to start a task that should stop already.
-const startTimeout = 30 * time.Second
+// interruptedStartTimeout is how long a runtime may still take to start a task that should stop already.
+const interruptedStartTimeout = 30 * time.Second
 
 // start makes one attempt to start a prepared task. agentCtx ends with the agent, and ctx also when the task's desired
 // state changes.
@@ -52,7 +52,7 @@ func (a *actor) start(agentCtx, ctx context.Context) {
 	}
 	// The runtime gets time to complete an interrupted start. If the call were canceled at once, the task could still
 	// start after it has been reported as stopped.
-	startCtx, cancel := withEndAfter(agentCtx, ctx, startTimeout)
+	startCtx, cancel := withEndAfter(agentCtx, ctx, interruptedStartTimeout)
 	defer cancel()
 	seen, err := a.launch(startCtx, ctx, &t)
 	leave()
@@ -110,7 +110,7 @@ func (a *actor) reportStarted(seen task.Observed, from origin) {
 	a.mu.Lock()
 	a.namespace = seen.Namespace
 	a.processes = seen.Processes
-	a.attached = true
+	a.hasSeenRunning = true
 	a.outage = task.Outage{}
 	a.mu.Unlock()
 	a.update(func(s *api.TaskStatus) {
@@ -153,10 +153,11 @@ func (a *actor) recordImageCheck(s *api.TaskStatus, check *api.HealthCheck) {
 		s.ImageHealth = nil
 		return
 	}
-	// An older orch has made the task ready without running this check. It stays out of the status until it succeeds,
-	// so that the next agent treats it as unproven, too.
+	// The task is ready, but nothing shows that this check has ever passed: an older orch didn't run it, or this is a
+	// sidecar, whose stored status doesn't name it. A check that never worked must not take the task out of rotation.
+	// It stays out of the status until it passes, so that the next agent treats it as unproven, too.
 	if s.Adopted && s.Ready && s.ImageHealth == nil {
-		a.unproven = check
+		a.unprovenCheck = check
 		return
 	}
 	s.ImageHealth = check

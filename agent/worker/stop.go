@@ -12,7 +12,7 @@ func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Obser
 	state, message, err := a.finalState(ctx, k, seen)
 	if err != nil {
 		a.setInspectError(err)
-		a.rest(ctx, retryDelay)
+		a.sleep(ctx, retryDelay)
 		return
 	}
 	// The report lets the task's replacement start, which may need the ports and volumes that the sidecars use.
@@ -51,7 +51,7 @@ func (a *actor) stop(ctx context.Context) {
 	})
 	if err := a.thawAndStop(ctx); err != nil && ctx.Err() == nil {
 		a.setMessage("cannot stop it: " + err.Error())
-		a.rest(ctx, retryDelay)
+		a.sleep(ctx, retryDelay)
 	}
 }
 
@@ -62,7 +62,7 @@ func (a *actor) removeFromRuntime(ctx context.Context) {
 	}
 	if err := a.runtime.Remove(ctx, a.t.ID); err != nil {
 		a.w.Logger.Warn("cannot remove a task", "task", a.t.ID, "error", err)
-		a.rest(ctx, retryDelay)
+		a.sleep(ctx, retryDelay)
 	}
 }
 

@@ -21,42 +21,51 @@ func taskReader(id string, read func(context.Context, *api.LogRequest, logfilter
 
 // reader returns the reader of a log in the archive, or else in a runtime, which may be nil.
 func (w *Worker) reader(r Runtime, k logarchive.Key) reader {
-	return w.logReader(r, k, w.Archive.Log(k) != nil)
+	return storedLog{archive: w.Archive, runtime: r, key: k, wasArchived: w.Archive.Log(k) != nil}.reader()
 }
 
-// logReader is reader for a caller who knows whether the archive had the log.
-func (w *Worker) logReader(r Runtime, k logarchive.Key, wasArchived bool) reader {
-	return taskReader(k.ID, func(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error {
-		return logfilter.Read(req.Filter, logOptions(req), func(opt task.LogOptions, emit logfilter.Emit) error {
-			log := w.Archive.Log(k)
-			if log == nil && r != nil {
-				hasLines := false
-				err := r.Logs(ctx, k.ID, opt, func(l task.Line) error {
-					hasLines = true
-					return emit(l)
-				})
-				// If the runtime had no lines, the task may have been archived and removed since the first look.
-				log = w.Archive.Log(k)
-				if hasLines || log == nil {
-					return err
-				}
-			}
-			if log != nil {
-				return w.readArchived(ctx, log, opt, emit)
-			}
-			if wasArchived {
-				return errors.New("the log has just been deleted from the archive")
-			}
-			return nil
-		}, emit)
+// storedLog is a log that may move from its runtime to the archive, or expire there, while a request waits to read it.
+type storedLog struct {
+	archive     *logarchive.Archive
+	runtime     Runtime // nil if only the archive may have it
+	key         logarchive.Key
+	wasArchived bool // the archive had it when the request arrived
+}
+
+func (s storedLog) reader() reader {
+	return taskReader(s.key.ID, func(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error {
+		unfiltered := func(opt task.LogOptions, emit logfilter.Emit) error { return s.read(ctx, opt, emit) }
+		return logfilter.Read(req.Filter, logOptions(req), unfiltered, emit)
 	})
 }
 
+func (s storedLog) read(ctx context.Context, opt task.LogOptions, emit logfilter.Emit) error {
+	if log := s.archive.Log(s.key); log != nil {
+		return s.readArchived(ctx, log, opt, emit)
+	}
+	if s.runtime == nil {
+		if s.wasArchived {
+			return errors.New("the log has just been deleted from the archive")
+		}
+		return nil
+	}
+	hasLines := false
+	err := s.runtime.Logs(ctx, s.key.ID, opt, func(l task.Line) error {
+		hasLines = true
+		return emit(l)
+	})
+	// If the runtime had no lines, the task may have been archived and removed since the first look.
+	if log := s.archive.Log(s.key); log != nil && !hasLines {
+		return s.readArchived(ctx, log, opt, emit)
+	}
+	return err
+}
+
 // readArchived reads a log from the archive. It ends with an error if lines were requested that weren't archived.
-func (w *Worker) readArchived(
+func (s storedLog) readArchived(
 	ctx context.Context, log *logarchive.Log, opt task.LogOptions, emit logfilter.Emit,
 ) error {
-	if err := w.Archive.Read(ctx, log, opt, emit); err != nil {
+	if err := s.archive.Read(ctx, log, opt, emit); err != nil {
 		return err
 	}
 	wantsMoreLines := opt.Tail < 0 || opt.Tail > log.Lines
@@ -74,28 +83,40 @@ const startPollInterval = 200 * time.Millisecond
 func (a *actor) reader(id string) reader {
 	k := logarchive.Key{ID: id, Created: a.logged.Created}
 	return taskReader(id, func(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error {
-		isTaken := func() bool { // the runtime holds another task's log under this id
-			t, ok := a.w.Archive.Expected(id)
-			return ok && t.Key != k
-		}
-		for req.Follow && !a.isOver() && a.w.Archive.Log(k) == nil { // wait until it has started
-			seen, err := a.runtime.Inspect(ctx, id)
-			if err != nil {
-				break
-			}
-			hasRun := seen.Phase == task.Running || seen.Phase == task.Exited
-			if hasRun && !isTaken() {
-				break
-			}
-			if !wake.Sleep(ctx, startPollInterval) {
-				return ctx.Err()
+		if req.Follow {
+			if err := a.awaitLog(ctx, k); err != nil {
+				return err
 			}
 		}
-		if isTaken() {
+		if a.w.hasOtherLog(k) {
 			return a.w.reader(nil, k).read(ctx, req, emit)
 		}
 		return a.w.reader(a.runtime, k).read(ctx, req, emit)
 	})
+}
+
+// awaitLog waits until the task or a sidecar's run has a log, or will never get one. It only fails if ctx ends.
+func (a *actor) awaitLog(ctx context.Context, k logarchive.Key) error {
+	for !a.isOver() && a.w.Archive.Log(k) == nil {
+		seen, err := a.runtime.Inspect(ctx, k.ID)
+		if err != nil {
+			return nil // reading the log will show what is wrong with the runtime
+		}
+		hasRun := seen.Phase == task.Running || seen.Phase == task.Exited
+		if hasRun && !a.w.hasOtherLog(k) {
+			return nil
+		}
+		if !wake.Sleep(ctx, startPollInterval) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// hasOtherLog reports whether the log that the runtime has under a task's id belongs to another task with that id.
+func (w *Worker) hasOtherLog(k logarchive.Key) bool {
+	t, isRecorded := w.Archive.Expected(k.ID)
+	return isRecorded && t.Key != k
 }
 
 // readers returns a chain of readers for each declared sidecar. Runtimes hold its last two runs. Earlier ones come from
@@ -109,15 +130,15 @@ func (c *sidecars) readers(req *api.LogRequest) (all [][]reader) {
 			continue
 		}
 		var chain []reader
-		held := oldestRunInRuntime(c.newest(s))
+		firstInRuntime := oldestRunInRuntime(c.newest(s))
 		wantsHistory := req.Tail < 0 || req.Filter != nil || req.Since != nil
-		for run := uint32(1); wantsHistory && run < held; run++ {
+		for run := uint32(1); wantsHistory && run < firstInRuntime; run++ {
 			chain = append(chain, c.a.w.reader(nil, logarchive.Key{ID: c.id(s, run), Created: c.a.logged.Created}))
 		}
 		read := func(ctx context.Context, req *api.LogRequest, emit logfilter.Emit) error {
-			return c.logs(ctx, s, held, req, emit)
+			return c.logs(ctx, s, firstInRuntime, req, emit)
 		}
-		all = append(all, append(chain, taskReader(c.id(s, held), read)))
+		all = append(all, append(chain, taskReader(c.id(s, firstInRuntime), read)))
 	}
 	return all
 }

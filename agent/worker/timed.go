@@ -22,8 +22,8 @@ type timed struct {
 
 // RuntimeCalls returns how long the runtimes have taken since this worker was created.
 func (w *Worker) RuntimeCalls() (all []*api.RuntimeCalls) {
-	for _, runtime := range w.runtimes {
-		r := runtime.(*timed)
+	for _, wrapped := range w.runtimes {
+		r := wrapped.(*timed)
 		r.mu.Lock()
 		for _, c := range r.calls {
 			all = append(all, proto.CloneOf(c))

@@ -16,9 +16,11 @@ import (
 
 const (
 	turnsPerCore = 2
-	// usualTurn is how long a call may keep others waiting: one that hangs, as on a volume, needs no CPU time.
+	// usualTurn is how long a call keeps others waiting. One that takes longer may hang, as on a volume, and then needs
+	// no CPU time. So another call may begin.
 	usualTurn = 3 * time.Second
-	// longestTurn is the same once twice as many calls are in progress, which more likely means a slow runtime.
+	// longestTurn replaces usualTurn once twice the usual number of calls are in progress. It is then more likely that
+	// the runtime is slow, and further calls would make it slower.
 	longestTurn = time.Minute
 )
 

@@ -23,10 +23,11 @@ type filesSyncer interface {
 const syncTimeout = time.Minute
 
 // syncer returns the task's runtime if the task has such volumes, or else nil.
-func (a *actor) syncer() (s filesSyncer) {
-	if r, ok := a.runtime.(*timed); ok && !a.t.Console && slices.ContainsFunc(a.t.Spec.Mounts, a.t.HasSource) {
-		s, _ = r.Runtime.(filesSyncer)
+func (a *actor) syncer() filesSyncer {
+	if a.runtime == nil || a.t.Console || !slices.ContainsFunc(a.t.Spec.Mounts, a.t.HasSource) {
+		return nil
 	}
+	s, _ := a.runtime.(*timed).Runtime.(filesSyncer)
 	return s
 }
 
@@ -55,7 +56,7 @@ func (a *actor) syncFiles(ctx context.Context, t *task.Task, at stage) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	a.update(func(*api.TaskStatus) { a.stale = stale })
+	a.update(func(*api.TaskStatus) { a.stale = stale }) // update holds a.mu, and copies them to the status
 	return nil
 }
 
@@ -64,33 +65,39 @@ func (a *actor) syncFiles(ctx context.Context, t *task.Task, at stage) error {
 func (a *actor) keepFiles(ctx context.Context) (why string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a.resync.Each(ctx, func() {
+	a.filesOutdated.Each(ctx, func() {
 		others := a.sharers()
-		if i := slices.IndexFunc(others, a.hasBroken); i >= 0 {
+		if i := slices.IndexFunc(others, a.hasBrokenPredecessor); i >= 0 {
 			why = "its health check fails with the project's edits, and so does the check of " + others[i].t.ID
 			cancel()
 			return
 		}
-		t := *a.t
-		var err error
-		if a.w.Volumes != nil {
-			t.Claims, err = a.w.Volumes.Admit(ctx, &t, false)
-		}
-		if err == nil {
-			err = a.syncFiles(ctx, &t, whileRunning)
-		}
-		if err != nil {
-			a.w.Logger.Warn("cannot update the files in a task's volumes; retrying", "task", t.ID, "error", err)
-			a.resync.Set()
+		if err := a.resyncFiles(ctx); err != nil {
+			a.w.Logger.Warn("cannot update the files in a task's volumes; retrying", "task", a.t.ID, "error", err)
+			a.filesOutdated.Set()
 			wake.Sleep(ctx, retryDelay)
 		}
 	})
 	return why
 }
 
-// hasBroken reports whether an earlier task of the service has turned unhealthy since this one brought other files, and
-// this one isn't healthy either. A rollback would wait for the earlier one forever.
-func (a *actor) hasBroken(old *actor) bool {
+// resyncFiles syncs the files of the running task, with its current claims.
+func (a *actor) resyncFiles(ctx context.Context) error {
+	t := *a.t
+	if a.w.Volumes != nil {
+		claims, err := a.w.Volumes.Admit(ctx, &t, false)
+		if err != nil {
+			return err
+		}
+		t.Claims = claims
+	}
+	return a.syncFiles(ctx, &t, whileRunning)
+}
+
+// hasBrokenPredecessor reports whether an earlier task of the service has turned unhealthy since this one brought other
+// files, and this one isn't healthy either. This task then has to end by itself: a rollback would wait for the earlier
+// one to be healthy, which only gets its files back once this one has ended.
+func (a *actor) hasBrokenPredecessor(old *actor) bool {
 	a.mu.Lock()
 	isHealthy := a.healthy
 	preparedAt := a.status.PreparedAt.AsTime()
@@ -109,8 +116,8 @@ func (a *actor) hasBroken(old *actor) bool {
 // wakeSharers has keepFiles look again at this task and at those that share a project's folder with it, if any do.
 func (a *actor) wakeSharers() {
 	for _, other := range a.sharers() {
-		other.resync.Set()
-		a.resync.Set()
+		other.filesOutdated.Set()
+		a.filesOutdated.Set()
 	}
 }
 

@@ -27,6 +27,15 @@ const (
 	whileRunning
 )
 
+// blockage says whether a task waits for its data, and in which step it has found that out.
+type blockage int
+
+const (
+	notBlocked       blockage = iota
+	blockedAtPrepare          // ends with a successful preparation
+	blockedAtStart            // is final, because a successful preparation doesn't show that the start will work
+)
+
 // admit sets the claims of t, a copy of the actor's task. If the task can't proceed, admit reports why, waits before
 // the next attempt and returns false.
 func (a *actor) admit(ctx context.Context, t *task.Task, at stage) bool {
@@ -54,18 +63,21 @@ func (a *actor) admit(ctx context.Context, t *task.Task, at stage) bool {
 // no timeout of a rollout runs. It has no host fault, for which the engine would try another node.
 func (a *actor) block(ctx context.Context, err error, at stage) {
 	a.rescan()
-	a.blocked = true
 	if at == beforeStart {
-		a.blockedAtStart = true
+		a.blockage = blockedAtStart
+	} else if a.blockage == notBlocked {
+		a.blockage = blockedAtPrepare
 	}
 	a.mu.Lock()
 	a.knowledge.Prepared = false
 	a.mu.Unlock()
 	a.update(func(s *api.TaskStatus) {
-		s.State, s.Message = api.TaskState_TASK_STATE_PREPARING, task.AsBlocked(err).Error()
-		s.PreparedAt, s.HostFaultSince = nil, nil
+		s.State = api.TaskState_TASK_STATE_PREPARING
+		s.Message = task.AsBlocked(err).Error()
+		s.PreparedAt = nil
+		s.HostFaultSince = nil
 	})
-	a.rest(ctx, retryDelay)
+	a.sleep(ctx, retryDelay)
 }
 
 // rescan says that the task may have changed its volumes, or found them changed.

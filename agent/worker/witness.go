@@ -7,6 +7,7 @@ import (
 
 	"orch/agent/task"
 	"orch/engine/api"
+	"orch/internal/wake"
 )
 
 // Finder is a Runtime whose tasks can be found among the processes of the host while it doesn't answer.
@@ -24,6 +25,7 @@ type witness struct {
 	pid       int // 0: none was found
 	died      bool
 	checks    sync.WaitGroup
+	hasResult wake.Signal // a check has reported
 
 	mu      sync.Mutex
 	results [checkKinds]Health
@@ -42,41 +44,47 @@ func (a *actor) newWitness(ctx context.Context) *witness {
 	if w.finder != nil && w.runtimeID != "" {
 		w.pid = w.finder.Find(w.runtimeID, pid)
 	}
-	answered := make(chan struct{}, 1)
-	probed := false
+	hasChecks := false
 	checks := [checkKinds]*api.HealthCheck{readinessCheck: a.t.Spec.Health, livenessCheck: a.t.Spec.Liveness}
 	for kind := range checkKinds {
 		check := checks[kind]
 		usesNetwork := check.GetType() == api.HealthHTTP || check.GetType() == api.HealthTCP
-		if !usesNetwork || status.Address == "" {
-			continue // a command would need the runtime
+		if usesNetwork && status.Address != "" { // a command would need the runtime
+			hasChecks = true
+			w.checks.Go(func() { w.runCheck(ctx, a, kind, check, status) })
 		}
-		probed = true
-		check = afterPass(check, kind == readinessCheck && status.Ready)
-		w.checks.Go(func() {
-			a.check(ctx, sinceStart(check, status.StartedAt.AsTime()), status.Address, nil, func(h Health) {
-				if kind == readinessCheck {
-					a.applyReadiness(h) // the actor runs no check while it waits for Inspect
-				}
-				w.mu.Lock()
-				w.results[kind] = h
-				w.mu.Unlock()
-				select {
-				case answered <- struct{}{}:
-				default:
-				}
-				a.doubt.Set()
-			})
-		})
 	}
-	if probed && w.pid == 0 { // a task that serves must not leave the rotation before its first probe
+	// Without a process, only a check can show that the task runs. Reporting before its first result would take a task
+	// that serves out of rotation.
+	if hasChecks && w.pid == 0 {
 		select {
-		case <-answered:
+		case <-w.hasResult.C():
 		case <-ctx.Done():
-		case <-time.After(retryDelay):
+		case <-time.After(firstResultTimeout):
 		}
 	}
 	return w
+}
+
+// firstResultTimeout is how long a check may delay the first report of an outage.
+const firstResultTimeout = time.Second
+
+// runCheck runs one check until ctx ends. status is the task's last one before the outage.
+func (w *witness) runCheck(
+	ctx context.Context, a *actor, kind checkKind, check *api.HealthCheck, status *api.TaskStatus,
+) {
+	check = afterPass(check, kind == readinessCheck && status.Ready)
+	check = sinceStart(check, status.StartedAt.AsTime())
+	a.check(ctx, check, status.Address, nil, func(h Health) {
+		if kind == readinessCheck {
+			a.applyReadiness(h) // the actor runs no check while it waits for Inspect
+		}
+		w.mu.Lock()
+		w.results[kind] = h
+		w.mu.Unlock()
+		w.hasResult.Set()
+		a.outageChanged.Set()
+	})
 }
 
 // collectSigns looks for the task's process again, and adds the latest results of its checks.

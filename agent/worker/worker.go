@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"sync"
 
 	"orch/agent/backup/freeze"
@@ -83,7 +82,7 @@ type Worker struct {
 	facts      []*api.RuntimeFacts          // the latest result of Facts
 	outages    map[string]*api.RuntimeFacts // why runtimes are unusable, by name, as of the latest call of Facts
 	actors     map[string]*actor
-	next       map[string]*api.Assignment // waiting until an earlier task with the same id is removed
+	successors map[string]*api.Assignment // waiting until an earlier task with the same id is removed
 	changed    map[string]bool            // task ids with an unreported status
 	keptStacks map[string]bool            // see Keep
 	isSynced   bool                       // it has had all its assignments once, so it can tell strays
@@ -100,7 +99,7 @@ func New(c Config) *Worker {
 	}
 	w := newWorker(c)
 	inner := c
-	inner.Local = func(map[string]LocalTask) { w.sidecarNews() }
+	inner.Local = func(map[string]LocalTask) { w.notifyOfSidecars() }
 	inner.DeadlineDir = ""
 	w.inner = newWorker(inner)
 	w.gate = newGate()
@@ -110,6 +109,7 @@ func New(c Config) *Worker {
 	w.inner.gate = w.gate
 	w.inner.archiving = w.archiving
 	w.inner.syncing = w.syncing
+	// Tasks and sidecars wait for the same turns to start. For removals, each worker has its own.
 	for name, r := range w.inner.runtimes {
 		r.(*timed).starts = w.runtimes[name].(*timed).starts
 	}
@@ -122,7 +122,7 @@ func (w *Worker) isInner() bool { return w.inner == nil }
 func newWorker(c Config) *Worker {
 	w := &Worker{
 		Config: c, runtimes: map[string]Runtime{},
-		actors: map[string]*actor{}, next: map[string]*api.Assignment{}, changed: map[string]bool{},
+		actors: map[string]*actor{}, successors: map[string]*api.Assignment{}, changed: map[string]bool{},
 		listed: map[string]chan struct{}{}, strays: map[string]Runtime{}, outages: map[string]*api.RuntimeFacts{},
 		found: map[string][]task.Observed{},
 	}
@@ -146,7 +146,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	for _, a := range w.actors {
 		w.launch(a)
 	}
-	w.sweep(nil)
+	w.sweep(nil) // the assignments may have arrived before Run
 	w.mu.Unlock()
 	if w.inner != nil {
 		w.work.Go(func() { _ = w.inner.Run(ctx) })
@@ -156,7 +156,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	w.mu.Lock()
-	w.ctx = nil
+	w.ctx = nil // so that Assign starts no goroutine during the wait below
 	w.mu.Unlock()
 	w.work.Wait()
 	return ctx.Err()
@@ -176,56 +176,11 @@ func (w *Worker) launch(a *actor) {
 		a.launched = false
 		if a.forgotten && w.actors[a.t.ID] == a {
 			delete(w.actors, a.t.ID)
-			if as := w.next[a.t.ID]; as != nil {
-				delete(w.next, a.t.ID)
+			if as := w.successors[a.t.ID]; as != nil {
+				delete(w.successors, a.t.ID)
 				w.add(as)
 			}
 			w.prune(ctx)
-		}
-	})
-}
-
-// Keep sets the stacks whose networks stay on this node without a task. Their tasks come and go, and creating a network
-// would delay the request that wakes one. The caller must not change the map afterwards.
-func (w *Worker) Keep(stacks map[string]bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	before := w.keptStacks
-	w.keptStacks = stacks
-	for stack := range before {
-		if !stacks[stack] && w.ctx != nil {
-			w.prune(w.ctx)
-			return
-		}
-	}
-}
-
-// prune makes the runtimes remove the networks and volumes of stacks that aren't kept, and that no task on this node
-// uses; w.mu is held.
-func (w *Worker) prune(ctx context.Context) {
-	if w.isInner() {
-		return // the stacks of sidecars are those of their tasks
-	}
-	keep := map[string]bool{}
-	maps.Copy(keep, w.keptStacks)
-	for _, a := range w.actors {
-		if !a.forgotten && !a.hasEnded() {
-			for _, stack := range a.t.Stacks() {
-				keep[stack] = true
-			}
-		}
-	}
-	w.pruning++
-	w.work.Go(func() {
-		defer func() {
-			w.mu.Lock()
-			w.pruning--
-			w.mu.Unlock()
-		}()
-		for _, r := range w.Runtimes {
-			if err := r.Prune(ctx, keep, w.Volumes != nil && w.Volumes.Unordered()); err != nil && ctx.Err() == nil {
-				w.Logger.Warn("cannot remove unused networks and volumes", "runtime", r.Name(), "error", err)
-			}
 		}
 	})
 }
@@ -259,8 +214,9 @@ func (w *Worker) All() []*api.TaskStatus {
 	return w.Statuses()
 }
 
-// Bare reports whether this node has no tasks, keeps nothing for later ones, and has finished a sweep and all cleanup.
-func (w *Worker) Bare() bool {
+// IsEmpty reports whether this node has no tasks, keeps nothing for later ones, and has finished a sweep and its
+// cleanup.
+func (w *Worker) IsEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isCleanedUp := len(w.listed) > 0 && w.pruning == 0
@@ -278,12 +234,7 @@ func (w *Worker) Facts(running context.Context) []*api.RuntimeFacts {
 		wg.Go(func() { all[i] = r.Facts(ctx) })
 	}
 	wg.Wait()
-	for _, f := range all { // for engines up to command set 10, which don't read NodeFacts.command_set
-		f.Sidecars = true
-		f.ImageHealth = true
-		f.HostSettings = true
-		f.Reloads = true
-	}
+	setLegacyFeatures(all)
 	if running.Err() == nil { // an agent that ends has learned nothing about its runtimes
 		w.setOutages(all)
 	}

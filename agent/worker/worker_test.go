@@ -261,7 +261,7 @@ func TestUnknownRuntime(t *testing.T) {
 		r.want("a", failed, false, `this node has no runtime "vm"`)
 		r.w.Assign(&api.Assignments{Removed: []string{"a"}})
 		r.settle(0)
-		if !r.w.Bare() {
+		if !r.w.IsEmpty() {
 			t.Error("it is not forgotten")
 		}
 	})
@@ -494,9 +494,9 @@ func TestVanished(t *testing.T) {
 // A new agent doesn't know what an earlier one has left until it has swept.
 func TestBareOnlyAfterASweep(t *testing.T) {
 	bubble(t, func(r *rig) {
-		before := r.w.Bare()
+		before := r.w.IsEmpty()
 		r.assign(true)
-		if after := r.w.Bare(); before || !after {
+		if after := r.w.IsEmpty(); before || !after {
 			t.Errorf("bare before the first assignments: %v, after them: %v", before, after)
 		}
 	})
@@ -508,12 +508,12 @@ func TestKeep(t *testing.T) {
 		r.w.Keep(map[string]bool{"web": true})
 		r.assign(true, as("a"))
 		r.assign(true)
-		if len(r.rt.things) != 0 || !r.rt.kept["web"] || r.w.Bare() {
+		if len(r.rt.things) != 0 || !r.rt.kept["web"] || r.w.IsEmpty() {
 			t.Errorf("pruned all but %v; calls: %q", r.rt.kept, r.rt.calls)
 		}
 		r.w.Keep(nil)
 		r.settle(0)
-		if r.rt.kept["web"] || !r.w.Bare() {
+		if r.rt.kept["web"] || !r.w.IsEmpty() {
 			t.Errorf("pruned all but %v", r.rt.kept)
 		}
 	})
@@ -526,7 +526,7 @@ func TestRemoveAWaitingTask(t *testing.T) {
 		again := as("a", func(a *api.Assignment) { a.CreatedAt = timestamppb.Now() })
 		r.w.Assign(&api.Assignments{Tasks: []*api.Assignment{again}})
 		r.assign(true)
-		if len(r.rt.things) != 0 || !r.w.Bare() {
+		if len(r.rt.things) != 0 || !r.w.IsEmpty() {
 			t.Errorf("calls: %q", r.rt.calls)
 		}
 	})
@@ -544,7 +544,7 @@ func TestRemove(t *testing.T) {
 			t.Errorf("pruned all but %v", r.rt.kept)
 		}
 		r.assign(true) // nothing is left
-		if len(r.rt.things) != 0 || !r.w.Bare() {
+		if len(r.rt.things) != 0 || !r.w.IsEmpty() {
 			t.Errorf("calls: %q", r.rt.calls)
 		}
 	})
@@ -588,8 +588,8 @@ func TestSweepAfterEarlyAssignments(t *testing.T) {
 		w.Assign(&api.Assignments{Full: true})
 		go w.Run(t.Context())
 		synctest.Wait()
-		if rt.things["stray"] != nil || !w.Bare() {
-			t.Errorf("the stray is %v, and the worker is bare: %v", rt.things["stray"], w.Bare())
+		if rt.things["stray"] != nil || !w.IsEmpty() {
+			t.Errorf("the stray is %v, and the worker is bare: %v", rt.things["stray"], w.IsEmpty())
 		}
 	})
 }

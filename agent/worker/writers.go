@@ -23,27 +23,37 @@ func (a *actor) checkOnlyWriter(ctx context.Context) error {
 	if !slices.ContainsFunc(a.t.Spec.Mounts, isExclusive) {
 		return nil
 	}
-	if why := a.otherWriter(ctx); why != "" {
-		return why
+	if !a.w.awaitListing(ctx, a.t.Spec.Runtime) {
+		return task.Blocked("waiting until its runtime has listed the earlier tasks on this node")
 	}
-	return nil
+	writers := a.otherWriters(ctx)
+	if len(writers) == 0 {
+		return nil
+	}
+	first := slices.Min(writers) // so that the message is the same for each attempt
+	return task.Blocked("waiting until task " + first + " has stopped, which may write to its data")
 }
 
-// otherWriter returns why the actor's task can't be the only writer of its data yet, or "".
-func (a *actor) otherWriter(ctx context.Context) task.Blocked {
-	const unlisted = "waiting until its runtime has listed the earlier tasks on this node"
-	a.w.mu.Lock()
-	listed := a.w.listed[a.t.Spec.Runtime]
-	a.w.mu.Unlock()
-	if listed != nil {
-		select {
-		case <-listed:
-		case <-ctx.Done():
-			return unlisted
-		case <-time.After(retryDelay):
-			return unlisted
-		}
+// awaitListing waits a moment for the latest sweep to find the strays of a runtime, and reports whether it has.
+func (w *Worker) awaitListing(ctx context.Context, runtime string) bool {
+	w.mu.Lock()
+	listed := w.listed[runtime]
+	w.mu.Unlock()
+	if listed == nil {
+		return true // no sweep has begun
 	}
+	select {
+	case <-listed:
+		return true
+	case <-ctx.Done():
+		return false
+	case <-time.After(retryDelay):
+		return false
+	}
+}
+
+// otherWriters returns the ids of the tasks that were given up, but may still write to the data of the actor's task.
+func (a *actor) otherWriters(ctx context.Context) []string {
 	a.w.mu.Lock()
 	strays := maps.Clone(a.w.strays)
 	var others []*actor
@@ -55,32 +65,32 @@ func (a *actor) otherWriter(ctx context.Context) task.Blocked {
 	a.w.mu.Unlock()
 	var writers []string
 	for _, other := range others {
-		if other.lingers() {
+		if other.mayStillWrite() {
 			writers = append(writers, other.t.ID)
 		}
 	}
-	for id, r := range strays { // their mounts are unknown
-		if strings.HasPrefix(id, a.t.Stack+"/") {
-			if o, err := r.Inspect(ctx, id); err != nil || o.Phase == task.Running {
-				writers = append(writers, id)
-			}
+	// The mounts of strays are unknown, so each one in the same stack counts until it is known to have stopped.
+	for id, r := range strays {
+		if !strings.HasPrefix(id, a.t.Stack+"/") {
+			continue
+		}
+		if o, err := r.Inspect(ctx, id); err != nil || o.Phase == task.Running {
+			writers = append(writers, id)
 		}
 	}
-	if len(writers) == 0 {
-		return ""
-	}
-	return task.Blocked("waiting until task " + slices.Min(writers) + " has stopped, which may write to its data")
+	return writers
 }
 
-// lingers reports whether the task is over for the engine, while it or one of its sidecars may still be running.
-func (a *actor) lingers() bool {
+// mayStillWrite reports whether the task is over for the engine, while it or one of its sidecars may still be running.
+func (a *actor) mayStillWrite() bool {
 	a.mu.Lock()
-	idle, over := a.idle, a.knowledge.Removed || a.givenUp
+	isKnownStopped := a.isKnownStopped
+	isGivenUp := a.knowledge.Removed || a.givenUp
 	a.mu.Unlock()
-	if !over {
-		return false
+	if !isGivenUp {
+		return false // the engine knows of this task, and decides itself whether both may run
 	}
-	if !idle {
+	if !isKnownStopped {
 		return true
 	}
 	return a.sidecars != nil && slices.ContainsFunc(a.sidecars.all, func(s *sidecar) bool {

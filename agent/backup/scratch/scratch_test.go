@@ -174,9 +174,9 @@ func (f *fixture) outlivesItsAgent() {
 	go w.Run(ctx)
 	require.Eventually(f, func() bool { // until the worker runs, and so sweeps
 		w.Assign(&api.Assignments{Full: true})
-		return !w.Bare()
+		return !w.IsEmpty()
 	}, time.Minute, time.Millisecond)
-	require.Eventually(f, w.Bare, time.Minute, time.Millisecond)
+	require.Eventually(f, w.IsEmpty, time.Minute, time.Millisecond)
 	require.NoError(f, t.checkRunning(ctx), "the worker leaves it alone")
 
 	f.open()
