@@ -66,19 +66,24 @@ func (c *sidecars) awaitAll(ctx context.Context, which func(*sidecar) bool, isDo
 	}
 }
 
-// firstPending returns the first of the selected sidecars that has ended or isn't done, with its status, or nil.
+// firstPending returns the first of the selected sidecars that has ended, or else the first that isn't done, with its
+// status. It returns nil if all are done. An ended one comes first, because the others may be waiting for it.
 func (c *sidecars) firstPending(
 	which func(*sidecar) bool, isDone func(*api.TaskStatus) bool,
-) (*sidecar, *api.TaskStatus) {
+) (pending *sidecar, pendingStatus *api.TaskStatus) {
 	for _, s := range c.all {
 		if !which(s) {
 			continue
 		}
-		if status := c.status(s); hasEnded(status) || !isDone(status) {
+		status := c.status(s)
+		if hasEnded(status) {
 			return s, status
 		}
+		if pending == nil && !isDone(status) {
+			pending, pendingStatus = s, status
+		}
 	}
-	return nil, nil
+	return pending, pendingStatus
 }
 
 // supervise starts the remaining sidecars of a running task, and restarts those that end. It returns why the task has
