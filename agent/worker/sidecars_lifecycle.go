@@ -121,11 +121,11 @@ func oldestRunInRuntime(newest uint32) uint32 {
 
 // restart starts the next run of a sidecar whose last one has ended with status st.
 func (c *sidecars) restart(s *sidecar, st *api.TaskStatus) {
+	c.mu.Lock()
 	if task.WasStable(st) {
 		s.failures = 0
 	}
 	s.failures++
-	c.mu.Lock()
 	s.run++
 	s.lastMessage = st.Message
 	s.hadImageCheck = st.ImageHealth != nil
