@@ -6,7 +6,6 @@ package sockets
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -129,7 +128,7 @@ func (s *Set) Settle() {
 	s.inherited, s.copied = nil, nil
 }
 
-// socketsPerMessage is how many sockets are sent in one message: the kernel takes 253.
+// socketsPerMessage is how many sockets a received message may have. Release 0.2.0 sends that many at once.
 const socketsPerMessage = 100
 
 // maxMessageSize is the maximum size of a message in bytes: the keys of its sockets, in JSON.
@@ -139,51 +138,29 @@ const maxMessageSize = 64 << 10
 func (s *Set) Give(to *net.UnixConn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var keys []string
-	var fds []int
 	for _, k := range slices.Sorted(maps.Keys(s.open)) {
-		fd, err := duplicate(s.open[k])
-		if err != nil { // it is closed
+		isOpen, err := send(to, k, s.open[k])
+		if err != nil {
+			return err
+		}
+		if !isOpen {
 			delete(s.open, k)
-			continue
-		}
-		keys = append(keys, k)
-		fds = append(fds, fd)
-		if len(keys) == socketsPerMessage {
-			if err := sendAndClose(to, keys, fds); err != nil {
-				return err
-			}
-			keys, fds = nil, nil
 		}
 	}
-	if len(keys) == 0 {
-		return nil
-	}
-	return sendAndClose(to, keys, fds)
+	return nil
 }
 
-// duplicate returns a new descriptor for a socket. File().Fd() would put the socket in blocking mode for all processes
-// that share it.
-func duplicate(c syscall.Conn) (fd int, err error) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return -1, err
+// send sends one socket with its key, unless it is closed. It uses the socket's own descriptor, because a process at
+// its limit of open files couldn't duplicate it. File().Fd() would also put the socket in blocking mode for all
+// processes that share it.
+func send(to *net.UnixConn, key string, c syscall.Conn) (isOpen bool, err error) {
+	text, _ := json.Marshal([]string{key}) // strings can always be encoded
+	raw, closedErr := c.SyscallConn()
+	if closedErr != nil {
+		return false, nil
 	}
-	var dupErr error
-	err = raw.Control(func(original uintptr) { fd, dupErr = unix.FcntlInt(original, unix.F_DUPFD_CLOEXEC, 0) })
-	return fd, errors.Join(err, dupErr)
-}
-
-// sendAndClose sends descriptors with their keys in one message, and closes them in this process.
-func sendAndClose(to *net.UnixConn, keys []string, fds []int) error {
-	text, err := json.Marshal(keys)
-	if err == nil {
-		_, _, err = to.WriteMsgUnix(text, unix.UnixRights(fds...), nil)
-	}
-	for _, fd := range fds {
-		unix.Close(fd)
-	}
-	return err
+	closedErr = raw.Control(func(fd uintptr) { _, _, err = to.WriteMsgUnix(text, unix.UnixRights(int(fd)), nil) })
+	return closedErr == nil, err
 }
 
 // Take receives the sockets that another process gives, until that process closes from.
