@@ -31,7 +31,7 @@ const (
 type insidePorts struct {
 	file  string // "": they aren't persisted
 	ports map[string]uint32
-	seen  map[string]bool // ids of services that have been in the table
+	seen  map[string]bool // ids of the services with ports that were in the previous table
 }
 
 func insideKey(service string, p *api.PortSpec) string {
@@ -110,13 +110,16 @@ func (i *insidePorts) save() {
 // service was in the table stays.
 func (i *insidePorts) releaseRemoved(services map[string]*api.EndpointService) {
 	n := len(i.ports)
-	maps.DeleteFunc(i.ports, func(key string, _ uint32) bool {
+	inTable := map[string]bool{}
+	for key := range i.ports {
 		service, _, _ := strings.Cut(key, " ")
-		wasInTable := i.seen[service]
-		isInTable := services[service] != nil
-		i.seen[service] = isInTable
-		return wasInTable && !isInTable
-	})
+		if services[service] != nil {
+			inTable[service] = true
+		} else if i.seen[service] {
+			delete(i.ports, key)
+		}
+	}
+	i.seen = inTable
 	if len(i.ports) != n {
 		i.save()
 	}
