@@ -64,7 +64,7 @@ func NewLoader(cfg Config) *Loader {
 }
 
 // Load gives Docker, which runs containers of platform, an image under its Tag. Callers load an image one at a time.
-// Unless Docker rejects the image itself, errors are a task.HostFault.
+// Unless Docker rejects the image itself, errors are a host fault.
 func (l *Loader) Load(ctx context.Context, ref *api.ImageRef, platform string) error {
 	c, err := l.describe(ctx, ref)
 	if err != nil {
@@ -166,7 +166,7 @@ func (l *Loader) load(ctx context.Context, c imagearchive.Contents) error {
 			l.cfg.Logger.Warn("loading an image again from another engine", "image", c.ID, "error", fetchErr)
 		case fetchErr != nil:
 			return task.OfHost(fetchErr)
-		case loadErr == nil || c.Skip == 0 || task.HostFault(loadErr):
+		case loadErr == nil || c.Skip == 0 || task.IsHostFault(loadErr):
 			return loadErr
 		default:
 			// Docker has rejected an archive without the lowest layers, perhaps because it has lost them since.

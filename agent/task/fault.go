@@ -51,17 +51,17 @@ var hostErrnos = []error{
 const RestoreDockerRules = "run `systemctl restart docker` there, which restarts its containers, " +
 	"and remove any `flush ruleset` from /etc/nftables.conf"
 
-// OfHost marks an error as a HostFault, whatever its text.
+// OfHost marks an error as a host fault, whatever its text.
 func OfHost(err error) error { return hostError{err} }
 
 type hostError struct{ error }
 
 func (e hostError) Unwrap() error { return e.error }
 
-// HostFault reports whether err, from the start of a task, is the host's fault and
+// IsHostFault reports whether err, from the start of a task, is the host's fault and
 // not the task's. Errors of daemons are recognized by their text, as they have no
 // other type.
-func HostFault(err error) bool {
+func IsHostFault(err error) bool {
 	if err == nil {
 		return false
 	}

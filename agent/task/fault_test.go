@@ -38,7 +38,7 @@ func TestHostFault(t *testing.T) {
 	}
 	for i, text := range slices.Concat(hosts, tasks) {
 		want := i < len(hosts)
-		if got := task.HostFault(fmt.Errorf("cannot start task: %w", errors.New(text))); got != want {
+		if got := task.IsHostFault(fmt.Errorf("cannot start task: %w", errors.New(text))); got != want {
 			t.Errorf("%t: %s", got, text)
 		}
 	}
@@ -46,11 +46,11 @@ func TestHostFault(t *testing.T) {
 		syscall.ENOSPC: true, syscall.EMFILE: true, syscall.EAGAIN: true,
 		syscall.ENOENT: false, syscall.EACCES: false,
 	} {
-		if got := task.HostFault(&os.PathError{Op: "open", Path: "/x", Err: errno}); got != host {
+		if got := task.IsHostFault(&os.PathError{Op: "open", Path: "/x", Err: errno}); got != host {
 			t.Errorf("%t: %v", got, errno)
 		}
 	}
-	if task.HostFault(nil) {
+	if task.IsHostFault(nil) {
 		t.Error("nil is a fault")
 	}
 }

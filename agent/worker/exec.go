@@ -48,7 +48,7 @@ func (a *actor) checkCommand(during context.Context) func(context.Context, []str
 		if err == nil {
 			return exit, output, nil
 		}
-		if task.HostFault(err) || !a.isRuntimeResponsive(during) {
+		if task.IsHostFault(err) || !a.isRuntimeResponsive(during) {
 			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
 		}
 		return exit, output, err

@@ -91,16 +91,16 @@ func (a *actor) markPrepared() {
 	})
 }
 
-// isHostFault is like task.HostFault. A read-only file system may be a failing disk or one of the task's own
+// isHostFault is like task.IsHostFault. A read-only file system may be a failing disk or one of the task's own
 // read-only mounts. The error is the same, so the runtime has to check its disk.
 func (a *actor) isHostFault(ctx context.Context, err error) bool {
 	if err == nil || !strings.Contains(err.Error(), syscall.EROFS.Error()) {
-		return task.HostFault(err)
+		return task.IsHostFault(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	a.w.doubts.Set() // if it is the disk, the node's facts should say so soon
-	return task.HostFault(err) || a.runtime.Facts(ctx).Unwritable
+	return task.IsHostFault(err) || a.runtime.Facts(ctx).Unwritable
 }
 
 // reportHostFault reports the fault of this host that prevents a task from starting, once,

@@ -46,7 +46,7 @@ type runtimeSweep struct {
 func (s *runtimeSweep) run(ctx context.Context) {
 	found, err := s.runtime.List(ctx)
 	// A runtime that is down or slow may have strays that still write, so s.listed stays open meanwhile.
-	for task.HostFault(err) || errors.Is(err, context.DeadlineExceeded) {
+	for task.IsHostFault(err) || errors.Is(err, context.DeadlineExceeded) {
 		if s.hasSuccessor() || !wake.Sleep(ctx, retryDelay) {
 			return
 		}

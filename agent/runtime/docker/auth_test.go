@@ -78,7 +78,7 @@ func TestTheNodesLoginIsTheFallback(t *testing.T) {
 		n.write("config.json", "{}")
 		err := n.prepare(name)
 		require.ErrorContains(t, err, want)
-		require.Equal(t, connect.CodeOf(failure) == connect.CodeUnavailable, task.HostFault(err), "%v", err)
+		require.Equal(t, connect.CodeOf(failure) == connect.CodeUnavailable, task.IsHostFault(err), "%v", err)
 		n.write("config.json", `{"auths": {"`+n.Host+`": {"auth": "`+pair+`"}}}`)
 		n.pull(name)
 	}

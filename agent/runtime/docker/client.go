@@ -50,7 +50,7 @@ func timeoutOf(q *http.Request) time.Duration {
 	return callTimeout
 }
 
-// silenceError is the error of a call that has timed out. Its text makes it a task.HostFault.
+// silenceError is the error of a call that has timed out. Its text makes it a host fault.
 type silenceError struct {
 	host    string
 	timeout time.Duration

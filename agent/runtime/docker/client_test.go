@@ -87,7 +87,7 @@ func TestSilentDaemon(t *testing.T) {
 			require.NoError(t, c.call(slowDaemon(t, pause-time.Second, "", okHeader, "{", "}").docker()), i)
 			r := slowDaemon(t, pause+time.Second, "", okHeader+"{}")
 			err := r.plain(c.call(r.docker()))
-			require.Equal(t, c.limit != noTimeout, task.HostFault(err), "%d: %v", i, err)
+			require.Equal(t, c.limit != noTimeout, task.IsHostFault(err), "%d: %v", i, err)
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -31,7 +31,7 @@ func TestExternalVolume(t *testing.T) {
 		},
 	}
 	has := func() bool { return slices.Contains(rt.Facts(t.Context()).Volumes, name) }
-	if err := rt.Prepare(t.Context(), run, nil); !task.HostFault(err) || has() {
+	if err := rt.Prepare(t.Context(), run, nil); !task.IsHostFault(err) || has() {
 		t.Errorf("without the volume: %v", err)
 	}
 	if _, err := c.VolumeCreate(t.Context(), volume.CreateOptions{Name: name}); err != nil {
@@ -52,7 +52,8 @@ func TestExternalVolume(t *testing.T) {
 	if err := c.ContainerStart(t.Context(), other.ID, container.StartOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := rt.Prepare(t.Context(), run, nil); !task.HostFault(err) || !strings.Contains(err.Error(), name+"-user") {
+	if err := rt.Prepare(t.Context(), run, nil); !task.IsHostFault(err) ||
+		!strings.Contains(err.Error(), name+"-user") {
 		t.Errorf("beside another writer: %v", err)
 	}
 	if err := c.ContainerRemove(t.Context(), other.ID, container.RemoveOptions{Force: true}); err != nil {

@@ -150,7 +150,7 @@ func TestNetworkThatIsStillBeingCreated(t *testing.T) {
 			})
 			r.cfg.Cluster = "c"
 			_, err := r.createNetwork(t.Context(), "shop", &api.TaskNetwork{Spec: &api.NetworkSpec{Name: "default"}})
-			require.True(t, task.HostFault(err), err)
+			require.True(t, task.IsHostFault(err), err)
 			require.Equal(t, 1, creations, "a second network would split the stack's tasks")
 		})
 	}

@@ -22,6 +22,6 @@ func TestMissingChainsAreTheHostsFault(t *testing.T) {
 	} {
 		err := networkError(errors.New(text))
 		require.Equal(t, want, strings.Contains(err.Error(), task.RestoreDockerRules), text)
-		require.Equal(t, want, task.HostFault(err), text)
+		require.Equal(t, want, task.IsHostFault(err), text)
 	}
 }

@@ -30,7 +30,7 @@ func (r *Runtime) isInTheWay(other network.Summary, n *api.TaskNetwork) bool {
 }
 
 // removeOutdated removes a network that is in the way of a new one. If only tasks still use it, the error is a
-// task.HostFault: they are about to be removed.
+// host fault: they are about to be removed.
 func (r *Runtime) removeOutdated(ctx context.Context, old network.Summary) error {
 	switch err := r.docker().NetworkRemove(ctx, old.ID); {
 	case err == nil, isNotFound(err):

@@ -231,7 +231,7 @@ func TestASubnetGoesToAnotherNetwork(t *testing.T) {
 	if _, err := rt.Start(ctx, old); err != nil {
 		t.Error(err)
 	}
-	if err := rt.Prepare(ctx, next, nil); !task.HostFault(err) {
+	if err := rt.Prepare(ctx, next, nil); !task.IsHostFault(err) {
 		t.Errorf("while the old task runs, the next one must wait: %v", err)
 	}
 	if err := rt.Remove(ctx, old.ID); err != nil {

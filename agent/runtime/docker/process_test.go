@@ -125,11 +125,11 @@ func TestErrorsOfADaemonThatShutsDown(t *testing.T) {
 		ID: "a/b.1#1", Stack: "a", Spec: waiting("image"),
 		Networks: []*api.TaskNetwork{{Spec: &api.NetworkSpec{Name: "default"}}},
 	}
-	if _, err := rt.Start(t.Context(), x); err == nil || task.HostFault(err) {
+	if _, err := rt.Start(t.Context(), x); err == nil || task.IsHostFault(err) {
 		t.Errorf("of a daemon that keeps running: %v", err)
 	}
 	stops.Store(true)
-	if _, err := rt.Start(t.Context(), x); !task.HostFault(err) {
+	if _, err := rt.Start(t.Context(), x); !task.IsHostFault(err) {
 		t.Errorf("of a daemon that shuts down: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ func TestReadLoad(t *testing.T) {
 		`{"error":"archive/tar: invalid tar header"}`: false,
 		loaded + `{"stream":"Error unpacking image a:1: archive/tar: invalid tar header\n"}`: false,
 	} {
-		if err := readLoad(strings.NewReader(response)); err == nil || task.HostFault(err) != ofHost {
+		if err := readLoad(strings.NewReader(response)); err == nil || task.IsHostFault(err) != ofHost {
 			t.Errorf("%s: got %v, want an error with HostFault %t", response, err, ofHost)
 		}
 	}

@@ -239,7 +239,7 @@ func (n *storedNode) checksHashes(base []byte) {
 	row := n.add(nil, base, says("two"))
 	n.change(func() { n.layers[row.Layers[1].DiffId] = says("odd") })
 	err := n.rt.Prepare(n.t.Context(), n.task(row), nil)
-	if !task.HostFault(err) || !strings.Contains(err.Error(), "doesn't match its hash") {
+	if !task.IsHostFault(err) || !strings.Contains(err.Error(), "doesn't match its hash") {
 		n.t.Errorf("with a wrong layer on all engines: %v", err)
 	}
 	n.wantAbsent(row)
@@ -248,7 +248,7 @@ func (n *storedNode) checksHashes(base []byte) {
 func (n *storedNode) reportsRejection(base []byte) {
 	row := n.add(nil, base, bytes.Repeat([]byte("not a tar archive "), 100))
 	err := n.rt.Prepare(n.t.Context(), n.task(row), nil)
-	if err == nil || task.HostFault(err) || !strings.Contains(err.Error(), "invalid tar header") {
+	if err == nil || task.IsHostFault(err) || !strings.Contains(err.Error(), "invalid tar header") {
 		n.t.Errorf("got %v", err)
 	}
 	n.wantAbsent(row)
@@ -269,7 +269,7 @@ func (n *storedNode) reportsHostFaults(base []byte) {
 	} {
 		n.change(step.change)
 		err := n.rt.Prepare(n.t.Context(), run, nil)
-		if !task.HostFault(err) || !strings.Contains(err.Error(), step.want) {
+		if !task.IsHostFault(err) || !strings.Contains(err.Error(), step.want) {
 			n.t.Errorf("got %v, want a fault of the host with %q", err, step.want)
 		}
 		n.wantAbsent(row)

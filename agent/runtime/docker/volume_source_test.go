@@ -83,5 +83,5 @@ func TestATimeoutOfTheComparisonIsTheHostsFault(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	_, err := s.rt.SyncFiles(ctx, s.task(s.stack, &api.VolumeSpec{Name: "data"}), false)
-	require.True(t, task.HostFault(err), "%v", err)
+	require.True(t, task.IsHostFault(err), "%v", err)
 }

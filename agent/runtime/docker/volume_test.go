@@ -129,7 +129,7 @@ func TestAnExternalNameGivesAManagedVolumeNoSecondWriter(t *testing.T) {
 	for _, stack := range []string{s.stack, "other"} {
 		borrower = s.task(stack, &api.VolumeSpec{Name: s.name, External: true})
 		_, err := s.rt.Start(t.Context(), borrower)
-		if !task.HostFault(err) || !strings.Contains(err.Error(), owner.ID) {
+		if !task.IsHostFault(err) || !strings.Contains(err.Error(), owner.ID) {
 			t.Errorf("a writer in stack %s: %v", stack, err)
 		}
 	}
@@ -138,7 +138,7 @@ func TestAnExternalNameGivesAManagedVolumeNoSecondWriter(t *testing.T) {
 	s.start(reader)
 
 	s.check(s.rt.Stop(t.Context(), owner))
-	if _, err := s.rt.Start(t.Context(), borrower); !task.HostFault(err) {
+	if _, err := s.rt.Start(t.Context(), borrower); !task.IsHostFault(err) {
 		t.Errorf("a writer between two tasks of the owner: %v", err)
 	}
 	s.check(s.rt.Remove(t.Context(), owner.ID))

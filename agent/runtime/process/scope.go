@@ -34,7 +34,7 @@ func enterScope(l *launch) (cgroup string, err error) {
 	defer cancel()
 	name := scopeName(l.TaskID, os.Getpid())
 	if err := startScope(ctx, name, l); err != nil {
-		if ctx.Err() != nil { // task.HostFault knows this text
+		if ctx.Err() != nil { // task.IsHostFault knows this text
 			return "", fmt.Errorf("systemd does not answer within %s", scopeTimeout)
 		}
 		return "", fmt.Errorf("systemd did not start unit %s: %w", name, err)
