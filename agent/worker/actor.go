@@ -164,6 +164,9 @@ func (a *actor) assign(as *api.Assignment) {
 	if state := as.Status.GetState(); state >= api.TaskState_TASK_STATE_COMPLETE && a.knowledge.State < state {
 		a.knowledge.State = state // LOST: the engine has given up the task
 		a.givenUp = true
+		// The next status replaces State, as when an attempt to stop fails. The task must stop even so, but the engine
+		// never ends the drain of a lost task.
+		a.knowledge.Drained = true
 		a.interrupt()
 	}
 }
