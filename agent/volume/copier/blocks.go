@@ -44,7 +44,9 @@ func newHasher(key hashKey) (hasher, error) {
 func (h hasher) append(to, data []byte) []byte {
 	for len(data) > 0 {
 		n := min(len(data), blockSize)
-		to, data = h.aead.Seal(to, zeros[:h.aead.NonceSize()], nil, data[:n]), data[n:]
+		// GMAC is GCM without a plaintext: the block is the additional data, and Seal appends only the tag.
+		to = h.aead.Seal(to, zeros[:h.aead.NonceSize()], nil, data[:n])
+		data = data[n:]
 	}
 	return to
 }
@@ -64,7 +66,7 @@ func dataSpans(f *os.File, size int64) iter.Seq[span] {
 				from = at
 			}
 			to, err := unix.Seek(int(f.Fd()), from, unix.SEEK_HOLE)
-			if err != nil || to <= from {
+			if err != nil || to <= from { // A task may have punched a hole between the two calls.
 				to = size
 			}
 			at = min(size, blocksIn(to)*blockSize)
@@ -92,22 +94,34 @@ func readAt(f *os.File, buf []byte, offset, end int64) ([]byte, error) {
 
 // writeSparse writes data but for its pages of zeros, which become holes. In a new file, they are holes already.
 func writeSparse(f *os.File, data []byte, offset int64, isNew bool) (written int, err error) {
-	page := func(at int) []byte { return data[at:min(at+pageSize, len(data))] }
-	for from := 0; from < len(data) && err == nil; {
-		zero, to := isZero(page(from)), from+pageSize
-		for to < len(data) && isZero(page(to)) == zero {
-			to += pageSize
-		}
-		if !zero {
-			to = min(to, len(data))
-			_, err = f.WriteAt(data[from:to], offset+int64(from))
-			written += to - from
+	for from := 0; from < len(data); {
+		to, isHole := runOfPages(data, from)
+		if !isHole {
+			run := data[from:min(to, len(data))]
+			_, err = f.WriteAt(run, offset+int64(from))
+			written += len(run)
 		} else if !isNew {
+			// This may reach beyond the end of the file, because only a page that is punched whole is freed.
 			err = punch(f, span{offset + int64(from), offset + int64(to)})
+		}
+		if err != nil {
+			return written, err
 		}
 		from = to
 	}
-	return written, err
+	return written, nil
+}
+
+// runOfPages finds the pages from an offset on that are all zeros, or that all have data. Their end is rounded up to a
+// whole page.
+func runOfPages(data []byte, from int) (to int, areZero bool) {
+	page := func(at int) []byte { return data[at:min(at+pageSize, len(data))] }
+	areZero = isZero(page(from))
+	to = from + pageSize
+	for to < len(data) && isZero(page(to)) == areZero {
+		to += pageSize
+	}
+	return to, areZero
 }
 
 // punch makes a hole, or writes zeros on a file system that can't. The caller sets the file's size afterwards.

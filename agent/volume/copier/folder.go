@@ -18,6 +18,9 @@ import (
 // maxDepth bounds the open folders of a walk.
 const maxDepth = 1000
 
+// maxName bounds the bytes of a name that the other side sends. Most file systems allow only 255.
+const maxName = 1024
+
 // folder is an open directory. Its methods take single names. What os.Root has no method for, or only one that follows
 // links, is done relative to a descriptor that the root has opened.
 type folder struct {
@@ -32,10 +35,10 @@ type folder struct {
 }
 
 func openTop(top string) (*folder, error) {
-	if top == "" {
+	if top == "" { // With the suffix below, it would name the root of the host.
 		return nil, failure("open", top, fs.ErrNotExist)
 	}
-	root, err := os.OpenRoot(top + "/.") // as in enter
+	root, err := os.OpenRoot(top + "/.") // The dot keeps it from blocking if top is a FIFO.
 	if err != nil {
 		return nil, failure("open", top, err)
 	}
@@ -77,7 +80,7 @@ func (d *folder) at(name string) object      { return object{fd: d.fd, name: nam
 
 // isName reports whether s can be the name of an entry of a folder.
 func isName(s string) bool {
-	return s != "" && s != "." && s != ".." && len(s) <= 1024 && !strings.ContainsAny(s, "/\x00")
+	return s != "" && s != "." && s != ".." && len(s) <= maxName && !strings.ContainsAny(s, "/\x00")
 }
 
 // enter opens the subfolder that was listed as n.
@@ -94,6 +97,7 @@ func (d *folder) enter(name string, n inode) (*folder, error) {
 	if err := sub.openSelf(); err != nil {
 		return nil, err
 	}
+	// os.Root follows a symbolic link that has taken the folder's place, if it stays inside the root.
 	if now, err := sub.self().stat(); err != nil || now.id() != n.id() {
 		sub.close()
 		return nil, errors.Join(err, errReplaced)
@@ -121,6 +125,7 @@ func (d *folder) enterToWrite(name string, n inode) (*folder, error) {
 
 // open opens the regular file that was listed as n, and returns its current state.
 func (d *folder) open(name string, n inode, flag int) (*os.File, inode, error) {
+	// A FIFO or a terminal may have taken its place. The flags make it harmless to open those.
 	f, err := d.root.OpenFile(name, flag|unix.O_NONBLOCK|unix.O_NOCTTY, 0)
 	if err != nil {
 		return nil, n, d.orReplaced(name, n, err)
@@ -143,7 +148,7 @@ func (d *folder) orReplaced(name string, n inode, err error) error {
 		return errReplaced
 	}
 	// A file that is being written has another stamp too. If it can't be read, that must stay an error.
-	hasChanged := statErr == nil && now.stamp("") != n.stamp("")
+	hasChanged := statErr == nil && now.stamp() != n.stamp()
 	if hasChanged && !errors.Is(err, fs.ErrPermission) {
 		return errReplaced
 	}
@@ -182,7 +187,7 @@ func (d *folder) each(ctx context.Context, f func(name string) error) error {
 				return err
 			}
 		}
-		if err == io.EOF || isGone(err) {
+		if err == io.EOF || isGone(err) { // A folder that was deleted meanwhile has no more entries.
 			return nil
 		} else if err != nil {
 			return failure("list", d.path(""), err)

@@ -2,7 +2,6 @@ package copier
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"os"
 )
@@ -45,11 +44,16 @@ func (d *folder) punchHoles(ctx context.Context, name string, n inode, buf []byt
 	defer f.Close()
 	for at := int64(0); at < n.size; at += minHole {
 		data, err := readAt(f, buf, at, n.size)
-		if err == nil && bytes.Count(data, zeros[:1]) == minHole {
-			err = punch(f, span{at, at + minHole})
-		}
-		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+		if err != nil {
 			return err
+		}
+		if bytes.Count(data, []byte{0}) == minHole { // It is a whole chunk of zeros.
+			if err := punch(f, span{at, at + minHole}); err != nil {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
 	}
 	_, err = fileObject(f).apply(original) // a write changes the time, and clears capabilities

@@ -55,8 +55,11 @@ func digestOf(text string, numbers ...uint64) digest {
 // id is the same for all names of a file.
 func (n inode) id() digest { return digestOf("", n.dev, n.ino) }
 
-// stamp changes whenever stat shows that the file has changed. Stamps with different scopes never match.
-func (n inode) stamp(scope string) digest {
+// stamp changes whenever stat shows that the file has changed.
+func (n inode) stamp() digest { return n.stampIn("") }
+
+// stampIn returns a stamp that only matches those with the same scope, such as a boot of a host or a path.
+func (n inode) stampIn(scope string) digest {
 	return digestOf(scope, n.dev, n.ino, n.nlink, uint64(n.mode), uint64(n.uid), uint64(n.gid), uint64(n.size),
 		uint64(n.mtime.sec), uint64(n.mtime.nsec), uint64(n.ctime.sec), uint64(n.ctime.nsec))
 }

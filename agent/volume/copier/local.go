@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,7 +23,7 @@ func Local(ctx context.Context, from, to string, send SendOptions, receive Recei
 			return Stats{}, err
 		}
 		defer top.close()
-		r.cloner = &cloner{top, settler{stamps: stampChecker{}, synced: map[uint64]time.Time{}, alive: r.alive}}
+		r.cloner = &cloner{source: top, settler: newSettler(r.alive)}
 	}
 	sent := make(chan error)
 	go func() { sent <- Send(ctx, source, from, send) }()
@@ -54,17 +53,19 @@ func CanClone(from, to string) bool {
 		return false
 	}
 	defer source.Close()
-	var files [2]int
+	var files [2]int // Two files without names, on the target's file system.
 	for i := range files {
 		if files[i], err = unix.Open(to, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600); err != nil {
 			return false
 		}
 		defer unix.Close(files[i])
 	}
-	// The kernel refuses another file system before it refuses a folder. Device numbers would tell less: each subvolume
-	// of Btrfs has its own.
-	return unix.IoctlFileClone(files[0], files[1]) == nil &&
-		unix.IoctlFileClone(files[0], int(source.Fd())) == unix.EISDIR
+	if unix.IoctlFileClone(files[0], files[1]) != nil {
+		return false // The target's file system has no clones.
+	}
+	// Cloning the source folder itself always fails: with EXDEV if it is on another file system, and otherwise with
+	// EISDIR. Device numbers can't tell that, because each subvolume of Btrfs has its own.
+	return unix.IoctlFileClone(files[0], int(source.Fd())) == unix.EISDIR
 }
 
 // cloner is the target's own access to the source.
@@ -82,7 +83,7 @@ func (p *planner) clone(j *job) (cloned bool, err error) {
 	}
 	defer from.Close()
 	settled := false
-	if !p.last {
+	if !p.last { // Settling only benefits a later pass, and tasks are waiting for this one.
 		if settled, err = p.cloner.settler.settle(from, before); err != nil {
 			return false, nil
 		}
@@ -115,7 +116,7 @@ func (p *planner) finishClone(j *job, from, to *os.File, settled bool) (cloned b
 	if err != nil {
 		return false, failure("read", from.Name(), err)
 	}
-	if !isRoot() { // It may need the permission to set extended attributes.
+	if !isRoot() { // Other users need write permission to set extended attributes.
 		err = to.Chmod(0o600)
 	}
 	if err == nil {
@@ -125,12 +126,16 @@ func (p *planner) finishClone(j *job, from, to *os.File, settled bool) (cloned b
 	if err = errors.Join(err, statErr); err != nil {
 		return false, failure("set the attributes of", j.dir.path(j.name), err)
 	}
-	// In a last pass, the source's second walk finds a file that has changed meanwhile.
-	rec := record{Target: n.stamp(""), SourceID: j.id(), Hashes: noHashes}
-	if settled && after.stamp("") == j.stamp("") {
-		rec.Source = j.stamp(p.bootID)
+	// A file that has changed since it was listed gets no stamp of the source, so the next pass clones it again. In a
+	// last pass, the source's second walk finds the change, and fails the pass.
+	rec := record{Target: n.stamp(), SourceID: j.id(), Hashes: noHashes}
+	if settled && after.stamp() == j.stamp() {
+		rec.Source = j.stampIn(p.bootID)
 	}
-	p.count(func(s *Stats) { s.Cloned, s.Done = s.Cloned+uint64(j.used), s.Done+uint64(j.used) })
+	p.count(func(s *Stats) {
+		s.Cloned += uint64(j.used)
+		s.Done += uint64(j.used)
+	})
 	if err := p.remember(n, rec); err != nil {
 		return false, err
 	}

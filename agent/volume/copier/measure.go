@@ -18,6 +18,7 @@ func Measure(ctx context.Context, path string) (Stats, error) {
 	return measure(ctx, path, func() error { return nil })
 }
 
+// measure calls step for each entry whose size it counts, so that a pass can show that it is still alive.
 func measure(ctx context.Context, path string, step func() error) (stats Stats, err error) {
 	top, err := openTop(path)
 	if err != nil {

@@ -31,12 +31,13 @@ const (
 	syncedFile  = "synced" // exists between a complete pass and the next one
 )
 
+// summary is the end of recordsFile. Package binary encodes it, so the order of its fields is part of the format.
 type summary struct {
-	Valid        digest // of the format and the boot
-	Key          hashKey
-	Slots, Count int64 // of the table
-	End, Live    int64 // bytes of the hashes: reserved, and referred to by records
-	Last         Stats
+	Valid        digest  // hash of the protocol and the boot for which the memory is valid
+	Key          hashKey // under which the stored hashes were made
+	Slots, Count int64   // of the table
+	End, Live    int64   // bytes of the hashes: reserved, and referred to by records
+	Last         Stats   // of the pass that saved it, as an estimate for the next
 }
 
 // record is what a pass knew about one regular file of the target.
@@ -66,13 +67,15 @@ func openMemory(dir string) (*memory, error) {
 	return m, nil
 }
 
+// scratch returns the folder for temporary files.
 func (m *memory) scratch() string {
 	return cmp.Or(m.dir, os.TempDir())
 }
 
 func (m *memory) path(name string) string { return filepath.Join(m.dir, name) }
 
-func (m *memory) load() (err error) {
+// lockHashes opens the file of hashes, and waits for its lock, which stands for the whole memory.
+func (m *memory) lockHashes() (err error) {
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return err
 	}
@@ -90,10 +93,16 @@ func (m *memory) load() (err error) {
 	for err = unix.EINTR; err == unix.EINTR; {
 		err = unix.Flock(int(m.hashes.file.Fd()), unix.LOCK_EX)
 	}
-	if err != nil {
+	return err
+}
+
+func (m *memory) load() error {
+	if err := m.lockHashes(); err != nil {
 		return err
 	}
-	if err = os.Remove(m.path(syncedFile)); err != nil && !isGone(err) {
+	// The file is removed before this pass writes anything, so that the next one knows if this one was interrupted.
+	err := os.Remove(m.path(syncedFile))
+	if err != nil && !isGone(err) {
 		return err
 	}
 	m.synced = err == nil
@@ -119,9 +128,10 @@ func (m *memory) loadRecords() bool {
 	if err == nil {
 		err = binary.Read(f, binary.LittleEndian, &s)
 	}
-	isIntact := err == nil && s.Valid == m.Valid && at == s.Slots*m.records.slot
+	isIntact := err == nil && s.Valid == m.Valid && at == s.Slots*m.records.slotSize
 	// The space of hashes is never reused, so the memory starts over when most belong to files that are gone.
-	isWasteful := s.End > 4*s.Live+1<<30
+	const toleratedWaste = 1 << 30
+	isWasteful := s.End > 4*s.Live+toleratedWaste
 	if !isIntact || isWasteful {
 		f.Close()
 		return false
@@ -140,7 +150,8 @@ func (m *memory) remove(name string) error {
 	return nil
 }
 
-// save ends a complete pass. The summary comes last, so a file that was cut short is void.
+// save ends a complete pass. The summary comes last, so a file that was cut short is void. live is for
+// summary.Live, and synced says that all which the pass has written is on disk.
 func (m *memory) save(records *table[record], live int64, stats Stats, synced bool) (err error) {
 	if m.dir == "" {
 		return nil
@@ -154,15 +165,8 @@ func (m *memory) save(records *table[record], live int64, stats Stats, synced bo
 		return err
 	}
 	defer f.Close()
-	buf := make([]byte, chunkSize)
-	for at, size := int64(0), records.slots*records.slot; at < size; at += chunkSize {
-		part := buf[:min(chunkSize, size-at)]
-		if err := records.spool.read(part, at); err != nil {
-			return err
-		}
-		if _, err := f.Write(part); err != nil {
-			return err
-		}
+	if err := records.writeTo(f); err != nil {
+		return err
 	}
 	m.Slots = records.slots
 	m.Count = records.count

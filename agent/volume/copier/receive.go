@@ -63,8 +63,8 @@ type receiver struct {
 	names   *table[bool]   // all that the source has listed
 	top     *folder
 	hasher  hasher
-	last    bool
-	bootID  string
+	last    bool   // see SendOptions.Last
+	bootID  string // of the source
 
 	syncer *syncer // only receive uses it
 
@@ -101,7 +101,7 @@ func (r *receiver) alive() { r.count(func(*Stats) {}) }
 // remember stores a record for the next pass.
 func (r *receiver) remember(n inode, rec record) error {
 	known, err := r.records.put(n.id(), rec)
-	if !known {
+	if !known { // A file is stored again for each of its hard links, but its hashes count once.
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.live += rec.Room * hashSize
@@ -109,6 +109,7 @@ func (r *receiver) remember(n inode, rec record) error {
 	return err
 }
 
+// greet reads the source's first frame, and opens what the pass needs.
 func (r *receiver) greet() (err error) {
 	hello, err := r.expect(kindHello)
 	if err != nil {
@@ -212,6 +213,7 @@ func (r *receiver) queueEntry(k kind, d *decoder) error {
 	}
 }
 
+// finish syncs before it waits for the source's last frame, so that the sync overlaps the source's second walk.
 func (r *receiver) finish(ctx context.Context) error {
 	if err := keepingAlive(r.alive, r.syncer.sync); err != nil {
 		return err
@@ -224,8 +226,12 @@ func (r *receiver) finish(ctx context.Context) error {
 	if k != kindFinish || d.bad {
 		return malformed("a frame of kind %d after the last file", k)
 	}
-	r.count(func(s *Stats) { r.total, s.Changed = Stats{}, uint64(changed) })
-	awaitTick() // so that the records show any change to the target from now on
+	r.count(func(s *Stats) {
+		r.total = Stats{} // The last report has the real numbers, even if the estimate was higher.
+		s.Changed = uint64(changed)
+	})
+	// A change to the target in the same tick as this pass's last write could leave its stamp as it is recorded.
+	awaitTick()
 	if err := r.memory.save(r.records, r.live, r.stats, !r.local); err != nil {
 		return err
 	}

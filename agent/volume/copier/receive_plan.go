@@ -14,13 +14,13 @@ type job struct {
 	isNew  bool   // the file doesn't exist yet; at the end of a folder: this pass created it
 	linkTo string // the entry is another name of this earlier one
 	have   inode  // the target's regular file, unless it is new
-	record record
+	record record // for the next pass; the stamps are added once the file is written
 }
 
 // planner answers the source's list. It only touches names that no earlier job concerns.
 type planner struct {
 	*receiver
-	path    []job // the ends of the open folders, the innermost last
+	path    []job // for each open folder, the job to queue at its end; the innermost is last
 	ignored int   // depth within a folder that was listed twice
 	first   firstNames
 	stamps  stampChecker
@@ -76,6 +76,7 @@ func (p *planner) answer(ctx context.Context, e entry) error {
 	if isDuplicate {
 		return p.skipDuplicate(e)
 	}
+	// All entries of a new folder are new too, which saves looking them up.
 	return p.planEntry(ctx, job{dir: parent.dir, entry: e, isNew: parent.isNew})
 }
 
@@ -155,6 +156,8 @@ func (p *planner) request(j job, answer kind) error {
 	return p.write(answer, nil)
 }
 
+// enter creates or opens a subfolder. It needs no body yet: its attributes arrive after its entries, whose creation
+// would change them.
 func (p *planner) enter(j job) (err error) {
 	if j.isNew {
 		if err := j.dir.root.Mkdir(j.name, 0o700); err != nil {

@@ -13,7 +13,7 @@ func (p *planner) planFile(ctx context.Context, j job) error {
 	if err != nil {
 		return err
 	}
-	if known && old.Source == j.stamp(p.bootID) {
+	if known && old.Source == j.stampIn(p.bootID) {
 		p.count(func(s *Stats) { s.Done += uint64(j.used) })
 		if err := p.remember(j.have, old); err != nil {
 			return err
@@ -28,6 +28,11 @@ func (p *planner) planFile(ctx context.Context, j job) error {
 		known = known && j.have == before // The failed clone may have truncated the file.
 	}
 
+	return p.requestBlocks(ctx, j, old, known)
+}
+
+// requestBlocks has the source send the blocks that differ. old and known are the results of checkRecord.
+func (p *planner) requestBlocks(ctx context.Context, j job, old record, known bool) error {
 	blocks := blocksIn(j.size)
 	// The hashes move to a new place if they are void or don't fit, and if the file has shrunk, which would leave
 	// stale ones beyond its end. The new place has room for the file to grow by a quarter.
@@ -45,10 +50,11 @@ func (p *planner) planFile(ctx context.Context, j job) error {
 	if err := p.queue(j); err != nil {
 		return err
 	}
-	if !known {
-		old = record{Hashes: noHashes}
+	stored := int64(noHashes)
+	if known {
+		stored = old.Hashes
 	}
-	if err := p.sendHashes(ctx, j, old.Hashes); err != nil {
+	if err := p.sendHashes(ctx, j, stored); err != nil {
 		return err
 	}
 	return p.write(kindWant, nil)
@@ -64,7 +70,7 @@ func (p *planner) checkRecord(ctx context.Context, j *job) (old record, known bo
 	if err != nil {
 		return record{}, false, err
 	}
-	isUntouched := old.Target == j.have.stamp("")
+	isUntouched := old.Target == j.have.stamp()
 	if j.have.hasLinks() {
 		// Writing in place would also change the file's other names, which may be separate files on the source.
 		isCopyOfSource := isUntouched && old.SourceID == j.id()
@@ -80,7 +86,8 @@ func (p *planner) checkRecord(ctx context.Context, j *job) (old record, known bo
 }
 
 // sendHashes sends the hashes of the target's data, and stores them for the job's record. It takes them from the given
-// offset of the memory, or from the file if that is noHashes. The job only writes to blocks that this has passed.
+// offset of the memory, or from the file if that is noHashes. The job may already be writing to the file, but only to
+// blocks whose hashes were sent, because the source waits for those.
 func (p *planner) sendHashes(ctx context.Context, j job, stored int64) error {
 	path := j.dir.path(j.name)
 	f, _, err := j.dir.open(j.name, j.have, os.O_RDONLY)

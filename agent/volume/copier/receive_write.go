@@ -128,7 +128,7 @@ func (r *receiver) link(ctx context.Context, j job) error {
 	if !ok || err != nil {
 		return err
 	}
-	rec.Target = n.stamp("")
+	rec.Target = n.stamp()
 	return r.remember(n, rec)
 }
 

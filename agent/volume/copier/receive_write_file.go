@@ -27,24 +27,32 @@ func (r *receiver) writeFile(ctx context.Context, j job, k kind, d *decoder) (er
 	if err != nil {
 		return failure("write", j.dir.path(j.name), err)
 	}
-	for err == nil && (k == kindData || k == kindHole) {
-		if k == kindData {
-			err = w.writeData(d)
-		} else {
-			err = w.writeHole(d)
-		}
-		if err == nil {
-			k, d, err = r.nextBody(ctx)
-		}
-	}
-	if err == nil {
-		err = w.end(k, d)
-	}
-	if err != nil {
+	if err := w.writeBody(ctx, k, d); err != nil {
 		w.file.Close()
 		return err
 	}
 	return r.syncer.add(w.file)
+}
+
+// writeBody applies all frames of the file's body, of which k and d are the first.
+func (w *fileWriter) writeBody(ctx context.Context, k kind, d *decoder) (err error) {
+	for {
+		switch k {
+		case kindData:
+			err = w.writeData(d)
+		case kindHole:
+			err = w.writeHole(d)
+		default:
+			return w.end(k, d)
+		}
+		if err != nil {
+			return err
+		}
+		k, d, err = w.nextBody(ctx)
+		if err != nil {
+			return err
+		}
+	}
 }
 
 func (w *fileWriter) writeData(d *decoder) (err error) {
@@ -84,12 +92,13 @@ func (w *fileWriter) writeHole(d *decoder) error {
 	if err := punch(w.file, s); err != nil {
 		return failure("write", w.dir.path(w.name), err)
 	}
-	// No block has a hash of zeros, so this one is sent again if the file system shows it as data.
+	// The stored hashes of these blocks are out of date. A file system without holes still shows them as data, so the
+	// next pass would send those hashes. Zeros match no block's hash.
 	unknown := make([]byte, (s.to-s.from)/blockSize*hashSize)
 	return w.memory.hashes.write(unknown, w.record.Hashes+s.from/blockSize*hashSize)
 }
 
-// advance counts the file as read up to an offset.
+// advance counts the file as read up to an offset, but for no more than its data, because Stats leave holes out.
 func (w *fileWriter) advance(offset int64, sent int) {
 	step := uint64(max(0, min(offset, w.used)-w.done))
 	w.done += int64(step)
@@ -129,9 +138,9 @@ func (w *fileWriter) end(k kind, d *decoder) error {
 	if end.size != w.size { // It has shrunk, and the hashes don't cover that, so it gets no record.
 		return nil
 	}
-	w.record.Target = n.stamp("")
+	w.record.Target = n.stamp()
 	if end.settled {
-		w.record.Source = w.stamp(w.bootID)
+		w.record.Source = w.stampIn(w.bootID)
 	}
 	return w.remember(n, w.record)
 }

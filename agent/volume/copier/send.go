@@ -9,7 +9,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // SendOptions configures the source's side of a pass.
@@ -29,7 +28,7 @@ func Send(ctx context.Context, stream io.ReadWriteCloser, path string, opts Send
 		buf: make([]byte, chunkSize),
 	}
 	// If the stream breaks during a sync, the next write tells.
-	s.settler = settler{stamps: stampChecker{}, synced: map[uint64]time.Time{}, alive: func() { _ = s.alive() }}
+	s.settler = newSettler(func() { _ = s.alive() })
 	defer s.folders.closeAll()
 	return s.run(ctx, s.sendBodies, s.list)
 }
@@ -40,10 +39,10 @@ type sender struct {
 	last    bool
 	listed  chan listed
 	folders openFolders
-	changed atomic.Int64
-	walked  int    // entries visited by walks that send nothing
-	frames  int    // of the list, so far
-	sum     digest // of the stamps of all that was listed; complete when listed is closed
+	changed atomic.Int64 // for Stats.Changed
+	walked  int          // entries visited by walks that send nothing
+	frames  int          // of the list, so far
+	sum     digest       // of the stamps of all that was listed; complete when listed is closed
 
 	// Only sendBodies uses these.
 	hasher  hasher
@@ -57,6 +56,8 @@ type listed struct {
 	name string // empty: the end of dir
 	inode
 }
+
+func (l listed) isFolderEnd() bool { return l.name == "" }
 
 // bootID keeps the stamps of different hosts apart, and those from before a power cut.
 var bootID = sync.OnceValue(func() string {
@@ -81,7 +82,7 @@ func (s *sender) list(ctx context.Context) error {
 	if err := s.flush(); err != nil {
 		return err
 	}
-	if !s.last { // A last pass has no time for it, and the target knows the size from the one before.
+	if !s.last { // Tasks wait for a last pass, so it isn't measured. The target has the previous pass's totals.
 		total, err := measure(ctx, s.path, s.walking)
 		if err == nil {
 			err = s.write(kindProgress, encoder{}.number(int64(total.Size), int64(total.Files)))
@@ -147,14 +148,15 @@ func (s *sender) listTree(ctx context.Context, top *folder) error {
 
 // add includes an entry's path and stamp in a sum that doesn't depend on their order.
 func (sum *digest) add(d *folder, name string, n inode) {
-	stamp := n.stamp(d.rel + "/" + name)
+	stamp := n.stampIn(d.rel + "/" + name)
 	subtle.XORBytes(sum[:], sum[:], stamp[:])
 }
 
 // walking tells the target now and then that the source is busy with a walk that sends nothing else.
 func (s *sender) walking() error {
 	s.walked++
-	if s.walked%1024 != 0 {
+	const entriesPerSignOfLife = 1024
+	if s.walked%entriesPerSignOfLife != 0 {
 		return nil
 	}
 	return s.alive()
@@ -167,6 +169,7 @@ func (s *sender) alive() error {
 	return s.flush()
 }
 
+// noteChange counts an entry that has changed or vanished during the pass. That fails a last pass.
 func (s *sender) noteChange(path string) error {
 	if s.last {
 		return fmt.Errorf("%q changed during the last pass; stop whatever else writes to it, and try again", path)
@@ -213,24 +216,32 @@ func (s *sender) sendBodies(ctx context.Context) error {
 	}
 }
 
+// sendBody reads the target's answer to one frame of the list, and sends what that requests.
 func (s *sender) sendBody(ctx context.Context, l listed) error {
-	k, d, err := s.answer()
-	object := l.dir.at(l.name)
-	if l.name == "" {
+	if l.isFolderEnd() {
 		defer s.folders.close(l.dir)
 	}
-	switch {
-	case err != nil || k == kindSkip:
+	k, d, err := s.answer()
+	if err != nil {
 		return err
-	case k == kindTurn:
+	}
+	switch {
+	case k == kindSkip:
+		return nil
+	case k == kindTurn: // The entry is a hard link, which the target creates when this empty body arrives.
 		return s.write(kindNone, nil)
 	case l.isRegular():
 		return s.sendFile(ctx, l, k, d)
-	case k != kindWant || l.isDir():
+	case k != kindWant || l.isDir(): // Only the end of a folder has a body, and not its entry.
 		return malformed("an answer of kind %d for %q", k, l.dir.relPath(l.name))
 	}
-	a, err := object.attrs()
-	if err == nil && l.name != "" && a.kind() != l.kind() {
+	return s.sendAttrs(l)
+}
+
+// sendAttrs sends the body of a symbolic link, a special file or the end of a folder.
+func (s *sender) sendAttrs(l listed) error {
+	a, err := l.dir.at(l.name).attrs()
+	if err == nil && !l.isFolderEnd() && a.kind() != l.kind() {
 		err = errReplaced
 	}
 	if err != nil {
@@ -270,7 +281,8 @@ func (s *sender) finish(ctx context.Context) error {
 	return err
 }
 
-// checkUnchanged walks the tree again, and fails if it isn't as it was listed. It blames the newest change.
+// checkUnchanged walks the tree again, and fails if it isn't as it was listed. The sum doesn't tell which entry
+// differs, so the error names the one that was changed last.
 func (s *sender) checkUnchanged(ctx context.Context) error {
 	top, err := openTop(s.path)
 	if err != nil {

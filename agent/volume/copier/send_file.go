@@ -25,7 +25,7 @@ func (s *sender) sendFile(ctx context.Context, l listed, k kind, d *decoder) err
 	}
 	defer f.Close()
 	settled := false
-	if !s.last {
+	if !s.last { // Settling only benefits a later pass, and tasks are waiting for this one.
 		if settled, err = s.settler.settle(f, before); err != nil {
 			return failure("sync", path, err)
 		}
@@ -38,7 +38,7 @@ func (s *sender) sendFile(ctx context.Context, l listed, k kind, d *decoder) err
 	if err != nil {
 		return failure("read", path, err)
 	}
-	if size != l.size || after.stamp("") != l.stamp("") {
+	if size != l.size || after.stamp() != l.stamp() {
 		settled = false
 		if err := s.noteChange(path); err != nil {
 			return err
@@ -67,19 +67,29 @@ func (s *sender) sendBlocks(ctx context.Context, f *os.File, size int64, theirs 
 			if int64(len(data)) < min(chunkSize, span.to-at) {
 				size = at + int64(len(data)) // The file has shrunk.
 			}
-			err = s.sendChunk(data, at, sparse, theirs)
-			chunks++
-			if err == nil && chunks%64 == 0 { // An empty frame shows the target progress even if nothing differs.
-				if err = s.write(kindData, encoder{}.number(at).flag(sparse)); err == nil {
-					err = s.flush()
-				}
-			}
-			if err != nil {
+			if err := s.sendChunk(data, at, sparse, theirs); err != nil {
 				return 0, err
+			}
+			chunks++
+			if chunks%chunksPerProgress == 0 {
+				if err := s.sendPosition(at, sparse); err != nil {
+					return 0, err
+				}
 			}
 		}
 	}
 	return size, theirs.punchUpTo(theirs.blocks)
+}
+
+// chunksPerProgress is how many chunks of a file the source reads before it tells the target how far it has got.
+const chunksPerProgress = 64
+
+// sendPosition sends a frame without data. Otherwise a large file in which nothing differs would look like a stall.
+func (s *sender) sendPosition(offset int64, sparse bool) error {
+	if err := s.write(kindData, encoder{}.number(offset).flag(sparse)); err != nil {
+		return err
+	}
+	return s.flush()
 }
 
 // sendChunk sends each run of blocks that differ as one frame.
@@ -98,8 +108,9 @@ func (s *sender) sendChunk(data []byte, offset int64, sparse bool, theirs *targe
 			same, err := theirs.matches((offset+int64(at))/blockSize, block)
 			if err != nil {
 				return err
-			} else if !same {
-				continue
+			}
+			if !same {
+				continue // The block extends the run.
 			}
 		}
 		if err := send(at); err != nil {
@@ -113,15 +124,15 @@ func (s *sender) sendChunk(data []byte, offset int64, sparse bool, theirs *targe
 // targetHashes reads the hashes of the target's blocks as they arrive. The target sends none for its holes.
 type targetHashes struct {
 	*sender
-	blocks int64  // of the source's file
-	next   int64  // the block of the first of hashes; math.MaxInt64 after the last
-	hashes []byte // part of the current frame
-	own    [hashSize]byte
+	blocks int64          // of the source's file
+	next   int64          // the block of the first of hashes; math.MaxInt64 after the last
+	hashes []byte         // part of the current frame
+	own    [hashSize]byte // a buffer for the hash of the source's block
 }
 
 // take makes a frame of the target's answer the current one.
 func (t *targetHashes) take(k kind, d *decoder) error {
-	if k == kindWant {
+	if k == kindWant { // It follows the last hashes.
 		t.next = math.MaxInt64
 		return nil
 	}
@@ -177,8 +188,11 @@ func (t *targetHashes) punchUpTo(block int64) error {
 
 // matches reports whether the target has the same data in a block. Blocks that it wasn't called for are holes.
 func (t *targetHashes) matches(block int64, data []byte) (bool, error) {
-	if err := t.punchUpTo(block); err != nil || t.next != block {
+	if err := t.punchUpTo(block); err != nil {
 		return false, err
+	}
+	if t.next != block { // The target has a hole there, or its file is shorter.
+		return false, nil
 	}
 	same := bytes.Equal(t.hasher.append(t.own[:0], data), t.hashes[:hashSize])
 	return same, t.drop(1)

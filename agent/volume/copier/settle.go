@@ -38,8 +38,13 @@ const maxSingleSettles = 32
 type settler struct {
 	stamps stampChecker
 	alive  func()
-	count  int
-	synced map[uint64]time.Time // by device: when the sync of the whole file system began
+	count  int                  // of the files that were old enough to be settled
+	synced map[uint64]time.Time // by device: when the sync of the whole file system began; zero if it failed
+}
+
+// newSettler returns a settler that keeps calling alive during a long sync.
+func newSettler(alive func()) settler {
+	return settler{stamps: stampChecker{}, synced: map[uint64]time.Time{}, alive: alive}
 }
 
 // settle reports whether each later change of a file will change its stamp. A write to a mapped page that is already
@@ -79,7 +84,7 @@ func (s *settler) settle(f *os.File, n inode) (bool, error) {
 // awaitTick returns when a change of a file would get a later time than all changes so far.
 func awaitTick() {
 	start := clock(unix.CLOCK_REALTIME)
-	for range 100 { // The clock may be set back meanwhile.
+	for range 100 { // The wait is bounded, because the clock may be set back meanwhile.
 		if clock(unix.CLOCK_REALTIME_COARSE).After(start) {
 			return
 		}

@@ -2,14 +2,15 @@ package copier
 
 import (
 	"encoding/binary"
+	"io"
 	"math/bits"
 	"sync"
 )
 
 // table is a hash table in a spool, so that the number of files doesn't decide how much memory a pass needs. V has a
-// fixed size in package binary. The table probes linearly and is at most half full.
+// fixed size in package binary. The table probes linearly and is at most half full. A key of zeros marks a free slot.
 type table[V any] struct {
-	slot int64 // bytes of a key and a value
+	slotSize int64 // bytes of a key and a value
 
 	mu           sync.Mutex
 	spool        *spool
@@ -17,10 +18,11 @@ type table[V any] struct {
 	buf          []byte // one slot
 }
 
+// newTable returns a table that takes a quarter more than the expected number of keys before it has to grow.
 func newTable[V any](scratch string, expected int64) *table[V] {
 	slot := len(digest{}) + binary.Size(new(V))
 	return &table[V]{
-		slot: int64(slot), buf: make([]byte, slot),
+		slotSize: int64(slot), buf: make([]byte, slot),
 		spool: &spool{dir: scratch}, slots: max(64, expected*5/2),
 	}
 }
@@ -62,35 +64,51 @@ func (t *table[V]) find(key digest) (offset int64, ok bool, err error) {
 	// Keys are uniform hashes, so the high half of this product is a uniform index below t.slots.
 	home, _ := bits.Mul64(binary.LittleEndian.Uint64(key[:]), uint64(t.slots))
 	for i := int64(home); ; i = (i + 1) % t.slots {
-		if err := t.spool.read(t.buf, i*t.slot); err != nil {
+		if err := t.spool.read(t.buf, i*t.slotSize); err != nil {
 			return 0, false, err
 		}
 		if found := digest(t.buf); found == key || found == (digest{}) {
-			return i * t.slot, found == key, nil
+			return i * t.slotSize, found == key, nil
 		}
 	}
 }
 
 func (t *table[V]) grow() error {
-	old, size := t.spool, t.slots*t.slot
+	old, size := t.spool, t.slots*t.slotSize
 	defer old.close()
 	t.spool, t.slots = &spool{dir: old.dir}, t.slots*4
-	batch := make([]byte, 64*t.slot)
+	batch := make([]byte, 64*t.slotSize)
 	for at := int64(0); at < size; at += int64(len(batch)) {
 		if err := old.read(batch, at); err != nil {
 			return err
 		}
-		for b := batch; len(b) > 0; b = b[t.slot:] {
+		for b := batch; len(b) > 0; b = b[t.slotSize:] {
 			if digest(b) == (digest{}) {
 				continue
 			}
 			offset, _, err := t.find(digest(b))
 			if err == nil {
-				err = t.spool.write(b[:t.slot], offset)
+				err = t.spool.write(b[:t.slotSize], offset)
 			}
 			if err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// writeTo writes all slots. Nothing else may use the table meanwhile.
+func (t *table[V]) writeTo(w io.Writer) error {
+	buf := make([]byte, chunkSize)
+	size := t.slots * t.slotSize
+	for at := int64(0); at < size; at += chunkSize {
+		part := buf[:min(chunkSize, size-at)]
+		if err := t.spool.read(part, at); err != nil {
+			return err
+		}
+		if _, err := w.Write(part); err != nil {
+			return err
 		}
 	}
 	return nil

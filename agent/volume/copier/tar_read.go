@@ -72,6 +72,30 @@ func (e endless) Read(b []byte) (int, error) {
 }
 
 func (t *tarReader) unpack(ctx context.Context, in *bufio.Reader) error {
+	if err := checkUncompressed(in); err != nil {
+		return err
+	}
+	for archive := tar.NewReader(endless{in}); ctx.Err() == nil; {
+		h, err := archive.Next()
+		if err == io.EOF {
+			// tar writes such an archive if its folder doesn't exist. It must not replace a volume's data.
+			if !t.hasEntries() {
+				return errors.New("the archive has no entries, not even its top folder")
+			}
+			return t.checkPadding(ctx, in)
+		}
+		if err != nil && err != tar.ErrInsecurePath { // localPath refuses such a path, and names it.
+			return archiveError(err)
+		}
+		if err := t.entry(ctx, h, archive); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// checkUncompressed recognizes compressed data by its magic number, to say more than that a header is invalid.
+func checkUncompressed(in *bufio.Reader) error {
 	start, err := in.Peek(4)
 	if err != nil && err != io.EOF {
 		return fmt.Errorf("cannot read the archive: %w", err)
@@ -81,21 +105,11 @@ func (t *tarReader) unpack(ctx context.Context, in *bufio.Reader) error {
 			return fmt.Errorf("the archive is compressed; pipe it through `%s -dc`", tool)
 		}
 	}
-	for archive := tar.NewReader(endless{in}); ctx.Err() == nil; {
-		h, err := archive.Next()
-		if err == io.EOF && t.stats.Files == 0 && t.folders.end == 0 { // as tar writes it when it finds no folder
-			return errors.New("the archive has no entries, not even its top folder")
-		} else if err == io.EOF {
-			return t.checkPadding(ctx, in)
-		} else if err != nil && err != tar.ErrInsecurePath { // localPath refuses such a path, and names it.
-			return archiveError(err)
-		}
-		if err := t.entry(ctx, h, archive); err != nil {
-			return err
-		}
-	}
-	return context.Cause(ctx)
+	return nil
 }
+
+// hasEntries reports whether anything was unpacked. Stats.Files doesn't count the top folder.
+func (t *tarReader) hasEntries() bool { return t.stats.Files > 0 || t.folders.end > 0 }
 
 func archiveError(err error) error {
 	if errors.Is(err, errTruncated) {
@@ -134,9 +148,10 @@ func tarAttrs(h *tar.Header) (attrs, error) {
 	if h.Typeflag == tar.TypeGNUSparse || h.Typeflag == tar.TypeCont {
 		kind = unix.S_IFREG
 	}
-	if kind == 0 && h.Typeflag != tar.TypeLink {
+	if kind == 0 && h.Typeflag != tar.TypeLink { // A hard link has no type of its own.
 		return attrs{}, fmt.Errorf("%q in the archive has the unknown type %q", h.Name, h.Typeflag)
 	}
+	// Negative ids become huge here. To chown, the largest one means that the owner stays as it is.
 	if uint64(h.Uid) >= math.MaxUint32 || uint64(h.Gid) >= math.MaxUint32 {
 		return attrs{}, fmt.Errorf("%q in the archive has the invalid owner %d:%d", h.Name, h.Uid, h.Gid)
 	}
@@ -150,7 +165,8 @@ func tarAttrs(h *tar.Header) (attrs, error) {
 			a.xattrs[unescapeXattr(name)] = value
 		}
 	}
-	// Without its ACL, a file's group would get the permissions of the mask.
+	// `tar --acls` stores ACLs as text, which isn't restored. If one has a mask, the mode has that in place of the
+	// group's permissions, so without the ACL the group might gain access.
 	for _, acl := range []string{"access", "default"} {
 		_, ok := a.xattrs["system.posix_acl_"+acl]
 		if !ok && strings.Contains(h.PAXRecords["SCHILY.acl."+acl], "mask:") {
@@ -161,7 +177,7 @@ func tarAttrs(h *tar.Header) (attrs, error) {
 }
 
 func (t *tarReader) entry(ctx context.Context, h *tar.Header, content io.Reader) error {
-	if h.Typeflag == tar.TypeXGlobalHeader {
+	if h.Typeflag == tar.TypeXGlobalHeader { // It describes no file. `git archive` writes one, for example.
 		return nil
 	}
 	rel, err := localPath(h.Name)
@@ -228,30 +244,37 @@ func (t *tarReader) folder(rel string) (*folder, error) {
 		return d, nil
 	}
 	for i, name := range strings.Split(rel, "/") {
-		if i+1 < len(t.open) && path.Base(t.open[i+1].rel) == name {
-			d = t.open[i+1]
-			continue
-		}
-		t.closeFrom(i + 1)
-		n, err := d.at(name).stat()
-		if isGone(err) {
-			if err = d.root.Mkdir(name, 0o755); err == nil {
-				n, err = d.at(name).stat()
+		depth := i + 1
+		isOpen := depth < len(t.open) && path.Base(t.open[depth].rel) == name
+		if !isOpen {
+			t.closeFrom(depth)
+			sub, err := enterOrCreate(d, name)
+			if err != nil {
+				return nil, err
 			}
+			t.open = append(t.open, sub)
 		}
-		if err == nil && !n.isDir() {
-			return nil, fmt.Errorf("the archive uses %q as a folder, but it is a file or a link", d.relPath(name))
-		}
-		var sub *folder
-		if err == nil {
-			sub, err = d.enterToWrite(name, n)
-		}
-		if err != nil {
-			return nil, failure("create", d.path(name), err)
-		}
-		d, t.open = sub, append(t.open, sub)
+		d = t.open[depth]
 	}
 	return d, nil
+}
+
+func enterOrCreate(d *folder, name string) (*folder, error) {
+	n, err := d.at(name).stat()
+	if isGone(err) {
+		if err := d.root.Mkdir(name, 0o755); err != nil {
+			return nil, failure("create", d.path(name), err)
+		}
+		n, err = d.at(name).stat()
+	}
+	if err != nil {
+		return nil, failure("create", d.path(name), err)
+	}
+	if !n.isDir() {
+		return nil, fmt.Errorf("the archive uses %q as a folder, but it is a file or a link", d.relPath(name))
+	}
+	sub, err := d.enterToWrite(name, n)
+	return sub, failure("create", d.path(name), err)
 }
 
 func (t *tarReader) closeFrom(depth int) {
@@ -261,6 +284,7 @@ func (t *tarReader) closeFrom(depth int) {
 	t.open = t.open[:depth]
 }
 
+// count adds bytes to the statistics, and reports the progress even if there are none.
 func (t *tarReader) count(bytes int) {
 	t.stats.addArchived(uint64(bytes))
 	if t.progress != nil {

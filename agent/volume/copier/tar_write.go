@@ -58,7 +58,7 @@ func WriteTar(ctx context.Context, w io.Writer, path string, progress func(Stats
 		err = walk.walk(ctx, top)
 	}
 	if err == nil {
-		err = t.writeZeros(2 * tarBlock)
+		err = t.writeZeros(2 * tarBlock) // the end marker
 	}
 	if err == nil {
 		err = t.out.Flush()
@@ -86,7 +86,7 @@ func (t *tarWriter) count(bytes int64) {
 
 // entry writes one entry of d, or d itself if name is empty.
 func (t *tarWriter) entry(ctx context.Context, d *folder, name string, n inode) error {
-	first, err := t.first.get(n)
+	first, err := t.first.get(n) // If the file is in the archive already, this entry becomes a hard link to it.
 	if err != nil || n.kind() == unix.S_IFSOCK {
 		return err
 	}
@@ -221,7 +221,7 @@ func (t *tarWriter) writeFile(ctx context.Context, f *os.File, h *tar.Header, n 
 	if err := t.writeHeader(h, sparse); err != nil {
 		return err
 	}
-	t.out.Write(layout)
+	t.out.Write(layout) // A bufio.Writer keeps its first error for the next write.
 	for _, s := range spans {
 		for at := s.from; at < s.to; at += chunkSize {
 			if ctx.Err() != nil {
@@ -232,14 +232,14 @@ func (t *tarWriter) writeFile(ctx context.Context, f *os.File, h *tar.Header, n 
 				return failure("read", f.Name(), err)
 			}
 			size := min(chunkSize, s.to-at)
-			clear(t.buf[len(data):size]) // The file has shrunk, and its header is written.
+			clear(t.buf[len(data):size]) // If the file has shrunk, zeros make up the size in its header.
 			if _, err := t.out.Write(t.buf[:size]); err != nil {
 				return err
 			}
 			t.count(size)
 		}
 	}
-	if after, err := fileObject(f).stat(); err != nil || after.stamp("") != n.stamp("") {
+	if after, err := fileObject(f).stat(); err != nil || after.stamp() != n.stamp() {
 		t.stats.Changed++
 	}
 	return t.writeZeros(tarPadding(h.Size))

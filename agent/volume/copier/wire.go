@@ -15,6 +15,9 @@ const (
 	maxFrame = 1 << 20 // bytes
 )
 
+// maxPeerError is how many bytes of the other side's error are kept.
+const maxPeerError = 8 << 10
+
 // entriesPerFlush is how many entries or answers a side buffers at most, so that the other can work meanwhile.
 const entriesPerFlush = 128
 
@@ -103,13 +106,13 @@ func (c *conn) read() (kind, *decoder, error) {
 		return 0, nil, malformed("a frame of kind %d and %d bytes", k, size)
 	}
 	if int(size) > cap(c.frame) {
-		c.frame = make([]byte, max(size, chunkSize+64))
+		c.frame = make([]byte, max(size, chunkSize+64)) // Any frame of data fits, with its other fields.
 	}
 	if _, err := io.ReadFull(c.in, c.frame[:size]); err != nil {
 		return 0, nil, &StreamError{err}
 	}
 	if k == kindError {
-		return 0, nil, &PeerError{c.peer, string(c.frame[:min(size, 8<<10)])}
+		return 0, nil, &PeerError{c.peer, string(c.frame[:min(size, maxPeerError)])}
 	}
 	return k, &decoder{rest: c.frame[:size]}, nil
 }
