@@ -44,6 +44,6 @@ func hasData(path string) bool {
 		return false
 	}
 	defer f.Close()
-	names, _ := f.Readdirnames(2)
+	names, _ := f.Readdirnames(2) // At most one of them is lost+found.
 	return slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" })
 }

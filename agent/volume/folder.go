@@ -123,11 +123,14 @@ func (k *Keeper) create(ctx context.Context, row *api.Volume) (created bool, err
 	defer s.stale.Set()
 	switch {
 	case row.Kind == api.VolumeFolder:
-		if _, err := os.Stat(v.Folder); v.Folder == "" || !isAbsent(err) {
+		if v.Folder == "" { // The runtime doesn't share this host's files, which Folder then reports.
+			return false, nil
+		}
+		if _, err := os.Stat(v.Folder); !isAbsent(err) {
 			return false, nil
 		}
 		return true, os.MkdirAll(v.Folder, 0o755)
-	case v != nil:
+	case v != nil: // It exists already.
 		return false, nil
 	case row.Kind == api.VolumeExternal:
 		return true, s.CreateVolume(ctx, task.Volume{Place: row.Name()})

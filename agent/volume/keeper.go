@@ -2,7 +2,8 @@
 // node holds, keeps tasks from starting without their data, and deletes what the rows tell it to.
 //
 // A row is the engine's record of a volume, and the orders are the rows that concern this node. A mark identifies a
-// folder on this host, so that one which was deleted and created again isn't taken for the original.
+// folder on this host, so that one which was deleted and created again isn't taken for the original. A generation is
+// one copy of a managed volume's data: moves, imports and restores each fill a new one.
 package volume
 
 import (
@@ -122,14 +123,6 @@ func (k *Keeper) Orders() (orders *api.VolumeOrders, replaced <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.orders, k.replaced
-}
-
-// Unordered reports whether the cluster is known not to record volumes. Only then does the agent itself decide to
-// delete those with on_remove = "delete".
-func (k *Keeper) Unordered() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.unordered && k.orders == nil
 }
 
 // Rescan has the keeper look at the node's volumes soon, and report what has changed. It doesn't block.

@@ -14,7 +14,7 @@ const purgeTimeout = 10 * time.Minute
 // purgeLoop deletes the volumes of a runtime that the orders say to purge, until ctx ends. Scans wake it for as long as
 // they find one, so what fails is tried again.
 func (k *Keeper) purgeLoop(ctx context.Context, s *store) {
-	logged := ""
+	var logged string // the last error, so that it isn't logged after each scan
 	s.dirty.Each(ctx, func() {
 		found, err := list(ctx, s)
 		for _, v := range found {

@@ -2,10 +2,8 @@ package volume
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
@@ -22,15 +20,15 @@ func (k *Keeper) Answer(ctx context.Context, q *api.VolumeQuery) (*api.Answer, e
 	if q.GetProgress() {
 		return answer, nil
 	}
-	if q.GetRemove() != "" && orders != nil {
-		return nil, errors.New("this cluster deletes volumes only from the trash")
+	if err := checkLegacyRemoval(q, orders); err != nil {
+		return nil, err
 	}
 	var all []holding
 	for _, s := range k.stores {
 		if k.cfg.Usable != nil && !k.cfg.Usable(s.Name()) {
 			continue
 		}
-		if err := remove(ctx, s, q.GetRemove()); err != nil {
+		if err := removeUnrecorded(ctx, s, q.GetRemove()); err != nil {
 			return nil, err
 		}
 		held, err := k.holdings(ctx, s, k.rows(orders))
@@ -40,8 +38,8 @@ func (k *Keeper) Answer(ctx context.Context, q *api.VolumeQuery) (*api.Answer, e
 		all = append(all, held...)
 		all = append(all, k.filled(ctx, s, q.GetCandidates())...)
 	}
-	if orders == nil { // an older engine would take them for the cluster's
-		all = slices.DeleteFunc(all, func(h holding) bool { return h.Unowned })
+	if orders == nil {
+		all = withoutUnowned(all)
 	}
 	if q.GetSizes() {
 		k.measure(ctx, all)
@@ -50,20 +48,6 @@ func (k *Keeper) Answer(ctx context.Context, q *api.VolumeQuery) (*api.Answer, e
 		answer.Volumes = append(answer.Volumes, h.HostVolume)
 	}
 	return answer, nil
-}
-
-// remove deletes the volume with an id, if any, in a cluster that doesn't record volumes.
-func remove(ctx context.Context, s *store, id string) error {
-	if id == "" {
-		return nil
-	}
-	found, err := list(ctx, s)
-	for _, v := range found {
-		if v.ID == id && !v.Unowned {
-			err = errors.Join(err, s.RemoveVolume(ctx, v))
-		}
-	}
-	return err
 }
 
 const (
@@ -78,7 +62,7 @@ func (k *Keeper) measure(ctx context.Context, all []holding) {
 	var work errgroup.Group
 	work.SetLimit(maxMeasured)
 	for _, h := range all {
-		if h.Mark != "" {
+		if h.Mark != "" { // Without a mark, its folder can't be read.
 			work.Go(func() error {
 				h.Size, _ = read(ctx, k, "size "+h.folder, func() *uint64 { return size(ctx, h.folder) })
 				return nil

@@ -87,7 +87,8 @@ func list(ctx context.Context, s *store) ([]task.Volume, error) {
 }
 
 // holdings returns the managed and the unowned volumes of a runtime, and those of its rows' external and former
-// volumes and folders that exist, sorted.
+// volumes and folders that exist, sorted. One whose folder can't be read is included without a mark, because it would
+// otherwise count as lost.
 func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (all []holding, err error) {
 	found, err := list(ctx, s)
 	if err != nil {
@@ -128,6 +129,7 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 		return cmp.Or(cmp.Compare(a.Id, b.Id), cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Kind, b.Kind))
 	}
 	slices.SortFunc(all, order)
+	// A volume may have been found twice, as when several rows name it.
 	return slices.CompactFunc(all, func(a, b holding) bool { return order(a, b) == 0 }), nil
 }
 

@@ -23,7 +23,7 @@ const progressInterval = 100 * time.Millisecond
 // Main is the child's side of Run. do must not call progress concurrently.
 func Main[Job any](do func(j Job, progress func(copier.Stats)) (copier.Stats, error)) error {
 	out := json.NewEncoder(os.Stdout)
-	_ = out.Encode(response{}) // without the agent, this process is killed
+	_ = out.Encode(response{}) // This says that it has started. If the agent is gone, the kernel kills it anyway.
 	var j Job
 	if err := json.NewDecoder(os.Stdin).Decode(&j); err != nil {
 		return fmt.Errorf("only the agent starts the copier: %w", err)

@@ -68,7 +68,7 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 			return copier.Stats{}, fmt.Errorf("cannot connect the copier: %w", err)
 		}
 		defer finish()
-		defer socket.Close()
+		defer socket.Close() // This runs before finish, which waits until every copy of the socket is closed.
 		p.Cmd.ExtraFiles = []*os.File{socket}
 	}
 	in, out, err := p.StartWithPipes()
@@ -87,7 +87,7 @@ func Run(ctx context.Context, c Call) (copier.Stats, error) {
 		return copier.Stats{}, m.Failure
 	case m.Final:
 		return m.Stats, nil
-	case child.KilledBy(err) != 0:
+	case child.KilledBy(err) != 0: // The kernel may have been short of memory, for example.
 		return copier.Stats{}, &failure{Text: "the copier was killed: " + err.Error(), Transient: true}
 	}
 	return copier.Stats{}, fmt.Errorf("the copier failed: %v", err)
@@ -144,13 +144,14 @@ func socketFor(ctx context.Context, stream io.ReadWriteCloser) (socket *os.File,
 		pipe(stream, own)
 		_ = unix.Shutdown(pair[0], unix.SHUT_RD) // the child's writes fail
 	}()
-	return os.NewFile(uintptr(pair[1]), "copier"), func() {
-		<-written
+	finish = func() {
+		<-written // The child's last output must be passed on before the stream is closed.
 		stop()
-		stream.Close()
+		stream.Close() // This interrupts the goroutine that reads it.
 		<-read
 		own.Close()
-	}, nil
+	}
+	return os.NewFile(uintptr(pair[1]), "copier"), finish, nil
 }
 
 // pipe copies until either side fails. The child process notices that, and reports it.

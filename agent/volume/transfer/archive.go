@@ -145,7 +145,7 @@ func (e *ending) Read(p []byte) (int, error) {
 	n, err := e.ReadWriteCloser.Read(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.closed && e.err == nil {
+	if !e.closed && e.err == nil { // An error that Close has caused says nothing about the sender.
 		e.err = err
 	}
 	return n, err

@@ -36,8 +36,10 @@ func (n *Node) Serve(ctx context.Context, peer string, conn net.Conn) {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	late := time.AfterFunc(requestTimeout, func() { conn.Close() })
 	var r request
-	if err := readMessage(conn, &r); !late.Stop() || err != nil {
-		return // the target retries
+	err := readMessage(conn, &r)
+	isLate := !late.Stop()
+	if err != nil || isLate {
+		return // The target retries.
 	}
 	ctx, v, s, err := n.admit(ctx, peer, r)
 	if err != nil {
@@ -67,7 +69,7 @@ func (n *Node) serveAdmitted(ctx context.Context, r request, v *api.Volume, conn
 		refuse(conn, transient{fmt.Errorf("task %s still runs on the volume", running)})
 	case absent && !v.Exists: // The volume was never created, so there is nothing to copy.
 		_ = writeMessage(conn, response{Final: true, Absent: true})
-	case err != nil && (absent || r.Step == api.VolumeCheck):
+	case err != nil && (absent || r.Step == api.VolumeCheck): // The data is lost, or has never been readable.
 		refuse(conn, err)
 	case err != nil: // It worked in the step check, so Docker may be restarting.
 		refuse(conn, transient{err})
@@ -106,7 +108,7 @@ func (n *Node) admit(
 		if before.failure != nil {
 			return nil, nil, nil, before.failure
 		}
-		before.Cancel(nil)
+		before.Cancel(nil) // The target has given that attempt up, even if its connection still seems open here.
 	}
 	if during, err = n.loop.Begin(ctx, s.activity); err != nil {
 		return nil, nil, nil, transient{err}

@@ -77,7 +77,7 @@ func (n *Node) doStep(ctx context.Context, s *step) {
 			return n.pass(ctx, r)
 		}
 	})
-	if s.name != api.VolumePrepare {
+	if s.name != api.VolumePrepare { // That step has no results.
 		n.each(ctx, inner, func(_ context.Context, r *row) *api.VolumeWork { return nested(r, s.rows) })
 	}
 }
@@ -91,17 +91,23 @@ func (n *Node) each(ctx context.Context, rows []*row, do func(context.Context, *
 		work.Go(func() {
 			defer func() { <-turns }()
 			r.started = time.Now()
-			if w := do(ctx, r); w != nil && ctx.Err() == nil {
-				// A report is in the log sooner than a host can boot, so the file isn't synced.
-				if err := follow.Save(n.resultOf(r.Volume), w, atomicfile.WriteCache); err != nil {
-					n.cfg.Logger.Warn("cannot save the result of a copy; a restart would repeat it",
-						"volume", r.Id, "error", err)
-				}
-				n.cfg.Keeper.Ended(w)
+			w := do(ctx, r)
+			// The error of canceled work is no result: after a restart of the agent, that work has to start over.
+			if w != nil && ctx.Err() == nil {
+				n.saveAndReport(r, w)
 			}
 		})
 	}
 	work.Wait()
+}
+
+func (n *Node) saveAndReport(r *row, w *api.VolumeWork) {
+	// The file only matters while the report is on its way into the cluster's log. That takes less time than a reboot,
+	// so it isn't synced.
+	if err := follow.Save(n.resultOf(r.Volume), w, atomicfile.WriteCache); err != nil {
+		n.cfg.Logger.Warn("cannot save the result of a copy; a restart would repeat it", "volume", r.Id, "error", err)
+	}
+	n.cfg.Keeper.Ended(w)
 }
 
 // reportIfDone returns whether an earlier run of the agent has done a row's work. If so, it reports the result again.

@@ -24,8 +24,11 @@ func (n *Node) tidy(ctx context.Context) (complete bool) {
 	orders := n.loop.State().Orders
 	maps.DeleteFunc(n.served, func(r request, _ *serving) bool { return r.step().rows(orders) == nil })
 	n.mu.Unlock()
-	return n.release(ctx, "")
+	return n.release(ctx, allVolumes)
 }
+
+// allVolumes is the id with which release handles the claims of every volume.
+const allVolumes = ""
 
 // release deletes the files of the operations that have ended or are committed, and undoes what failed ones wrote to
 // folders and external volumes. id limits that to one volume. It returns false if something is left to retry.
@@ -43,7 +46,7 @@ func (n *Node) release(ctx context.Context, id string) (complete bool) {
 }
 
 func (n *Node) releaseOne(ctx context.Context, folder, id string) error {
-	if c, _, _ := readClaim(folder); id != "" && c.ID != id {
+	if c, _, _ := readClaim(folder); id != allVolumes && c.ID != id {
 		return nil
 	}
 	unlock, err := n.claiming.Lock(ctx, folder)
@@ -52,11 +55,12 @@ func (n *Node) releaseOne(ctx context.Context, folder, id string) error {
 	}
 	defer unlock()
 	now := n.loop.State()
-	if now.Withdrawn(awaited) != nil { // tidy runs again when that work has stopped
+	// A canceled pass may still be writing to the folder. tidy runs again when it has stopped.
+	if now.Withdrawn(awaited) != nil {
 		return nil
 	}
 	c, until, err := readClaim(folder)
-	if err != nil { // without a claim, nothing was written
+	if err != nil { // Without a claim there is nothing to undo, but an operation may still need its saved result.
 		needs := func(v *api.Volume) bool { return v.Busy() && n.folderOf(v) == folder }
 		if slices.ContainsFunc(now.Orders.GetVolumes(), needs) {
 			return nil
@@ -96,7 +100,7 @@ func (n *Node) undo(ctx context.Context, c claim, until time.Time) error {
 		return err
 	}
 	switch {
-	case !c.Created:
+	case !c.Created: // It was there before, but the copier has given it the source's owner and mode.
 		return c.Owner.apply(dir)
 	case c.Kind == api.VolumeFolder:
 		return os.Remove(dir)
