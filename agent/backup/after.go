@@ -25,7 +25,7 @@ type due struct {
 	Service      string
 	Task         string // id of the one in which `before` runs
 	Command      []string
-	Attempts     int // that had no exit code
+	Attempts     int // how often it was interrupted or couldn't be started
 }
 
 func (n *Node) dueFile(key string) string {
@@ -55,7 +55,7 @@ func loadDue(path string) (d due, err error) {
 // allDue returns the commands that are due on this node.
 func (n *Node) allDue() (all []due) {
 	for _, path := range follow.Paths(filepath.Join(n.cfg.Dir, afterFolder)) {
-		if d, err := loadDue(path); err == nil && n.dueFile(d.Key) == path { // else it is being written
+		if d, err := loadDue(path); err == nil && n.dueFile(d.Key) == path { // Temporary files have other names.
 			all = append(all, d)
 		}
 	}
@@ -73,17 +73,21 @@ const (
 	maxAfterAttempts = 10
 )
 
-// after runs the command that is due for a run, if any, even if ctx has ended. expected is as for awaitTask. The caller
-// holds the volume's lock.
-func (n *Node) after(ctx context.Context, run *api.BackupRun, expected time.Duration, progress progressFunc) error {
+// after runs the command that is due for a run, if any, even if ctx has ended. successorWait is as for awaitTask. The
+// caller holds the volume's lock.
+func (n *Node) after(
+	ctx context.Context, run *api.BackupRun, successorWait time.Duration, progress progressFunc,
+) error {
 	d, err := loadDue(n.dueFile(run.VolumeKey))
 	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && d.Run != run.Id:
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err == nil && d.Run != run.Id: // An earlier run has left it, so its failure must not fail this one.
 		return nil
 	case err != nil:
 		return fmt.Errorf("cannot read which command `after` is due: %w", err)
 	}
-	err = n.runDue(ctx, d, expected, progress)
+	err = n.runDue(ctx, d, successorWait, progress)
 	if ctx.Err() != nil { // The run's result may never be reported.
 		n.logFailure(d, err)
 	}
@@ -94,7 +98,7 @@ func (n *Node) after(ctx context.Context, run *api.BackupRun, expected time.Dura
 // caller holds the volume's lock.
 func (n *Node) catchUp(ctx context.Context, key string, progress progressFunc) {
 	if d, err := loadDue(n.dueFile(key)); err == nil && len(n.tasksOf(key, d.Service)) > 0 {
-		n.logFailure(d, n.runDue(ctx, d, 0, progress))
+		n.logFailure(d, n.runDue(ctx, d, noSuccessor, progress))
 	}
 }
 
@@ -106,8 +110,8 @@ func (n *Node) logFailure(d due, err error) {
 }
 
 // runDue runs a command. It stays due if there is no task for it, or if it is interrupted and has attempts left.
-func (n *Node) runDue(ctx context.Context, d due, expected time.Duration, progress progressFunc) error {
-	id := n.awaitTask(ctx, d, expected, progress)
+func (n *Node) runDue(ctx context.Context, d due, successorWait time.Duration, progress progressFunc) error {
+	id := n.awaitTask(ctx, d, successorWait, progress)
 	if id == "" {
 		return fmt.Errorf(
 			"the command `after` could not run, as no task of %s does; the node runs it once there is one", d.Service)

@@ -28,7 +28,7 @@ type host struct {
 	*testing.T
 	dir, data string // data is the volume's folder
 	runtime   *process.Runtime
-	do        kind // if set, it replaces the work of steps
+	do        stepFunc // if set, it replaces the work of steps
 	row       *api.Volume
 	tasks     []*api.Assignment
 	runs      int
@@ -37,7 +37,7 @@ type host struct {
 	stop func() // ends the agent
 }
 
-func newHost(t *testing.T, do kind) *host {
+func newHost(t *testing.T, do stepFunc) *host {
 	h := &host{T: t, dir: t.TempDir(), do: do}
 	secrets, err := os.MkdirTemp("/dev/shm", "orch-test-")
 	h.check(err)

@@ -84,7 +84,8 @@ func (n *Node) backUpPaused(ctx context.Context, o *api.BackupOrder, progress pr
 	if err != nil {
 		return nil, err
 	}
-	if len(o.Run.Spec.Before) > 0 { // its effect should last for the changes only, not for the whole copy
+	// Take warms the copy too, but only after `before`, which may lock a database. So most data is copied here.
+	if len(o.Run.Spec.Before) > 0 {
 		if err := c.Warm(ctx); err != nil {
 			return nil, err
 		}
@@ -106,7 +107,7 @@ func (n *Node) backUpPaused(ctx context.Context, o *api.BackupOrder, progress pr
 }
 
 // withCheck adds the check of the repository to the step that uploads. No task is frozen or stopped meanwhile.
-func (n *Node) withCheck(backUp kind) kind {
+func (n *Node) withCheck(backUp stepFunc) stepFunc {
 	return func(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 		if o.Run.RepositoryCheck != nil {
 			progress("checking the repository", 0, 0)
@@ -138,6 +139,7 @@ func (n *Node) backUpDump(ctx context.Context, o *api.BackupOrder, progress prog
 	if err != nil {
 		return nil, err
 	}
+	// withHooks looks for the task again. Without one, this fails before restic is started.
 	if _, err := n.commandTask(ctx, o.Run, progress); err != nil {
 		return nil, err
 	}
@@ -209,7 +211,7 @@ func (n *Node) upload(
 	if run.Spec.GetConsistency() != api.ConsistencyDump {
 		w.Allocated = allocated(ctx, folder, s.Size)
 	}
-	if s.ParentMissing { // the cluster must not go on offering what is lost
+	if s.ParentMissing { // The engine is told which backups remain, so that it stops offering those that are lost.
 		if w.Remaining, err = repo.IDs(ctx); err != nil {
 			return nil, fmt.Errorf("the repository has lost the previous backup, and can't list the others: %w", err)
 		}

@@ -17,6 +17,9 @@ import (
 
 // checkImageVolumes fails if a running task has files in a VOLUME that hides a part of a volume. An unused one does
 // no harm, as that of PostgreSQL 17 with another PGDATA.
+//
+// unmounted has the paths of the image's VOLUMEs at which the task mounts nothing. They are read through the root
+// folder of the task's process pid.
 func checkImageVolumes(run *api.BackupRun, spec *api.TaskSpec, volume string, unmounted []string, pid int) error {
 	paths := slices.Clone(unmounted)
 	for _, m := range spec.Mounts {

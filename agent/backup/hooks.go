@@ -30,17 +30,21 @@ func (n *Node) withHooks(
 	if err == nil && len(run.Spec.Before) > 0 {
 		err = n.checkSameTask(run, id)
 	}
-	return joined(err, n.after(ctx, run, 0, progress))
+	return joined(err, n.after(ctx, run, noSuccessor, progress))
 }
 
 // checkSameTask returns an error if the effect of `before` in a task may not have lasted, or if it ran in none.
 func (n *Node) checkSameTask(run *api.BackupRun, id string) error {
-	all := n.tasksOf(run.VolumeKey, run.Spec.Service)
-	all = slices.DeleteFunc(all, func(t worker.Wanted) bool { return !t.Running })
+	var running []string
+	for _, t := range n.tasksOf(run.VolumeKey, run.Spec.Service) {
+		if t.Running {
+			running = append(running, t.Task.ID)
+		}
+	}
 	switch {
-	case id == "" && len(all) > 0:
-		return fmt.Errorf("task %s has started during the backup, without its command `before`", all[0].Task.ID)
-	case id != "" && !slices.ContainsFunc(all, func(t worker.Wanted) bool { return t.Task.ID == id }):
+	case id == "" && len(running) > 0:
+		return fmt.Errorf("task %s has started during the backup, without its command `before`", running[0])
+	case id != "" && !slices.Contains(running, id):
 		return fmt.Errorf("task %s has ended during the backup, and with it the effect of its command `before`", id)
 	}
 	return nil
@@ -77,7 +81,7 @@ func (n *Node) commandTask(ctx context.Context, run *api.BackupRun, progress pro
 	if len(s.Before)+len(s.After)+len(s.Dump) == 0 {
 		return "", nil
 	}
-	id := n.awaitTask(ctx, due{Key: run.VolumeKey, Service: s.Service}, 0, progress)
+	id := n.awaitTask(ctx, due{Key: run.VolumeKey, Service: s.Service}, noSuccessor, progress)
 	if id == "" && ctx.Err() == nil && s.Consistency == api.ConsistencyDump {
 		service := api.StackOfSubject(run.Subject) + "/" + s.Service
 		return "", fmt.Errorf("a dump needs a running task of %s, and there is none on the volume's node; "+
@@ -92,9 +96,13 @@ func (n *Node) commandTask(ctx context.Context, run *api.BackupRun, progress pro
 // pollInterval is how often a wait for a task looks at it.
 const pollInterval = 100 * time.Millisecond
 
-// awaitTask returns the id of a running task for a command, or "". d.Task, in which `before` has run, needn't be ready,
-// as that may be its very effect. expected is how long to wait for a task that the node doesn't have yet.
-func (n *Node) awaitTask(ctx context.Context, d due, expected time.Duration, progress progressFunc) string {
+// noSuccessor is the wait for a new task when the backup has stopped none.
+const noSuccessor time.Duration = 0
+
+// awaitTask returns the id of a running task for a command, or "". It prefers d.Task, in which `before` has run, even
+// if that isn't ready: `before` may have locked a database so that its health check fails. successorWait is how long
+// to wait for a task that the node doesn't have yet.
+func (n *Node) awaitTask(ctx context.Context, d due, successorWait time.Duration, progress progressFunc) string {
 	began := time.Now()
 	for {
 		all := n.tasksOf(d.Key, d.Service)
@@ -110,7 +118,7 @@ func (n *Node) awaitTask(ctx context.Context, d due, expected time.Duration, pro
 			}
 		}
 		waited := time.Since(began)
-		mayArrive := waited < expected
+		mayArrive := waited < successorWait
 		mayBecomeReady := len(all) > 0 && waited < readyTimeout
 		if !mayArrive && !mayBecomeReady {
 			return running

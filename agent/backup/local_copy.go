@@ -58,7 +58,7 @@ func (n *Node) warm(ctx context.Context, o *api.BackupOrder, progress progressFu
 		return nil, err
 	}
 	if _, err := n.before(ctx, o.Run, progress); err != nil {
-		return nil, joined(err, n.after(ctx, o.Run, 0, progress))
+		return nil, joined(err, n.after(ctx, o.Run, noSuccessor, progress))
 	}
 	return &api.BackupWork{}, nil
 }

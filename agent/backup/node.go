@@ -41,7 +41,7 @@ type Config struct {
 // Node is a node's part of runs. Its methods are safe for concurrent use.
 type Node struct {
 	cfg     Config
-	do      kind            // Node.work, except in tests of the steps
+	do      stepFunc        // Node.work, except in tests of the steps
 	turns   chan struct{}   // has a value for each step that has its turn
 	life    context.Context // of Run
 	copies  *localcopy.Store

@@ -33,7 +33,8 @@ func (n *Node) resultFile(run *api.BackupRun, step string) string {
 
 // savedResult returns the saved result of a step of a run, or nil.
 func (n *Node) savedResult(run *api.BackupRun, step string) *api.BackupWork {
-	if w := (&api.BackupWork{}); follow.Load(n.resultFile(run, step), w) && w.Run == run.Id && w.Step == step {
+	w := &api.BackupWork{}
+	if follow.Load(n.resultFile(run, step), w) && w.Run == run.Id && w.Step == step {
 		return w
 	}
 	return nil

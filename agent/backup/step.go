@@ -23,9 +23,9 @@ import (
 // progressFunc receives what work is doing, in a few words, and how many of its bytes are done. It doesn't block.
 type progressFunc = func(doing string, done, size uint64)
 
-// kind does the current step of a run, until ctx ends. The node fills in the result's subject, run, step, took and
-// error. The result may be nil, and is also reported with an error.
-type kind = func(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error)
+// stepFunc does the current step of a run, until ctx ends. The node fills in the result's subject, run, step, took
+// and error. The result may be nil, and is also reported with an error.
+type stepFunc = func(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error)
 
 // work does a step of any kind. Restores and volume snapshots don't wait for a turn, as a service or a rollout waits
 // for them.
@@ -50,7 +50,7 @@ const maxConcurrentRuns = 2
 
 // inTurn does work once fewer than maxConcurrentRuns others have their turn.
 func (n *Node) inTurn(
-	ctx context.Context, o *api.BackupOrder, progress progressFunc, work kind,
+	ctx context.Context, o *api.BackupOrder, progress progressFunc, work stepFunc,
 ) (*api.BackupWork, error) {
 	progress("waiting for other backups on the node", 0, 0)
 	select {

@@ -33,12 +33,12 @@ type Task struct{ Runtime, ID string }
 
 // Freezer freezes the tasks of one node. It is safe for concurrent use.
 type Freezer struct {
-	runtimes []Runtime
-	watchdog *Watchdog
-	log      *slog.Logger
-	left     []order // by an earlier agent
-	busy     locks.Set
-	unlock   func() // releases the tasks in left
+	runtimes        []Runtime
+	watchdog        *Watchdog
+	log             *slog.Logger
+	leftovers       []order   // the pauses that an earlier agent didn't end
+	busy            locks.Set // by task, from before it is frozen until it is thawed
+	unlockLeftovers func()
 
 	closed context.Context // ends with Run
 	close  context.CancelCauseFunc
@@ -51,25 +51,27 @@ func New(runtimes []Runtime, watchdog *Watchdog, log *slog.Logger) *Freezer {
 	f := &Freezer{runtimes: runtimes, watchdog: watchdog, log: log, pauses: map[*Pause]bool{}}
 	f.closed, f.close = context.WithCancelCause(context.Background())
 	if watchdog != nil {
-		f.left = watchdog.records(log)
+		f.leftovers = watchdog.records(log)
 	}
 	var tasks []Task
-	for _, o := range f.left {
+	for _, o := range f.leftovers {
 		tasks = append(tasks, o.Tasks...)
 	}
-	f.unlock, _ = f.lock(f.closed, tasks) // nothing else has a lock yet
+	// A new pause of these tasks has to wait, or ThawLeftovers would thaw them in the middle of it. Nothing else has a
+	// lock yet, so this can't fail.
+	f.unlockLeftovers, _ = f.lock(f.closed, tasks)
 	return f
 }
 
 // ThawLeftovers thaws the tasks that an earlier agent has left frozen. It keeps trying until ctx ends. Call it once.
 func (f *Freezer) ThawLeftovers(ctx context.Context) {
 	var work sync.WaitGroup
-	for _, o := range f.left {
+	for _, o := range f.leftovers {
 		f.log.Info("thawing the tasks that were frozen when the agent ended", "tasks", o.Tasks)
 		work.Go(func() { thawAll(ctx, f.runtimes, o) })
 	}
 	work.Wait()
-	f.unlock()
+	f.unlockLeftovers()
 }
 
 // shutdownTimeout is how long an agent that ends waits for its tasks to be thawed. The watchdog goes on after that.

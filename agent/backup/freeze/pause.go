@@ -60,7 +60,8 @@ func (p *Pause) note(e event) {
 	switch e.Kind {
 	case frozen:
 		close(p.frozen)
-	case ending: // unless this process has asked for that, the watchdog was told to stop
+	case ending:
+		// Only the first cause counts. If neither this process nor an error has ended the pause, a signal has.
 		p.end(errors.New("the tasks were thawed early, as their watchdog got a signal"))
 	case thawed:
 		p.last = e

@@ -26,7 +26,8 @@ type Watchdog struct {
 // Main runs a watchdog with the runtimes that open returns. It reads an order from its standard input, and writes
 // events to its standard output, both in JSON. The end of its input, by the agent's request or death, ends the pause.
 func Main(open func() ([]Runtime, error)) error {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGHUP) // the agent may be gone
+	// If the agent is gone, writing an event raises SIGPIPE. This process must survive to thaw the tasks.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGHUP)
 	ctx, end := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer end()
 	var o order
@@ -72,7 +73,7 @@ func connect(ctx context.Context, runtimes []Runtime, tasks []Task) error {
 // hold is the function hold in a child process. If it fails, tasks may still be frozen.
 func (w *Watchdog) hold(ctx context.Context, o order, report func(event)) error {
 	p := child.Command(context.WithoutCancel(ctx), child.Watchdog, w.Args...)
-	p.Cmd.Dir = "" // its paths may be relative
+	p.Cmd.Dir = "" // It keeps the agent's working directory, because the paths that it gets may be relative.
 	// It survives the agent, and no signal for the agent's terminal or group reaches it.
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	in, out, err := p.StartWithPipes()

@@ -16,8 +16,11 @@ const maxReserve = 5 << 30
 
 func reserve(d diskspace.Space) uint64 { return min(d.Size/20, maxReserve) }
 
+// plenty is the free space that is ample on a disk of any size. On a small one, a fifth is.
+const plenty = 100 << 30
+
 // hasPlenty reports whether a disk has room for copies that nothing needs now.
-func hasPlenty(d diskspace.Space) bool { return d.Free >= min(d.Size/5, 20*maxReserve) }
+func hasPlenty(d diskspace.Space) bool { return d.Free >= min(d.Size/5, plenty) }
 
 // noRoom is the error of a pass that would use up the reserve. Another one may succeed once space was freed.
 type noRoom struct{ dir, why string }
@@ -72,7 +75,7 @@ const guardInterval = 2 << 20
 // roomGuard ends a pass that reaches the reserve, as the volume or anything else may grow meanwhile.
 type roomGuard struct {
 	dir  string
-	next uint64
+	next uint64 // how many bytes the pass may have written before the next look
 }
 
 func (g *roomGuard) check(s Stats) error {

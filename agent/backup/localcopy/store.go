@@ -28,10 +28,19 @@ type Store struct {
 	Logger *slog.Logger
 
 	released wake.Signal
-	tidying  sync.Mutex      // is held while entries are deleted
-	mu       sync.Mutex      // is held while an entry is created or discarded
-	busy     map[string]bool // by entry; false: it was released since the agent started
+	tidying  sync.Mutex       // is held while entries are deleted
+	mu       sync.Mutex       // is held while an entry is created or discarded
+	usage    map[string]usage // by entry
 }
+
+// usage is what backups have done with a copy since the agent started.
+type usage int
+
+const (
+	notRequested usage = iota // A backup that an earlier agent began may still need it.
+	inUse                     // It must not be deleted.
+	idle                      // Its backup has ended.
+)
 
 // An entry of Store.Dir is a folder with these two, or a link to such a folder on the volume's own file system.
 const (
@@ -57,10 +66,10 @@ func (s *Store) For(row *api.Volume, from string) (Copy, error) {
 	if err != nil {
 		return Copy{}, fmt.Errorf("cannot create a folder for the snapshot of volume %s: %w", row.Id, err)
 	}
-	if s.busy == nil {
-		s.busy = map[string]bool{}
+	if s.usage == nil {
+		s.usage = map[string]usage{}
 	}
-	s.busy[entryOf(row)] = true
+	s.usage[entryOf(row)] = inUse
 	return Copy{From: from, To: filepath.Join(dir, dataFolder), Memory: filepath.Join(dir, memoryFolder), store: s}, nil
 }
 
@@ -136,8 +145,8 @@ func (s *Store) discard(entry string) error {
 func (s *Store) Release(row *api.Volume) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy[entryOf(row)] {
-		s.busy[entryOf(row)] = false
+	if s.usage[entryOf(row)] == inUse {
+		s.usage[entryOf(row)] = idle
 		s.released.Set()
 	}
 }

@@ -30,8 +30,8 @@ func (s *Store) Run(ctx context.Context) {
 	var logged string // the last error, so that it isn't logged each time
 	for ctx.Err() == nil {
 		orders, replaced := s.Orders()
-		hasCopies, err := s.tidy(ctx, func(name string, wasUsed bool) bool {
-			mayResume := !wasUsed && time.Since(started) < resumeTimeout
+		hasCopies, err := s.tidy(ctx, func(name string, u usage) bool {
+			mayResume := u == notRequested && time.Since(started) < resumeTimeout
 			return s.isUnwanted(name, orders, mayResume)
 		})
 		if err != nil && ctx.Err() == nil && err.Error() != logged {
@@ -53,16 +53,16 @@ func (s *Store) Run(ctx context.Context) {
 
 // makeRoom deletes all copies that no backup is using, and reports whether there were any.
 func (s *Store) makeRoom(ctx context.Context) (made bool) {
-	_, _ = s.tidy(ctx, func(string, bool) bool { // Run reports what can't be deleted
+	_, _ = s.tidy(ctx, func(string, usage) bool { // Run reports what can't be deleted
 		made = true
 		return true
 	})
 	return made
 }
 
-// tidy deletes the idle copies that isUnwanted selects, the least recently used first, and reports whether any may be
-// left. wasUsed says that a backup has used the copy since the agent started.
-func (s *Store) tidy(ctx context.Context, isUnwanted func(name string, wasUsed bool) bool) (kept bool, failed error) {
+// tidy deletes the unused copies that isUnwanted selects, the least recently used first, and reports whether any may be
+// left.
+func (s *Store) tidy(ctx context.Context, isUnwanted func(name string, u usage) bool) (hasCopies bool, failed error) {
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
 	entries, err := os.ReadDir(s.Dir)
@@ -77,13 +77,13 @@ func (s *Store) tidy(ctx context.Context, isUnwanted func(name string, wasUsed b
 		}
 		var err error
 		s.mu.Lock()
-		busy, known := s.busy[e.Name()]
-		unwanted := !busy && isUnwanted(e.Name(), known)
+		u := s.usage[e.Name()]
+		unwanted := u != inUse && isUnwanted(e.Name(), u)
 		if unwanted {
 			err = s.discard(filepath.Join(s.Dir, e.Name()))
 		}
 		s.mu.Unlock()
-		if unwanted { // the space that this frees may save the next copy
+		if unwanted { // It is deleted at once, because with the space that this frees, the next copy may stay.
 			failed = errors.Join(failed, err, s.purge(ctx))
 		}
 	}

@@ -27,13 +27,13 @@ const (
 	firstPause, longestPause = 20 * time.Millisecond, time.Second
 )
 
-// Ready waits until the task passes its health check and, if its service declares TCP ports or with listening, listens
+// Ready waits until the task passes its health check and, if its service declares TCP ports or with awaitPort, listens
 // on a port. The images of PostgreSQL and MySQL first run a temporary server, which passes their usual checks but only
 // has a Unix socket.
-func (t *Task) Ready(ctx context.Context, listening bool) error {
+func (t *Task) Ready(ctx context.Context, awaitPort bool) error {
 	check := t.t.Readiness(t.started)
 	isTCP := func(p *api.PortSpec) bool { return p.Protocol != api.ProtocolUDP }
-	listening = listening || slices.ContainsFunc(t.ports, isTCP)
+	needsPort := awaitPort || slices.ContainsFunc(t.ports, isTCP)
 	timeout := readyTimeout + check.GetStartPeriod().AsDuration()
 	deadline := time.Now().Add(timeout)
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
@@ -41,7 +41,7 @@ func (t *Task) Ready(ctx context.Context, listening bool) error {
 			return err
 		}
 		err := errors.New("it listens on no TCP port")
-		if !listening || t.IsListening() {
+		if !needsPort || t.IsListening() {
 			err = t.probe(ctx, check)
 		}
 		switch {
@@ -60,7 +60,7 @@ func (t *Task) probe(ctx context.Context, check *api.HealthCheck) error {
 	if check == nil {
 		return nil
 	}
-	// Only root can enter the task's network.
+	// Only root can enter the task's network to connect to it. For other users, an open port has to do.
 	if os.Geteuid() != 0 && (check.Type == api.HealthTCP || check.Type == api.HealthHTTP) {
 		if !slices.Contains(t.listeners(), check.Port) {
 			return fmt.Errorf("it doesn't listen on port %d", check.Port)
