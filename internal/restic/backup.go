@@ -49,18 +49,9 @@ func (r Repository) Backup(ctx context.Context, dir string, o BackupOptions) (Su
 	if err != nil {
 		return Summary{}, err
 	}
-	// restic skips sockets.
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Type() != fs.ModeSocket }) {
-		c := call{args: []string{"."}, dir: dir, dirName: dir}
-		if o.Untrusted && os.Geteuid() == 0 { // another user's tasks can read what that user can
-			view, err := openWithoutLinks(dir)
-			if err != nil {
-				return Summary{}, err
-			}
-			defer view.Close()
-			c.dir = view.Name()
-		}
-		if s, err := r.backup(ctx, c, o); err != errEmptied {
+	isSaved := func(e fs.DirEntry) bool { return e.Type() != fs.ModeSocket } // restic skips sockets.
+	if slices.ContainsFunc(entries, isSaved) {
+		if s, err := r.backupFiles(ctx, dir, o); err != errEmptied {
 			return s, err
 		}
 	}
@@ -72,6 +63,21 @@ func (r Repository) Backup(ctx context.Context, dir string, o BackupOptions) (Su
 	}, o)
 	s.Size, s.Files = 0, 0
 	return s, err
+}
+
+// backupFiles saves a folder that isn't empty.
+func (r Repository) backupFiles(ctx context.Context, dir string, o BackupOptions) (Summary, error) {
+	c := call{args: []string{"."}, dir: dir, dirName: dir}
+	// Only root can mount. Without root, a link leads restic to nothing that the tasks couldn't read themselves.
+	if o.Untrusted && os.Geteuid() == 0 {
+		view, err := openWithoutLinks(dir)
+		if err != nil {
+			return Summary{}, err
+		}
+		defer view.Close()
+		c.dir = view.Name()
+	}
+	return r.backup(ctx, c, o)
 }
 
 // errEmptied means that all files of a folder have vanished before restic could read them.
@@ -142,7 +148,12 @@ func (r Repository) fullID(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	found := slices.DeleteFunc(all, func(s string) bool { return !strings.HasPrefix(s, id) })
+	var found []string
+	for _, full := range all {
+		if strings.HasPrefix(full, id) {
+			found = append(found, full)
+		}
+	}
 	if len(found) != 1 {
 		return "", fmt.Errorf("restic has saved snapshot %s, but the repository lists %d with that id", id, len(found))
 	}

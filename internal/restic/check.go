@@ -50,7 +50,7 @@ func (f *findings) take(raw []byte) bool {
 	case snapshot != nil:
 		f.unreadable = cmp.Or(f.unreadable, short)
 		f.corrupt = append(f.corrupt, "snapshots/"+snapshot[1])
-	case unreadableWords.MatchString(line) && !strings.Contains(line, "<index/"):
+	case unreadableWords.MatchString(line) && !strings.Contains(line, "<index/"): // An index can be rebuilt.
 		f.unreadable = cmp.Or(f.unreadable, short)
 	}
 	return strings.HasPrefix(line, "error for tree ")
@@ -70,7 +70,9 @@ func (r Repository) check(ctx context.Context, part, parts uint32) (f findings, 
 	if !mayBeDamage(f.failure) {
 		return f, f.failure
 	}
-	if f.unreadable != "" && len(f.corrupt) == 0 { // it doesn't name a snapshot that was written with another key
+	// `check` doesn't name a snapshot that was written with another key, but `snapshots` does. Only the messages of
+	// that call matter.
+	if f.unreadable != "" && len(f.corrupt) == 0 {
 		r.run(ctx, call{args: []string{"--no-lock", "snapshots"}, take: f.take})
 	}
 	if slices.ContainsFunc(f.corrupt, func(path string) bool { return strings.HasPrefix(path, "snapshots/") }) {

@@ -31,12 +31,12 @@ func (r Repository) create(ctx context.Context) error {
 // checkProbe refuses a folder, here or on an SFTP server, that lacks the repository of its target's test. It may be the
 // mount point of a disk that is away.
 func (r Repository) checkProbe(ctx context.Context) error {
-	m := layout.FindStringSubmatch(r.URL)
-	if m == nil || m[2] == ProbePath || strings.HasPrefix(r.URL, "s3:") {
+	target, below, ok := splitURL(r.URL)
+	if !ok || below == ProbePath || strings.HasPrefix(r.URL, "s3:") {
 		return nil
 	}
 	probe := r
-	probe.URL = m[1] + "/" + ProbePath
+	probe.URL = target + "/" + ProbePath
 	probe.HasBackups = false
 	isThere, err := probe.exists(ctx)
 	if err != nil {
@@ -44,7 +44,7 @@ func (r Repository) checkProbe(ctx context.Context) error {
 	}
 	if !isThere {
 		return fmt.Errorf("%s is not the folder that was added as a target: mount its disk; or if the backups are "+
-			"lost, start over with `orch backup target add NAME %s --replace`", m[1], shellwords.Quote(m[1]))
+			"lost, start over with `orch backup target add NAME %s --replace`", target, shellwords.Quote(target))
 	}
 	return nil
 }

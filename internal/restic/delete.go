@@ -19,7 +19,7 @@ const deleteTimeout = 5 * time.Minute
 // Delete is like Forget. If all other snapshots are disposable, it also deletes them and the repository; otherwise it
 // returns their ids. A repository that is gone already is no error. No backup may start meanwhile.
 func (r Repository) Delete(ctx context.Context, ids []string, isDisposable func(Snapshot) bool) ([]string, error) {
-	if m := layout.FindStringSubmatch(r.URL); m == nil || !strings.HasPrefix(m[2], "volumes/") {
+	if _, below, ok := splitURL(r.URL); !ok || !strings.HasPrefix(below, "volumes/") {
 		return nil, errors.New("only a volume's repository can be deleted")
 	}
 	all, err := r.Snapshots(ctx)
@@ -75,7 +75,8 @@ func (r Repository) deleteEmpty(ctx context.Context) error {
 }
 
 func deleteFolder(dir string) error {
-	// If this is interrupted, create accepts what is left.
+	// The order matters if this is interrupted. An index without a config would look like a repository that has lost
+	// its config, and a config without keys can't be opened. Either would block later backups.
 	for _, name := range []string{"index", "config", "."} {
 		if err := os.RemoveAll(path.Join(dir, name)); err != nil {
 			return err

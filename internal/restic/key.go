@@ -20,8 +20,10 @@ func Password(recoveryKey, repositoryPath string) string {
 }
 
 const (
-	keyPrefix = "ORCH"
-	keyBytes  = 20 // random ones; a checksum follows them
+	keyPrefix     = "ORCH"
+	keyBytes      = 20 // random ones; a checksum follows them
+	checksumBytes = 5
+	groupLength   = 5 // characters between two hyphens
 )
 
 // NewKey returns a random recovery key.
@@ -33,10 +35,10 @@ func NewKey() string {
 
 func formatKey(random []byte) string {
 	sum := sha256.Sum256(random)
-	text := base32.StdEncoding.EncodeToString(append(random[:keyBytes:keyBytes], sum[:5]...))
+	text := base32.StdEncoding.EncodeToString(append(random[:keyBytes:keyBytes], sum[:checksumBytes]...))
 	groups := []string{keyPrefix}
-	for ; text != ""; text = text[5:] {
-		groups = append(groups, text[:5])
+	for ; text != ""; text = text[groupLength:] {
+		groups = append(groups, text[:groupLength])
 	}
 	return strings.Join(groups, "-")
 }
@@ -47,7 +49,7 @@ func normalizeKey(key string) string {
 		switch {
 		case unicode.Is(unicode.Cf, r): // invisible
 			return -1
-		case unicode.Is(unicode.Pd, r):
+		case unicode.Is(unicode.Pd, r): // any dash
 			return '-'
 		}
 		return unicode.ToUpper(r)

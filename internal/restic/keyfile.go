@@ -89,7 +89,7 @@ func (f KeyFile) CheckPath(path string) error {
 	case old.ClusterID != "" && old.ClusterID != f.ClusterID:
 		return fmt.Errorf("%s is the key file of another cluster (%s, %s), and is not overwritten",
 			path, old.Cluster, old.ClusterID)
-	case old.Target != "" && old.Target != f.Target && old.URL != f.URL:
+	case old.Target != "" && old.Target != f.Target && old.URL != f.URL: // It may be renamed or moved, but not both.
 		return fmt.Errorf("%s is the key file of target %q, and is not overwritten", path, old.Target)
 	}
 	return nil

@@ -1,7 +1,6 @@
 package restic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,15 +19,8 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 	if listErr != nil {
 		return msgs, fmt.Errorf("cannot open %s, nor list its files: %w", r.URL, listErr)
 	}
-	// All keys have the same password, and restic only tries the first. It may be from an older orch that has created
-	// the repository again.
-	args := c.args
-	for _, key := range found.keys {
-		if !errors.Is(err, errWrongKey) {
-			break
-		}
-		c.args = append([]string{"--key-hint=" + key}, args...)
-		msgs, err = r.runOnce(ctx, c)
+	if errors.Is(err, errWrongKey) && len(found.keys) > 0 {
+		msgs, err = r.runWithEachKey(ctx, c, found.keys)
 	}
 	hasLostKey := len(found.keys) == 0 || errors.Is(err, errWrongKey)
 	switch {
@@ -37,7 +29,25 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 	case found.hasData && hasLostKey: // restic blames the password, but no other one would help
 		return msgs, r.keyless()
 	case isMissing && r.HasBackups: // the cluster knows of backups here, so a new repository would hide their loss
-		return msgs, cmp.Or(r.checkProbe(ctx), r.keyless())
+		if err := r.checkProbe(ctx); err != nil { // Nothing may be lost, if only the target's disk isn't mounted.
+			return msgs, err
+		}
+		return msgs, r.keyless()
+	}
+	return msgs, err
+}
+
+// runWithEachKey repeats a call until one of the keys fits the repository's config. A repository has several keys if
+// it was created twice, as by an older orch or after an interruption. They all have the same password, and restic only
+// tries the first that the password opens.
+func (r Repository) runWithEachKey(ctx context.Context, c call, keys []string) (msgs *messages, err error) {
+	args := c.args
+	for _, key := range keys {
+		c.args = append([]string{"--key-hint=" + key}, args...)
+		msgs, err = r.runOnce(ctx, c)
+		if !errors.Is(err, errWrongKey) {
+			break
+		}
 	}
 	return msgs, err
 }
@@ -46,8 +56,8 @@ func (r Repository) run(ctx context.Context, c call) (*messages, error) {
 func (r Repository) keyless() error {
 	advice := "put back what is missing in " + r.URL + " (in a bucket with versioning, remove the delete markers); " +
 		"or to start afresh, move what is left of that folder away"
-	if m := layout.FindStringSubmatch(r.URL); m != nil && r.HasBackups {
-		advice += " and run `orch backup rm " + strings.TrimPrefix(m[2], "volumes/") + " --all`"
+	if _, below, ok := splitURL(r.URL); ok && r.HasBackups {
+		advice += " and run `orch backup rm " + strings.TrimPrefix(below, "volumes/") + " --all`"
 	}
 	text := ErrKeyless.Error()
 	if l, err := ParseURL(r.URL); err == nil && l.Kind == S3 {

@@ -82,7 +82,7 @@ func (l *Location) parseS3() error {
 	switch {
 	case strings.Contains(rest, "@"):
 		return fmt.Errorf("the URL must not have credentials: set %s and %s", AccessKeyID, SecretAccessKey)
-	case err != nil, u.Hostname() == "", len(u.Path) < 2, u.Path[1] == '/', strings.ContainsAny(rest, "?#"):
+	case err != nil, u.Hostname() == "", !hasBucket(u.Path), strings.ContainsAny(rest, "?#"):
 		return errors.New("an S3 target is s3:HOST/BUCKET[/PATH], such as s3:s3.amazonaws.com/my-backups, " +
 			"or s3:http://HOST:PORT/BUCKET[/PATH]")
 	}
@@ -90,11 +90,15 @@ func (l *Location) parseS3() error {
 	l.Port = u.Port()
 	l.origin = u.Scheme + "://" + u.Host
 	l.path = u.Path
-	if l.URL != "s3:"+rest { // without a scheme, restic decodes nothing
+	hasScheme := l.URL == "s3:"+rest
+	if !hasScheme { // restic then takes the path literally, without decoding escapes such as %20.
 		l.path = strings.TrimPrefix(rest, l.origin)
 	}
 	return nil
 }
+
+// hasBucket reports whether a name follows the slash at the start of a URL's path.
+func hasBucket(urlPath string) bool { return len(urlPath) >= 2 && urlPath[1] != '/' }
 
 func (l *Location) parseSFTP() error {
 	malformed := errors.New("an SFTP target is sftp:USER@HOST:/PATH, or sftp://USER@HOST:PORT//PATH")
@@ -164,10 +168,19 @@ func At(targetURL, recoveryKey, repositoryPath string, a Access) Repository {
 	}
 }
 
+// splitURL is the reverse of At. It returns false for a URL that doesn't end with a path that orch uses.
+func splitURL(repositoryURL string) (targetURL, repositoryPath string, ok bool) {
+	m := layout.FindStringSubmatch(repositoryURL)
+	if m == nil {
+		return "", "", false
+	}
+	return m[1], m[2], true
+}
+
 // targetFolder returns the folder of the target that has a local repository.
 func targetFolder(repository string) string {
-	if m := layout.FindStringSubmatch(repository); m != nil {
-		return m[1]
+	if target, _, ok := splitURL(repository); ok {
+		return target
 	}
 	return path.Dir(repository)
 }

@@ -61,12 +61,12 @@ func (r Repository) Repair(ctx context.Context, c Check) (d Damage, err error) {
 			return d, fmt.Errorf("%w, and %w: %w", ErrDamaged, ErrIndex, err)
 		}
 	}
-	if strings.Contains(f.wrongIndex, "error loading index") { // that has ended the check early
+	if strings.Contains(f.wrongIndex, "error loading index") { // That has ended the check early, so it is repeated.
 		if f, err = r.check(ctx, 0, 0); err != nil {
 			return d, err
 		}
 	}
-	if f.unreadable != "" { // only reading the packs tells which one it is
+	if f.unreadable != "" { // Only reading all packs tells which of them is corrupt.
 		c.Part, c.Parts = 1, 1
 	}
 	if c.Parts == 0 {
@@ -88,7 +88,7 @@ func (r Repository) repairData(ctx context.Context, c Check, d Damage) (Damage, 
 	if err != nil {
 		return d, err
 	}
-	if len(f.salvageable) > 0 { // restic leaves copies of the packs in its folder
+	if len(f.salvageable) > 0 { // restic leaves copies of the packs in its working directory, so that is temporary.
 		repair := call{args: append([]string{"repair", "packs"}, f.salvageable...), dir: r.CacheDir}
 		if _, err := r.write(ctx, repair); err != nil {
 			return d, fmt.Errorf("%w, and its files can't be repaired: %w", ErrDamaged, err)
@@ -131,12 +131,10 @@ func (r Repository) checkStructure(ctx context.Context, whole []string) (f findi
 // checkData reads a part of the data. While a file that is known to be corrupt is there, it reads little else.
 func (r Repository) checkData(ctx context.Context, c Check) (findings, error) {
 	if len(c.Corrupt) > 0 {
-		// restic divides the packs by the first byte of their ids.
-		first, _ := strconv.ParseUint(fmt.Sprintf("%.2s", path.Base(c.Corrupt[0])), 16, 8)
-		f, err := r.check(ctx, uint32(first)+1, 256)
+		f, err := r.checkPartWith(ctx, c.Corrupt[0])
 		staysCorrupt := slices.Contains(f.corrupt, c.Corrupt[0]) && len(f.salvageable) == 0
 		if err != nil || staysCorrupt {
-			f.corrupt = slices.Clone(c.Corrupt)
+			f.corrupt = slices.Clone(c.Corrupt) // The others may not have been read, so they still count as corrupt.
 			return f, err
 		}
 	}
@@ -149,6 +147,13 @@ func (r Repository) checkData(ctx context.Context, c Check) (findings, error) {
 		return f, nil
 	}
 	return f, f.failure
+}
+
+// checkPartWith reads the smallest part of the data that includes a file. restic assigns packs to parts by the first
+// byte of their ids, and counts the parts from 1.
+func (r Repository) checkPartWith(ctx context.Context, file string) (findings, error) {
+	firstByte, _ := strconv.ParseUint(fmt.Sprintf("%.2s", path.Base(file)), 16, 8)
+	return r.check(ctx, uint32(firstByte)+1, 256)
 }
 
 // indexWords say that a file of the index is unreadable, or may be lost.

@@ -3,6 +3,9 @@
 // 0 after a failure, the call fails. No secret appears in arguments or errors. DESIGN.md has the reasons.
 //
 // All functions may be called concurrently, but only one caller at a time may make a repository's first backup.
+//
+// A target is a folder, a bucket or an SFTP server with several repositories. In a repository, packs are the files that
+// hold the data, and the index says which pack has what. A gap is data that a snapshot needs and the index lacks.
 package restic
 
 import (

@@ -97,6 +97,9 @@ func (r Repository) readSnapshot(ctx context.Context, id string, c call) error {
 	return err
 }
 
+// maxCacheAge is the age at which a temporary cache counts as abandoned. A younger one may belong to a long restore.
+const maxCacheAge = 7 * 24 * time.Hour
+
 // emptyCache returns a new folder in parent, and removes those that crashes have left there.
 func emptyCache(parent string) (string, error) {
 	if err := os.MkdirAll(parent, 0o700); err != nil {
@@ -104,7 +107,7 @@ func emptyCache(parent string) (string, error) {
 	}
 	entries, _ := os.ReadDir(parent)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 7*24*time.Hour {
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > maxCacheAge {
 			os.RemoveAll(filepath.Join(parent, e.Name()))
 		}
 	}

@@ -70,7 +70,7 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 		cmd.Env = append(cmd.Env, "PWD="+c.dirName)
 	}
 	cmd.Stdout = counter{cmp.Or(c.stdout, io.Discard), &stdoutBytes}
-	if c.stdin != nil {
+	if c.stdin != nil { // A nil *os.File would make an io.Reader that isn't nil.
 		cmd.Stdin = c.stdin
 	}
 
@@ -95,7 +95,7 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	if err != nil && files.sshLog != "" {
 		syscall.Kill(-pid, syscall.SIGKILL) // an ssh that waits for its server would outlive restic
 	}
-	cause := context.Cause(running) // It is read before the watcher is stopped, which sets a cause too.
+	cause := context.Cause(running) // ErrStalled only counts if it came before restic's end.
 	stop(nil)
 	<-watched
 	stderr.flush()
