@@ -68,7 +68,8 @@ func (im *importer) readBuild(s *service) bool {
 // buildIfMissing is readBuild for a service that prefers an existing image; see build_missing.go.
 func (im *importer) buildIfMissing(s *service) bool {
 	at := below(s.path, "build")
-	choice := im.choiceOf(s)
+	im.buildable = append(im.buildable, s.nameInStack)
+	choice := im.steps.buildChoice(s)
 	if choice.Instead == "" {
 		im.note(at, "%s", choice.Note)
 		return false

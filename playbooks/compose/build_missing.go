@@ -135,28 +135,21 @@ func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []str
 	return all
 }
 
-// choiceOf returns what a service with both build and image runs.
-func (im *importer) choiceOf(s *service) BuildChoice {
-	im.buildable = append(im.buildable, s.nameInStack)
-	choice := im.options.Target.Builds[s.nameInStack]
-	if choice.Note == "" {
-		choice.Note = im.steps.undecidedBuildNote()
-	}
-	return choice
-}
-
 const buildLeftOutNote = "build is left out, as image names what to run: to build it, add `pull_policy: build`"
-
-// undecidedBuildNote returns the note for a service whose image nobody has looked up.
-func (im *importer) undecidedBuildNote() string {
-	if !im.options.Deploy {
-		return buildLeftOutNote
-	}
-	return "`orch deploy` only builds the image if neither the nodes nor its registry have it: to always " +
-		"build it, add `pull_policy: build`"
-}
 
 // markBuilt records that a service is built in place of an image.
 func (im *importer) markBuilt(s *service, image string) {
 	im.mainService(s).setLabel(builtLabel+s.nameInStack, image)
+}
+
+// buildChoice returns what a service with both build and image runs. Unless ChooseBuilds has decided, it is the image.
+func (im *importer) buildChoice(s *service) BuildChoice {
+	if choice := im.options.Target.Builds[s.nameInStack]; choice != (BuildChoice{}) {
+		return choice
+	}
+	if !im.options.Deploy {
+		return BuildChoice{Note: buildLeftOutNote}
+	}
+	return BuildChoice{Note: "`orch deploy` only builds the image if neither the nodes nor its registry have it: " +
+		"to always build it, add `pull_policy: build`"}
 }

@@ -31,7 +31,7 @@ func withLookup(t *testing.T, found *api.ImageLookup, releases ...*api.Release) 
 	var target compose.Target
 	if len(releases) > 0 {
 		target.Stack = releases[0].Spec
-		target.FindEarlier(releases)
+		target.ReadReleases(releases)
 	}
 	p, first := evaluate(compose.Target{})
 	err := target.ChooseBuilds(first, p.Buildable, func(*api.StackSpec) ([]*api.ImageLookup, error) {

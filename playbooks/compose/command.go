@@ -9,10 +9,10 @@ import (
 )
 
 // command returns the words of a command, or nil if it has none.
-func (im *importer) command(s *service, at []string, v any) node {
+func (im *importer) command(at []string, v any) node {
 	words, isList := v.([]any)
 	if !isList {
-		split, err := im.splitCommand(s, at, scalar(v))
+		split, err := im.splitCommand(at, scalar(v))
 		if err != nil {
 			im.problem(at, "%s can't be split into words: check its quotes, parentheses and backslashes, also in the "+
 				"values of its variables, or write it as a list", shown(at))
@@ -24,16 +24,16 @@ func (im *importer) command(s *service, at []string, v any) node {
 	if len(words) == 0 {
 		return nil
 	}
-	return im.commandList(s, words)
+	return im.commandList(at, words)
 }
 
 // commandList returns the list for a command.
-func (im *importer) commandList(s *service, words []any) list {
-	return texts(im.steps.commandWords(s, words))
+func (im *importer) commandList(at []string, words []any) list {
+	return texts(im.steps.commandWords(at, words))
 }
 
 // commandWords returns the words of a command with secrets instead of passwords.
-func (im *importer) commandWords(_ *service, words []any) []text {
+func (im *importer) commandWords(_ []string, words []any) []text {
 	all := make([]text, len(words))
 	for i, w := range words {
 		all[i] = im.hideKnownPasswords(scalar(w))
@@ -47,7 +47,7 @@ func (im *importer) commandWords(_ *service, words []any) []text {
 //
 // The parser is compose-go's (ShellCommand in types/command.go), and go.mod has the version that Compose is built with:
 // later ones read \n and \t differently.
-func (im *importer) splitCommand(s *service, at []string, line text) ([]text, error) {
+func (im *importer) splitCommand(at []string, line text) ([]text, error) {
 	line = im.hideKnownPasswords(line)
 	for _, r := range string(line) {
 		if IsUse(r) {
@@ -61,7 +61,7 @@ func (im *importer) splitCommand(s *service, at []string, line text) ([]text, er
 	if words := wordsWithUses(line); slices.EqualFunc(words, composeWords, im.yields) {
 		return words, nil
 	}
-	return im.steps.splitValues(s, at, line, composeWords), nil
+	return im.steps.splitValues(at, line, composeWords), nil
 }
 
 // wordsWithUses splits a line without filling in its variables. It returns nil if that fails, as when only a value
@@ -76,7 +76,7 @@ func wordsWithUses(line text) (words []text) {
 
 // splitValues returns the words of a line whose values affect how it is split, as with FLAGS="-a -b". It can't simply
 // return composeWords, because those show the values of secrets.
-func (im *importer) splitValues(_ *service, at []string, line text, composeWords []string) []text {
+func (im *importer) splitValues(at []string, line text, composeWords []string) []text {
 	candidates := wordsWithUses(im.withoutParams(at, line))
 	words := make([]text, len(composeWords))
 	for i, wanted := range composeWords {

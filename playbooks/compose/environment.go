@@ -41,11 +41,17 @@ func (im *importer) envEntries(s *service, site envSite, all []pair) (d dict) {
 			im.note(p.path, "%s has a service's name instead of its fixed address, as orch chooses addresses", p.name)
 		}
 		site.key = p.name
-		value = im.steps.hidePasswords(site, value, im.place(p.path))
-		im.noteCredential(p, value)
-		d = append(d, im.steps.envEntry(s, p, value))
+		value = im.steps.envValue(site, p, value)
+		d = append(d, im.envEntry(s, p, value))
 	}
 	return lastOfEach(d)
+}
+
+// envValue returns the value of a variable with secrets instead of its passwords, and warns of any that remain.
+func (im *importer) envValue(site envSite, p pair, value text) text {
+	value = im.hidePasswords(site, value, im.place(p.path))
+	im.noteCredential(p, value)
+	return value
 }
 
 // envEntry returns the entry for a variable, given its translated value.

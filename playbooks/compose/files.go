@@ -136,7 +136,7 @@ func (im *importer) readConfigs(s *service, at []string, v any) {
 					continue // compose-go has filled it in
 				}
 				site := envSite{scope: "configs", key: name}
-				c.with("content", im.steps.hidePasswords(site, scalar(v), im.place(here)))
+				c.with("content", im.hidePasswords(site, scalar(v), im.place(here)))
 			case "environment":
 				variable := im.substitute(here, v)
 				if _, set := im.project.Values[variable]; !set {

@@ -15,7 +15,7 @@ func (im *importer) mountProjectPath(s *service, m mounted) {
 	found := im.onDisk(d)
 	deployed := im.storage().deployedMounts[m.place]
 	im.noteSkippedVolume(d, m.at)
-	switch kind := im.steps.kindOf(s, d, m); {
+	switch kind := im.steps.kindOf(d, m); {
 	case kind == asVolume:
 		name := im.steps.volumeOf(d, m.at)
 		volume := im.unnamedVolume(name, m)

@@ -23,7 +23,7 @@ const (
 
 // kindOf decides what a mount of a project's path becomes. basicKind applies to all paths. Two more rules apply to
 // folders: what tasks write to one must last, and one that they only read follows the project.
-func (im *importer) kindOf(_ *service, d *store, m mounted) mountKind {
+func (im *importer) kindOf(d *store, m mounted) mountKind {
 	kind := im.basicKind(d, m)
 	if found := im.onDisk(d); found == nil || !found.Dir || d.isProjectFolder() {
 		return kind

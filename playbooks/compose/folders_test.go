@@ -83,7 +83,8 @@ func TestAWritableFolderBecomesAVolumeWithItsFiles(t *testing.T) {
 func TestAFolderStaysConfigsUntilAVolumeIsAskedFor(t *testing.T) {
 	d := newDisk(t, "config/a.yaml")
 	lines := []string{"a: ./config:/c", "b: ./config:/c"}
-	target := compose.Target{Stack: d.run(t, compose.Target{OldEngines: true}, lines...).stack, Released: []string{"a"}}
+	releasedStack := d.run(t, compose.Target{OldEngines: true}, lines...).stack
+	target := compose.Target{Stack: releasedStack, ReleasedServices: []string{"a"}}
 	const copied = "config config/a.yaml rw"
 	for _, c := range []struct{ line, at, want string }{
 		{lines[1], "b:/c/a.yaml", copied},
@@ -146,17 +147,17 @@ func TestAnEmptyReadOnlyFolderGetsItsFilesLater(t *testing.T) {
 	require.Equal(t, map[string]string{"a:/c/a.pem": "config certs/a.pem"}, d.run(t, target, service).at)
 
 	released := target
-	released.Released = []string{"a"}
+	released.ReleasedServices = []string{"a"}
 	require.Equal(t, "volume certs ro", d.run(t, released, service).at["a:/c"])
-	target.FindEarlier([]*api.Release{{Spec: written, CausePhrase: &api.Phrase{}}})
-	target.Earlier = nil
+	target.ReadReleases([]*api.Release{{Spec: written, CausePhrase: &api.Phrase{}}})
+	target.EarlyServices = nil
 	require.Equal(t, "volume certs ro", d.run(t, target, service).at["a:/c"])
 }
 
 func TestAServiceWithAnImagesVolumeIsCorrected(t *testing.T) {
 	target := compose.Target{Stack: deployed("a:/d volume a-d")} // as after a rollback to what 0.1.0 has deployed
 	target.Stack.Services[0].Task.Mounts[0].FromImage = true
-	target.FindEarlier(nil)
+	target.ReadReleases(nil)
 	require.True(t, newDisk(t).run(t, target, "a: ").stack.Services[0].Task.KeepImageVolumes)
 }
 
@@ -186,7 +187,7 @@ func TestAnImportKnowsItsWritableFolders(t *testing.T) {
 	first := d.run(t, compose.Target{}, service)
 
 	var parent, child compose.Target // the command passes its target on as JSON
-	parent.FindEarlier([]*api.Release{{Spec: first.stack}})
+	parent.ReadReleases([]*api.Release{{Spec: first.stack}})
 	text, err := json.Marshal(parent)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &child))

@@ -10,7 +10,6 @@ import (
 // readHealthcheck reads a health check.
 func (im *importer) readHealthcheck(s *service, at []string, v any) {
 	var test list
-	check := fn("health.cmd")
 	definition := mapOf(v)
 	isDisabled := definition["disable"] != nil && im.bool(below(at, "disable"), definition["disable"]) != nil
 	if isDisabled || im.isNone(definition["test"]) {
@@ -47,9 +46,7 @@ func (im *importer) readHealthcheck(s *service, at []string, v any) {
 		im.note(at, "a job ends, so it has no health check")
 		return
 	}
-	options = im.steps.healthTimes(s, at, options)
-	check.parts = append([]part{{value: test}}, options...)
-	s.args["health"] = check
+	im.steps.setHealthcheck(s, test, options)
 }
 
 // isNone reports whether the test of a health check switches off that of the image.
@@ -62,16 +59,16 @@ func (im *importer) isNone(test any) bool {
 func (im *importer) healthCommand(s *service, at []string, v any) list {
 	words, isList := v.([]any)
 	if !isList {
-		return im.commandList(s, im.steps.healthShell(s, []any{v}))
+		return im.commandList(at, im.steps.healthShell(s, []any{v}))
 	}
 	if len(words) == 0 {
 		return nil
 	}
 	switch kind := im.substitute(at, words[0]); {
 	case kind == "CMD-SHELL" && len(words) > 1:
-		return im.commandList(s, im.steps.healthShell(s, words[1:]))
+		return im.commandList(at, im.steps.healthShell(s, words[1:]))
 	case kind == "CMD" && len(words) > 1:
-		return im.commandList(s, words[1:])
+		return im.commandList(at, words[1:])
 	}
 	im.problem(at, `%s: test has to start with "CMD" or "CMD-SHELL"`, shown(at))
 	return nil
@@ -94,15 +91,21 @@ func (im *importer) hasOwnPath(s *service) bool {
 // dockerHealthDefault is the default of a health check's interval and timeout, also for 0 (moby's daemon/health.go).
 const dockerHealthDefault = 30 * time.Second
 
-// healthTimes completes the times of a health check with Docker's defaults. The long interval doesn't slow down a
-// rollout, because a task is checked more often until it is ready.
-func (im *importer) healthTimes(_ *service, _ []string, options []part) []part {
+// setHealthcheck gives a service a health check, with Docker's defaults for its times. The long interval doesn't slow
+// down a rollout, because a task is checked more often until it is ready.
+func (im *importer) setHealthcheck(s *service, command list, options []part) {
 	for _, name := range []string{"interval", "timeout"} {
 		if i := indexOfArgument(options, name); i < 0 || im.isZeroTime(options[i]) {
 			options = withDuration(options, name, dockerHealthDefault)
 		}
 	}
-	return options
+	s.args["health"] = healthCall(command, options)
+}
+
+func healthCall(command list, options []part) *call {
+	c := fn("health.cmd", command)
+	c.parts = append(c.parts, options...)
+	return c
 }
 
 // isZeroTime reports whether an option is an interval or a timeout of 0.

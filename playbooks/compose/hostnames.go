@@ -34,16 +34,17 @@ func (im *importer) addAliases() {
 		name string
 		of   *service
 	}
-	decided := map[alias]bool{} // several keys may claim the same name, such as hostname and container_name
+	refused := map[alias]bool{}
 	for _, c := range im.claimed {
 		key := alias{c.name, c.of}
-		if decided[key] || owners[c.name] == c.of {
+		// Several keys may claim the same name, such as hostname and container_name.
+		if refused[key] || c.of.hasAlias(c.name) || owners[c.name] == c.of {
 			continue
 		}
 		if im.checkAlias(c, owners[c.name]) {
-			decided[key] = im.steps.addAlias(c)
+			im.steps.addAlias(c)
 		} else {
-			decided[key] = true
+			refused[key] = true
 		}
 	}
 }
@@ -85,10 +86,11 @@ func (im *importer) isAmbiguous(c claim) bool {
 	return isShared
 }
 
-// addAlias gives a service the name of a claim, and reports whether it has that name afterwards.
-func (im *importer) addAlias(c claim) bool {
-	c.of.add("aliases", text(c.name), im.place(c.at))
-	return true
+// addAlias gives a service the name of a claim.
+func (im *importer) addAlias(c claim) { c.of.add("aliases", text(c.name), im.place(c.at)) }
+
+func (s *service) hasAlias(name string) bool {
+	return slices.ContainsFunc(s.lists["aliases"], func(p part) bool { return p.value == text(name) })
 }
 
 // collectClaims records the names that the definition of s gives to s, and to the services that it links to.

@@ -14,7 +14,7 @@ import (
 // earlyService returns the deployed service of a name, or of a sidecar's name, if it keeps the early translation.
 func (l *legacy) earlyService(name string) *api.ServiceSpec {
 	isNamed := func(sidecar *api.Sidecar) bool { return sidecar.Name == name }
-	for _, early := range l.target.Earlier {
+	for _, early := range l.target.EarlyServices {
 		s := spec.Find(l.target.Stack.GetServices(), early)
 		if early == name || slices.ContainsFunc(s.GetTask().GetSidecars(), isNamed) {
 			return s
@@ -23,8 +23,8 @@ func (l *legacy) earlyService(name string) *api.ServiceSpec {
 	return nil
 }
 
-// holdsBack reports whether a service keeps the early translation. If so, it notes what that means for a key.
-func (l *legacy) holdsBack(s *service, at []string, what string) bool {
+// keepsEarly reports whether a service keeps the early translation. If so, it notes what that means for a key.
+func (l *legacy) keepsEarly(s *service, at []string, what string) bool {
 	if l.earlyService(s.nameInStack) == nil {
 		return false
 	}
@@ -33,9 +33,9 @@ func (l *legacy) holdsBack(s *service, at []string, what string) bool {
 	return true
 }
 
-// isInEarlierUse reports whether a service that keeps the early translation has a secret of the cluster.
-func (l *legacy) isInEarlierUse(secret string) bool {
-	return slices.ContainsFunc(l.target.Earlier, func(name string) bool {
+// isUsedByEarlyService reports whether a service that keeps the early translation has a secret of the cluster.
+func (l *legacy) isUsedByEarlyService(secret string) bool {
+	return slices.ContainsFunc(l.target.EarlyServices, func(name string) bool {
 		s := l.earlyService(name)
 		return slices.ContainsFunc(s.GetTask().GetSecrets(), func(f *api.FileRef) bool { return f.Name == secret }) ||
 			slices.ContainsFunc(s.GetRoutes(), func(r *api.RouteSpec) bool {

@@ -11,20 +11,29 @@ import (
 	"orch/engine/api"
 )
 
-func (l *legacy) commandWords(s *service, words []any) []text {
-	all := l.importer.commandWords(s, words)
-	if l.earlyService(s.nameInStack) != nil {
-		return l.earlierWords(s, all)
+func (l *legacy) commandWords(at []string, words []any) []text {
+	all := l.importer.commandWords(at, words)
+	if s := l.serviceAt(at); l.earlyService(s.nameInStack) != nil {
+		return l.earlyWords(s, all)
 	}
 	return all
 }
 
-func (l *legacy) splitValues(s *service, at []string, line text, composeWords []string) []text {
+func (l *legacy) splitValues(at []string, line text, composeWords []string) []text {
 	words := wordsWithUses(line)
-	if len(words) > 0 && l.holdsBack(s, at, "the values of variables aren't split into words") {
+	if len(words) > 0 && l.keepsEarly(l.serviceAt(at), at, "the values of variables aren't split into words") {
 		return words
 	}
-	return l.importer.splitValues(s, at, line, composeWords)
+	return l.importer.splitValues(at, line, composeWords)
+}
+
+func (l *legacy) envValue(site envSite, p pair, value text) text {
+	// Services with the same env_file share its dict, so one early service among them decides for all.
+	if slices.ContainsFunc(site.services, func(name string) bool { return l.earlyService(name) != nil }) {
+		value = l.earlyHosts(site.key, value)
+	}
+	value = l.importer.envValue(site, p, value)
+	return l.revealPasswords(l.serviceAt(p.path), value)
 }
 
 // ownEnvironment adds the variables through which the service's commands get their secrets.
@@ -32,25 +41,14 @@ func (l *legacy) ownEnvironment(s *service, own []pair) dict {
 	return l.importer.ownEnvironment(s, append(l.shellEnv[s], own...))
 }
 
-func (l *legacy) hidePasswords(at envSite, value text, place Place) text {
-	if slices.ContainsFunc(at.services, func(name string) bool { return l.earlyService(name) != nil }) {
-		value = l.earlierHosts(at.key, value)
-	}
-	return l.importer.hidePasswords(at, value, place)
-}
-
-func (l *legacy) envEntry(s *service, p pair, value text) part {
-	return l.importer.envEntry(s, p, l.revealPasswords(s, value))
-}
-
 func (l *legacy) secretFromShell(s *service, p pair) (text, bool) {
 	value, isSecret := l.importer.secretFromShell(s, p)
 	return l.revealPasswords(s, value), isSecret
 }
 
-// earlierHosts replaces the other names of services in a text with their names in the stack. key is the variable whose
+// earlyHosts replaces the other names of services in a text with their names in the stack. key is the variable whose
 // value t is, or "".
-func (l *legacy) earlierHosts(key string, t text) text {
+func (l *legacy) earlyHosts(key string, t text) text {
 	for _, c := range l.claimed {
 		if c.name == c.of.nameInStack || lastKey(c.at) == "hostname" {
 			continue // early builds left these names as they were
@@ -81,7 +79,7 @@ func (l *legacy) revealPasswords(s *service, t text) (out text) {
 		x := l.secretOf(text(r))
 		hasValue := x != nil && !x.external && x.value != ""
 		isShown := hasValue && strings.Contains(deployed, x.value)
-		if isShown && l.holdsBack(s, s.path, x.name+" is NOT a secret, so plans and releases show its value") {
+		if isShown && l.keepsEarly(s, s.path, x.name+" is NOT a secret, so plans and releases show its value") {
 			out += text(x.value)
 		} else {
 			out += text(r)
@@ -98,10 +96,10 @@ func (l *legacy) secretOf(t text) *secret {
 	return nil
 }
 
-// earlierWords returns a command in which a shell takes the secrets from the environment.
-func (l *legacy) earlierWords(s *service, words []text) []text {
+// earlyWords returns a command in which a shell takes the secrets from the environment.
+func (l *legacy) earlyWords(s *service, words []text) []text {
 	for i, w := range words {
-		words[i] = l.revealPasswords(s, l.earlierHosts("", l.replaceAddresses("", w)))
+		words[i] = l.revealPasswords(s, l.earlyHosts("", l.replaceAddresses("", w)))
 	}
 	hasSecret := func(t text) bool {
 		return slices.ContainsFunc(l.vars.used(t), func(u use) bool { return u.v.secret != nil })
@@ -111,10 +109,10 @@ func (l *legacy) earlierWords(s *service, words []text) []text {
 	case !slices.ContainsFunc(words, hasSecret):
 		return words
 	case isScript && !hasSecret(words[0]):
-		l.holdsBack(s, s.path, "a script gets its secrets as variables, which don't work in single quotes")
+		l.keepsEarly(s, s.path, "a script gets its secrets as variables, which don't work in single quotes")
 		return []text{words[0], words[1], l.forShell(s, words[2])}
 	}
-	l.holdsBack(s, s.path, "a command with secrets runs through sh, so the image's entrypoint may leave it as root")
+	l.keepsEarly(s, s.path, "a command with secrets runs through sh, so the image's entrypoint may leave it as root")
 	line := text("exec")
 	for _, w := range words {
 		line += " " + l.shellWord(s, w)

@@ -28,7 +28,7 @@ func TestAnEarlierSidecarStaysUntilItsServiceChanges(t *testing.T) {
 		return r.Spec
 	}
 	deployed := evaluate("", compose.Target{}) // builds before 0.1.0 ignored the profiles of sidecars
-	unchanged := evaluate("debug", compose.Target{Stack: deployed, Earlier: []string{"db"}})
+	unchanged := evaluate("debug", compose.Target{Stack: deployed, EarlyServices: []string{"db"}})
 	require.Equal(t, spec.Version(deployed.Services[0].Task), spec.Version(unchanged.Services[0].Task))
 	require.Empty(t, evaluate("debug", compose.Target{Stack: deployed}).Services[0].Task.Sidecars)
 }
@@ -51,7 +51,7 @@ func TestABuildWithSSHStaysUnbuiltUntilItsServiceChanges(t *testing.T) {
 	deployed, fresh := evaluate("one", compose.Target{OldEngines: true}), evaluate("one", compose.Target{})
 	require.Equal(t, spec.BuildKey(deployed.Services[1].Task.Build), spec.BuildKey(fresh.Services[1].Task.Build))
 
-	target := compose.Target{Stack: deployed, Released: []string{"a", "b"}}
+	target := compose.Target{Stack: deployed, ReleasedServices: []string{"a", "b"}}
 	target.FindUnbuilt(fresh)
 	require.Equal(t, "shop-a", evaluate("one", target).Services[0].Task.Image)
 	require.False(t, target.DropChanged(evaluate("one", target)))

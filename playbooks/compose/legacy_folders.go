@@ -12,10 +12,10 @@ import (
 	"orch/engine/spec"
 )
 
-func (l *legacy) kindOf(s *service, d *store, m mounted) mountKind {
+func (l *legacy) kindOf(d *store, m mounted) mountKind {
 	released := l.basicKind(d, m)
-	today := l.importer.kindOf(s, d, m)
-	if l.isReleased(s) {
+	today := l.importer.kindOf(d, m)
+	if l.isReleased(l.serviceAt(m.at)) {
 		if released == asVolume && today == asConfigs {
 			l.noteDeferred(m.at, "a volume hides the files of "+m.value, untilServiceChanges)
 		}
@@ -46,7 +46,7 @@ func (l *legacy) staysConfigs(d *store) bool {
 }
 
 func (l *legacy) addConfigs(s *service, d *store, m mounted) {
-	if !m.readOnly && l.holdsBack(s, m.at, m.value+" is read-only") {
+	if !m.readOnly && l.keepsEarly(s, m.at, m.value+" is read-only") {
 		m.readOnly = true
 	}
 	found := l.onDisk(d)
@@ -148,7 +148,7 @@ func (l *legacy) bundleFolder(d *store, at []string) string {
 	isLeftOut := func(f File) bool {
 		return !slices.ContainsFunc(found.Files, func(other File) bool { return other.Path == f.Path })
 	}
-	if len(l.target.Released) == 0 || !slices.ContainsFunc(found.Tree.Files, isLeftOut) {
+	if len(l.target.ReleasedServices) == 0 || !slices.ContainsFunc(found.Tree.Files, isLeftOut) {
 		return l.importer.bundleFolder(d, at)
 	}
 	const prefix = "_whole/"

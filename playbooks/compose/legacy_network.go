@@ -8,39 +8,34 @@ import (
 	"orch/engine/spec"
 )
 
-// addAliases sorts the aliases of an untouched stack as they are deployed, because another order would plan as a
-// change.
-func (l *legacy) addAliases() {
-	l.importer.addAliases()
-	if !l.target.Untouched {
-		return
-	}
-	for _, s := range l.services {
-		position := func(p part) int {
-			return slices.Index(l.earlyService(s.nameInStack).GetAliases(), string(scalar(p.value)))
-		}
-		slices.SortStableFunc(s.lists["aliases"], func(a, b part) int { return position(a) - position(b) })
-	}
-}
-
 // isAmbiguous lets a service keep an ambiguous alias that an early build has given it.
 func (l *legacy) isAmbiguous(c claim) bool {
 	return l.importer.isAmbiguous(c) && !slices.Contains(l.earlyService(c.of.nameInStack).GetAliases(), c.name)
 }
 
-func (l *legacy) addAlias(c claim) bool {
-	if l.holdsBackAlias(c) {
+func (l *legacy) addAlias(c claim) {
+	if l.isAliasDeferred(c) {
 		l.note(c.at, "%s only gets the name %q with the stack's next change, as an earlier version of orch "+
 			"deployed it", c.of.nameInStack, c.name)
-		return false
+		return
 	}
-	return l.importer.addAlias(c)
+	l.importer.addAlias(c)
+	if l.target.IsEarlyStack {
+		l.sortAliases(c.of)
+	}
 }
 
-// holdsBackAlias reports whether a name waits for the stack's next change.
-func (l *legacy) holdsBackAlias(c claim) bool {
+// sortAliases sorts the aliases of a service as they are deployed, because another order would plan as a change.
+func (l *legacy) sortAliases(s *service) {
+	deployed := l.earlyService(s.nameInStack).GetAliases()
+	position := func(p part) int { return slices.Index(deployed, string(scalar(p.value))) }
+	slices.SortStableFunc(s.lists["aliases"], func(a, b part) int { return position(a) - position(b) })
+}
+
+// isAliasDeferred reports whether a name waits for the stack's next change.
+func (l *legacy) isAliasDeferred(c claim) bool {
 	deployed := l.earlyService(c.of.nameInStack)
-	if !l.target.Untouched || deployed == nil || slices.Contains(deployed.Aliases, c.name) {
+	if !l.target.IsEarlyStack || deployed == nil || slices.Contains(deployed.Aliases, c.name) {
 		return false
 	}
 	// Early builds only translated aliases on networks, and only for the first service that claimed the name. If such

@@ -45,7 +45,7 @@ func (l *legacy) mayBeDeployed(s *secret) bool {
 	if deployed := l.target.deployedSecret(s.name); deployed != nil && deployed.External == s.external {
 		return true
 	}
-	if l.target.Former(s.name, s.origin) != "" {
+	if l.target.FormerSecret(s.name, s.origin) != "" {
 		return true
 	}
 	if l.project.Swarm && l.options.Deploy {

@@ -14,13 +14,16 @@ const CorrectedSet = 12
 
 // isReleased reports whether the tasks of a service, or of a sidecar's service, keep the translation of 0.1.0.
 func (l *legacy) isReleased(s *service) bool {
-	return l.project.Swarm || l.target.OldEngines || slices.Contains(l.target.Released, l.mainService(s).nameInStack)
+	if l.project.Swarm || l.target.OldEngines {
+		return true
+	}
+	return slices.Contains(l.target.ReleasedServices, l.mainService(s).nameInStack)
 }
 
 // isStackReleased is like isReleased, for corrections that replace no task. Those apply as soon as anything in the
 // stack changes.
 func (l *legacy) isStackReleased() bool {
-	return l.project.Swarm || l.target.OldEngines || l.target.Unchanged
+	return l.project.Swarm || l.target.OldEngines || l.target.IsReleasedStack
 }
 
 // defersTask is like isReleased, and also notes the effect that the translation of 0.1.0 has on the key at a path.

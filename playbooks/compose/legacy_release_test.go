@@ -28,7 +28,7 @@ func endTranslations(t *testing.T, released *api.StackSpec, evaluate func(compos
 	for first := range names {
 		deployed, order := released, slices.Concat(names[first:], names[:first])
 		for i, ended := range order {
-			next := evaluate(compose.Target{Stack: deployed, Released: order[i+1:]})
+			next := evaluate(compose.Target{Stack: deployed, ReleasedServices: order[i+1:]})
 			for _, s := range deployed.Services {
 				if is := spec.Find(next.Services, s.Name).GetTask(); s.Name != ended {
 					assert.Equal(t, spec.Version(s.Task), spec.Version(is), "%s changes with %s:\n%v\n%v",
@@ -69,7 +69,7 @@ func TestACorrectionChangesNoOtherServiceOfAnyProject(t *testing.T) {
 				if target.Stack != nil {
 					target.FindUnbuilt(fresh)
 					target.Unbuilt = slices.DeleteFunc(target.Unbuilt, func(name string) bool {
-						return !slices.Contains(target.Released, name)
+						return !slices.Contains(target.ReleasedServices, name)
 					})
 				}
 				made, err := compose.Import(p, compose.Options{Deploy: true, Target: target})

@@ -14,8 +14,8 @@ import (
 // a secret may have been rotated, or created with a value that the project doesn't have. It stays in use until the
 // project has the same value; only then is it safe to let the project's value win.
 
-// Former returns the name of the cluster's secret that stands for a secret of the stack so far, or "".
-func (t *Target) Former(name string, o SecretOrigin) string {
+// FormerSecret returns the name of the cluster's secret that stands for a secret of the stack so far, or "".
+func (t *Target) FormerSecret(name string, o SecretOrigin) string {
 	if len(t.Secrets) == 0 || t.declaresOwn(name) {
 		return ""
 	}
@@ -85,12 +85,12 @@ func isNumbered(name, base string) bool {
 // nameOwnSecret lets a secret stay the cluster's, unless the project has the same value.
 func (l *legacy) nameOwnSecret(s *secret, scope, name string) {
 	l.importer.nameOwnSecret(s, scope, name)
-	former := l.target.Former(s.name, s.origin)
+	former := l.target.FormerSecret(s.name, s.origin)
 	if former == "" {
 		return
 	}
 	hasSameValue := l.target.Secrets[former]
-	mustKeepName := l.isInEarlierUse(former) // another name would replace tasks
+	mustKeepName := l.isUsedByEarlyService(former) // another name would replace tasks
 	if hasSameValue && !mustKeepName {
 		return
 	}
@@ -111,5 +111,6 @@ func (l *legacy) nameOwnSecret(s *secret, scope, name string) {
 
 func (l *legacy) clusterHasSecret(variable string, sites []SecretSite) bool {
 	origin := SecretOrigin{Name: l.externalName("", variable), Sites: sites}
-	return l.importer.clusterHasSecret(variable, sites) || l.target.Former(l.secretName("", variable), origin) != ""
+	return l.importer.clusterHasSecret(variable, sites) ||
+		l.target.FormerSecret(l.secretName("", variable), origin) != ""
 }

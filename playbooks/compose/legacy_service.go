@@ -11,7 +11,7 @@ import (
 
 func (l *legacy) setDefaultRestart(s *service) {
 	alwaysRestarts := l.earlyService(s.nameInStack).GetRestart().GetCondition() == api.RestartAny
-	if alwaysRestarts && l.holdsBack(s, s.path, "it is also restarted after exit code 0") {
+	if alwaysRestarts && l.keepsEarly(s, s.path, "it is also restarted after exit code 0") {
 		return
 	}
 	l.importer.setDefaultRestart(s)
@@ -23,15 +23,17 @@ func (l *legacy) setStopFirst(s *service) {
 	}
 }
 
-func (l *legacy) readCPUQuota(s *service, at []string, v any) {
-	if !l.holdsBack(s, at, "cpu_quota is left out") {
-		l.importer.readCPUQuota(s, at, v)
+func (l *legacy) readServiceKey(s *service, key string, at []string, v any) {
+	wasIgnored := key == "cpu_quota" || key == "volumes_from"
+	if wasIgnored && l.keepsEarly(s, at, key+" is left out") {
+		return
 	}
+	l.importer.readServiceKey(s, key, at, v)
 }
 
 func (l *legacy) sidecarCondition(s *service) node {
 	runs := l.importer.sidecarCondition(s)
-	if runs != nil && l.holdsBack(s, below(s.path, "profiles"), "this sidecar also runs if its profile is off") {
+	if runs != nil && l.keepsEarly(s, below(s.path, "profiles"), "this sidecar also runs if its profile is off") {
 		return nil
 	}
 	return runs
@@ -46,7 +48,7 @@ func hasContextsOrSSH(b *api.BuildSpec) bool { return len(b.GetContexts())+len(b
 func (l *legacy) supportedBuild(s *service) *api.BuildSpec {
 	at := below(s.path, "build")
 	b := l.importer.supportedBuild(s)
-	if b == nil || l.holdsBack(s, at, notBuilt) {
+	if b == nil || l.keepsEarly(s, at, notBuilt) {
 		return nil
 	}
 	if l.target.OldEngines && hasContextsOrSSH(b) {
@@ -69,9 +71,10 @@ func (l *legacy) buildCaches(at []string, v any) []string {
 	return l.importer.buildCaches(at, v)
 }
 
-func (l *legacy) undecidedBuildNote() string {
-	if l.target.OldEngines {
-		return buildLeftOutNote
+// buildChoice promises no build on old engines, which can't look up whether an image exists.
+func (l *legacy) buildChoice(s *service) BuildChoice {
+	if l.target.OldEngines && l.target.Builds[s.nameInStack] == (BuildChoice{}) {
+		return BuildChoice{Note: buildLeftOutNote}
 	}
-	return l.importer.undecidedBuildNote()
+	return l.importer.buildChoice(s)
 }

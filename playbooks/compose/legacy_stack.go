@@ -36,14 +36,14 @@ func (l *legacy) playbook() *Playbook {
 	return l.importer.playbook()
 }
 
-// stackLabels records which services keep the early translation, for FindEarlier at the next deployment.
+// stackLabels records which services keep the early translation, for ReadReleases at the next deployment.
 func (l *legacy) stackLabels() node {
-	if l.target.Untouched {
+	if l.target.IsEarlyStack {
 		return nil // a new label would plan as a change
 	}
 	labels := l.importer.stackLabels()
-	if labels == nil || len(l.target.Earlier) == 0 {
+	if labels == nil || len(l.target.EarlyServices) == 0 {
 		return labels
 	}
-	return append(labels.(dict), part{key: text(earlierLabel), value: text(strings.Join(l.target.Earlier, " "))})
+	return append(labels.(dict), part{key: text(earlierLabel), value: text(strings.Join(l.target.EarlyServices, " "))})
 }

@@ -3,9 +3,9 @@
 // An upgrade must restart no task, and an unchanged file must plan no change. So a deployed service keeps the
 // translation that it was deployed with, until its tasks are replaced anyway. There are two older translations:
 //
-//   - The early one is that of builds before 0.1.0 (legacy_builds.go, Target.Earlier).
-//   - The released one is that of 0.1.0 (legacy_release.go, Target.Released). It also applies to clusters with old
-//     engines, and to projects that are made from Swarm's services or from flags.
+//   - The early one is that of builds before 0.1.0 (legacy_builds.go, Target.EarlyServices).
+//   - The released one is that of 0.1.0 (legacy_release.go, Target.ReleasedServices). It also applies to clusters
+//     with old engines, and to projects that are made from Swarm's services or from flags.
 //
 // legacy_target.go decides which services keep them. The other legacy files wrap the steps of steps.go by topic.
 
@@ -25,3 +25,6 @@ type legacy struct {
 func withLegacy(im *importer) steps {
 	return &legacy{importer: im, target: &im.options.Target, shellEnv: map[*service][]pair{}}
 }
+
+// serviceAt returns the service that a key path leads to or through.
+func (l *legacy) serviceAt(path []string) *service { return l.byName[path[1]] }

@@ -17,17 +17,11 @@ func (l *legacy) keepImageVolumes(s *service) {
 	}
 }
 
-func (l *legacy) readVolumesFrom(s *service, at []string, v any) {
-	if !l.holdsBack(s, at, "volumes_from is left out") {
-		l.importer.readVolumesFrom(s, at, v)
-	}
-}
-
 // bindHostPath keeps /data for a source that .env sets to ${HOME}/data, because early builds had no HOME there.
 func (l *legacy) bindHostPath(s *service, m mounted) {
 	deployed := l.storage().deployedMounts[m.place]
 	if l.lacksHome(deployed, m) &&
-		l.holdsBack(s, m.at, "HOME is empty in .env, so this mounts "+deployed.Source+" instead of "+m.value) {
+		l.keepsEarly(s, m.at, "HOME is empty in .env, so this mounts "+deployed.Source+" instead of "+m.value) {
 		m.value = deployed.Source
 		m.source = text(deployed.Source)
 	}
@@ -42,7 +36,7 @@ func (l *legacy) lacksHome(deployed *api.Mount, m mounted) bool {
 }
 
 func (l *legacy) addBind(s *service, m mounted, source text) {
-	if m.createsSource() && l.holdsBack(s, m.at, m.value+" isn't created if it is missing") {
+	if m.createsSource() && l.keepsEarly(s, m.at, m.value+" isn't created if it is missing") {
 		m.create = false
 	}
 	l.importer.addBind(s, m, source)
@@ -55,15 +49,9 @@ func (l *legacy) addTmpfs(s *service, m mounted) {
 	l.importer.addTmpfs(s, m)
 }
 
-func (l *legacy) addTmpfsFlag(t *tmpfsMount, flag string) {
-	if !l.defersTask(t.service, t.at, "the tmpfs option "+flag+" has no effect") {
-		l.importer.addTmpfsFlag(t, flag)
-	}
-}
-
-func (l *legacy) setTmpfsOwner(t *tmpfsMount, option string) {
+func (l *legacy) addTmpfsOption(t *tmpfsMount, option string) {
 	if !l.defersTask(t.service, t.at, "the tmpfs option "+option+" has no effect") {
-		l.importer.setTmpfsOwner(t, option)
+		l.importer.addTmpfsOption(t, option)
 	}
 }
 
@@ -112,8 +100,9 @@ func (l *legacy) formerly(root []string, definition any) node {
 	return l.importer.formerly(root, definition)
 }
 
-func (l *legacy) resolveDevice(volume string, at []string, device text) text {
-	name := objectName(volume)
+// resolveDevice leaves a relative device as it is written, as 0.1.0 did. at starts with volumes and the volume's name.
+func (l *legacy) resolveDevice(at []string, device text) text {
+	name := objectName(at[1])
 	value := l.valueOf(device)
 	effect := "the device " + value + " isn't relative to the project"
 	_, exists := l.target.Volumes[name]
@@ -125,5 +114,5 @@ func (l *legacy) resolveDevice(volume string, at []string, device text) text {
 	if l.defersStack(at, effect) {
 		return device
 	}
-	return l.importer.resolveDevice(volume, at, device)
+	return l.importer.resolveDevice(at, device)
 }

@@ -1,7 +1,7 @@
 // Legacy: which services keep the translation of builds before 0.1.0 (5521930), or of 0.1.0 (2a761d3).
 //
 // Releases store no Compose files, so the only way to recognize an unchanged service is to translate it the old way and
-// to compare the result with what is deployed. A command calls FindEarlier and FindUnbuilt, imports the project, and
+// to compare the result with what is deployed. A command calls ReadReleases and FindUnbuilt, imports the project, and
 // passes the result to DropChanged.
 
 package compose
@@ -16,41 +16,41 @@ import (
 	"orch/engine/spec"
 )
 
-// earlierLabel is the label of a stack that lists the services in Target.Earlier.
+// earlierLabel is the label of a stack that lists the services in Target.EarlyServices.
 const earlierLabel = "compose.earlier"
 
-// FindEarlier sets what a target knows from the releases that the cluster keeps for Stack. That includes Earlier,
-// Untouched, Released and Unchanged, which assume that no service has changed.
-func (t *Target) FindEarlier(releases []*api.Release) {
-	t.readReleases(releases)
+// ReadReleases sets what a target knows from the releases that the cluster keeps for Stack. That includes
+// EarlyServices, IsEarlyStack, ReleasedServices and IsReleasedStack, which assume that no service has changed.
+func (t *Target) ReadReleases(releases []*api.Release) {
+	t.readHistory(releases)
 	t.findReleased()
 	if t.Stack == nil {
 		return
 	}
 	if t.Stack.Labels[projectLabel] != "" {
-		t.Earlier = strings.Fields(t.Stack.Labels[earlierLabel])
+		t.EarlyServices = strings.Fields(t.Stack.Labels[earlierLabel])
 		return
 	}
 	// A stack from a Compose file only lacks that label if an early build has deployed it. A playbook that calls
 	// compose() never has it, so the age of its releases has to tell.
-	isEarly := func(r *api.Release) bool { return r.CausePhrase == nil }
+	isEarly := func(r *api.Release) bool { return r.CausePhrase == nil } // early builds didn't have this field
 	if spec.HasYAMLOrigin(t.Stack) || slices.ContainsFunc(releases, isEarly) {
-		t.Untouched = true
+		t.IsEarlyStack = true
 		for _, s := range t.Stack.Services {
-			t.Earlier = append(t.Earlier, s.Name)
+			t.EarlyServices = append(t.EarlyServices, s.Name)
 		}
 	}
 }
 
-// findReleased sets Released and Unchanged for a first import.
+// findReleased sets ReleasedServices and IsReleasedStack for a first import.
 func (t *Target) findReleased() {
 	for _, s := range t.Stack.GetServices() {
 		// A rollback to the translation of 0.1.0 keeps the volumes of VOLUMEs, which that translation would drop.
-		if s.Labels[correctedLabel] == "" && len(spec.ImageVolumePaths(s.Task)) == 0 {
-			t.Released = append(t.Released, s.Name)
+		if s.Labels[translationLabel] == "" && len(spec.ImageVolumePaths(s.Task)) == 0 {
+			t.ReleasedServices = append(t.ReleasedServices, s.Name)
 		}
 	}
-	t.Unchanged = t.Stack != nil && len(t.Released) == len(t.Stack.Services)
+	t.IsReleasedStack = t.Stack != nil && len(t.ReleasedServices) == len(t.Stack.Services)
 }
 
 // FindUnbuilt sets Unbuilt for a first import. next is the result of one without a target.
@@ -68,11 +68,12 @@ func (t *Target) FindUnbuilt(next *api.StackSpec) {
 
 // Deferred counts the services and stacks that keep an older translation.
 func (t *Target) Deferred() int {
-	n := len(t.Earlier) + len(t.Unbuilt) + len(t.Released)
-	for _, whole := range []bool{t.Untouched, t.Unchanged} {
-		if whole {
-			n++
-		}
+	n := len(t.EarlyServices) + len(t.Unbuilt) + len(t.ReleasedServices)
+	if t.IsEarlyStack {
+		n++
+	}
+	if t.IsReleasedStack {
+		n++
 	}
 	return n
 }
@@ -90,11 +91,12 @@ func (t *Target) DropChanged(next *api.StackSpec) bool {
 		name, _, _ = strings.Cut(name, "/") // a sidecar changes with its service
 		return !hasSameTasks(old, next, name)
 	}
-	for _, names := range []*[]string{&t.Earlier, &t.Unbuilt, &t.Released} {
-		*names = slices.DeleteFunc(*names, isChanged)
-	}
+	t.EarlyServices = slices.DeleteFunc(t.EarlyServices, isChanged)
+	t.Unbuilt = slices.DeleteFunc(t.Unbuilt, isChanged)
+	t.ReleasedServices = slices.DeleteFunc(t.ReleasedServices, isChanged)
 	if len(spec.Changes(old, next)) > 0 {
-		t.Untouched, t.Unchanged = false, false
+		t.IsEarlyStack = false
+		t.IsReleasedStack = false
 	}
 	return t.Deferred() != before
 }

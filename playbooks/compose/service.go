@@ -60,7 +60,7 @@ func (im *importer) declareServices() {
 		im.recordStaticAddresses(s)
 	}
 	im.findJobs()
-	im.steps.addAliases() // these depend on which services are jobs and sidecars
+	im.addAliases() // these depend on which services are jobs and sidecars
 }
 
 // findJobs marks the services that run to completion: others wait for that, or their mode says so.

@@ -10,7 +10,7 @@ import (
 func (im *importer) readService(s *service) {
 	for key, v := range im.supportedKeys(s.path, s.keys) {
 		at := below(s.path, key)
-		im.readServiceKey(s, key, at, v)
+		im.steps.readServiceKey(s, key, at, v)
 		s.recordPlaces(im.place(at))
 	}
 	im.completeService(s)
@@ -23,7 +23,7 @@ func (im *importer) readServiceKey(s *service, key string, at []string, v any) {
 	case "build":
 		return // readBuilds reads it after all services
 	case "command", "entrypoint":
-		s.args[key] = im.command(s, at, v)
+		s.args[key] = im.command(at, v)
 	case "environment", "env_file":
 		return // completeService reads both together
 	case "ports", "expose":
@@ -33,7 +33,7 @@ func (im *importer) readServiceKey(s *service, key string, at []string, v any) {
 	case "volumes":
 		im.readVolumes(s, at, v)
 	case "volumes_from":
-		im.steps.readVolumesFrom(s, at, v)
+		im.readVolumesFrom(s, at, v)
 	case "tmpfs":
 		im.readTmpfs(s, at, v)
 	case "secrets":
@@ -98,15 +98,15 @@ func (im *importer) completeService(s *service) {
 	}
 }
 
-// A service that is deployed with this translation has a label that says so.
+// A deployed service has a label with the version of its translation, so that a later release of orch can keep that.
 const (
-	correctedLabel = spec.ComposeSemanticsLabel
-	correctedValue = "2"
+	translationLabel   = spec.ComposeSemanticsLabel
+	translationVersion = "2"
 )
 
 func (im *importer) markTranslation(s *service) {
 	if im.options.Deploy && !s.isSidecar() {
-		s.setLabel(correctedLabel, correctedValue)
+		s.setLabel(translationLabel, translationVersion)
 	}
 }
 
@@ -158,7 +158,7 @@ func (im *importer) readSimpleKey(s *service, key string, at []string, v any) {
 	case "cpus", "cpu_count", "mem_limit", "mem_reservation", "pids_limit":
 		im.readResource(s, key, at, v)
 	case "cpu_quota":
-		im.steps.readCPUQuota(s, at, v)
+		im.readCPUQuota(s, at, v)
 	case "cpu_period":
 		if isUnset(s.keys["cpu_quota"]) {
 			im.note(at, "cpu_period is left out: it has no effect without cpu_quota")

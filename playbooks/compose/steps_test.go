@@ -24,7 +24,8 @@ func TestStepsAreTheOnlySeam(t *testing.T) {
 	}
 	require.NotEmpty(t, steps)
 	directCall := regexp.MustCompile(`\bim\.(` + strings.Join(steps, "|") + `)\b`)
-	legacyField := regexp.MustCompile(`\.(Earlier|Untouched|Unbuilt|Released|Unchanged|OldEngines|OwnValues)\b`)
+	legacyField := regexp.MustCompile(
+		`\.(EarlyServices|IsEarlyStack|Unbuilt|ReleasedServices|IsReleasedStack|OldEngines|OwnValues)\b`)
 
 	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)

@@ -51,28 +51,30 @@ func (im *importer) readTmpfsOption(t *tmpfsMount, option string) {
 			im.problem(t.at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", flag)
 			return
 		}
-		im.steps.addTmpfsFlag(t, flag)
+		im.steps.addTmpfsOption(t, flag)
 	case key == "size":
 		t.call.with("size", im.size(t.at, text(value)))
 	case key == "mode":
 		t.call.with("mode", im.mode(t.at, text(value), 0o7777))
 	case key == "uid", key == "gid":
-		im.steps.setTmpfsOwner(t, option)
+		im.steps.addTmpfsOption(t, option)
 	case slices.Contains(tuningOptions, key):
 		im.note(t.at, "tmpfs has no option %s", option)
 	case api.IsTmpfsFlag(option):
-		im.steps.addTmpfsFlag(t, option)
+		im.steps.addTmpfsOption(t, option)
 	default:
 		im.todo(t.at, "tmpfs has no option %s: remove it if the mount is safe without it", option)
 	}
 }
 
-func (im *importer) addTmpfsFlag(t *tmpfsMount, flag string) { t.flags = append(t.flags, flag) }
-
-// setTmpfsOwner reads uid=N or gid=N.
-func (im *importer) setTmpfsOwner(t *tmpfsMount, option string) {
+// addTmpfsOption carries over an owner, which tmpfs() has arguments for, or a flag.
+func (im *importer) addTmpfsOption(t *tmpfsMount, option string) {
 	key, value, _ := strings.Cut(option, "=")
-	t.call.with(key, im.ownerID(t.at, key, value))
+	if key == "uid" || key == "gid" {
+		t.call.with(key, im.ownerID(t.at, key, value))
+		return
+	}
+	t.flags = append(t.flags, option)
 }
 
 // ownerID returns the value of the option uid or gid.

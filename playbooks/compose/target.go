@@ -29,16 +29,17 @@ type Target struct {
 	Secrets map[string]bool
 	// OwnValues has STACK/NAME for each of Secrets for which the stack has its own value.
 	OwnValues map[string]string
-	// Earlier are the services of Stack that keep the translation of builds before 0.1.0.
-	Earlier []string
-	// Untouched means that nothing has changed since such a build deployed Stack, so it gets no labels or aliases.
-	Untouched bool
+	// EarlyServices are the services of Stack that keep the translation of builds before 0.1.0.
+	EarlyServices []string
+	// IsEarlyStack means that such a build deployed Stack and nothing has changed since, so it gets no new labels or
+	// aliases.
+	IsEarlyStack bool
 	// Unbuilt are the services and sidecars that keep the image from `docker compose build`.
 	Unbuilt []string
-	// Released are the services of Stack whose tasks keep the translation of 0.1.0.
-	Released []string
-	// Unchanged means that nothing has changed since 0.1.0 or an earlier build deployed Stack.
-	Unchanged bool
+	// ReleasedServices are the services of Stack whose tasks keep the translation of 0.1.0.
+	ReleasedServices []string
+	// IsReleasedStack means that nothing has changed since 0.1.0 or an earlier build deployed Stack.
+	IsReleasedStack bool
 	// OldEngines means that the cluster's command set is below CorrectedSet.
 	OldEngines bool
 
@@ -66,8 +67,8 @@ func (t *Target) deployedSecret(name string) *api.SecretSpec {
 	return t.secrets[name]
 }
 
-// readReleases sets hasSucceeded and Writable from the releases that the cluster keeps for Stack.
-func (t *Target) readReleases(releases []*api.Release) {
+// readHistory sets hasSucceeded and Writable from the releases that the cluster keeps for Stack.
+func (t *Target) readHistory(releases []*api.Release) {
 	isSuccess := func(r *api.Release) bool { return r.Outcome == api.OutcomeSucceeded }
 	t.hasSucceeded = slices.ContainsFunc(releases, isSuccess)
 	t.Writable = map[string]bool{}

@@ -26,7 +26,7 @@ func (im *importer) volume(name string) node {
 				c.with("driver", text(driver))
 			}
 		case "driver_opts":
-			c.with("options", im.driverOptions(name, here, definition, v))
+			c.with("options", im.driverOptions(here, definition, v))
 		case "external", "name":
 			continue // external and formerly read them
 		default:
@@ -55,7 +55,7 @@ func (im *importer) declaredName(name string) string {
 }
 
 // driverOptions returns the options of a volume. The relative device of a bind is in the project's folder.
-func (im *importer) driverOptions(name string, at []string, definition, v any) node {
+func (im *importer) driverOptions(at []string, definition, v any) node {
 	d, _ := im.dict(at, v).(dict)
 	if d == nil {
 		return nil
@@ -70,13 +70,13 @@ func (im *importer) driverOptions(name string, at []string, definition, v any) n
 	}
 	device, isKnown := im.vars.resolve(d[i].value.(text))
 	if isKnown && device != "" && !path.IsAbs(device) {
-		d[i].value = im.steps.resolveDevice(name, below(at, "device"), d[i].value.(text))
+		d[i].value = im.steps.resolveDevice(below(at, "device"), d[i].value.(text))
 	}
 	return d
 }
 
 // resolveDevice returns the path on the node for the relative device of a volume.
-func (im *importer) resolveDevice(_ string, at []string, device text) text {
+func (im *importer) resolveDevice(at []string, device text) text {
 	value := im.valueOf(device)
 	if !im.options.Target.Local {
 		im.note(at, "%s has to exist on the node: create it there, or remove driver_opts", im.onHost(value))

@@ -133,7 +133,7 @@ func findDeployedStack(ctx context.Context, client clients.Cluster, t *compose.T
 		if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
 			t.Stack = nil
 		}
-		t.FindEarlier(list.Releases)
+		t.ReadReleases(list.Releases)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func addSecrets(
 		}
 	}
 	for _, s := range project {
-		former := t.Former(s.Name, s.Origin)
+		former := t.FormerSecret(s.Name, s.Origin)
 		if former == "" || !s.Own || !s.Known {
 			continue
 		}
