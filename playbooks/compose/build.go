@@ -98,7 +98,7 @@ func (im *importer) useBuild(s *service, image node) {
 func (im *importer) imageParam(s *service, otherwise string) text {
 	at := below(s.path, "build")
 	name := strings.ReplaceAll(s.nameInStack, "-", "_") + "_image"
-	if name[0] <= '9' { // a param's name can't start with a digit
+	if isDigits(name[:1]) { // a param's name can't start with a digit
 		name = "_" + name
 	}
 	v := im.vars.named(name, im.place(at))
@@ -108,8 +108,9 @@ func (im *importer) imageParam(s *service, otherwise string) text {
 	return im.useAt(at, use{v: v})
 }
 
+// contextText returns the path of a build's context for the playbook.
 func contextText(context string) text {
-	if strings.HasPrefix(context, "@") { // not a package
+	if strings.HasPrefix(context, "@") { // a playbook would take it for the name of a package
 		context = "./" + context
 	}
 	return text(context)
@@ -159,7 +160,7 @@ func (im *importer) buildArgs(s *service, at []string, v any) (all dict) {
 		} else {
 			value = im.fromShell(s, p)
 		}
-		all = slices.DeleteFunc(all, func(x part) bool { return x.key == text(p.name) })
+		all = slices.DeleteFunc(all, func(x part) bool { return x.key == text(p.name) }) // the last one wins
 		all = append(all, part{key: text(p.name), value: value, at: im.place(p.path)})
 	}
 	return all
@@ -169,7 +170,7 @@ func (im *importer) buildSecrets(at []string, v any, secrets []*api.BuildSecret)
 	for i, x := range listOf(v) {
 		im.noteUnsupportedKeys(below(at, strconv.Itoa(i)), x)
 		name, _ := im.secretSource(x)
-		im.objects["used secret "+name] = &object{}
+		im.isUsed[definitionKey{"secrets", name}] = true
 	}
 	for _, s := range secrets {
 		c := fn("secret", text(ServiceName(s.Id)))

@@ -76,11 +76,13 @@ func (im *importer) buildPaths(definition map[string]any) (*api.BuildSpec, error
 	}
 	context = im.absolute(im.project.Dir, context)
 	file := im.absolute(context, cmp.Or(dockerfile, "Dockerfile"))
-	if im.open(file) == nil {
-		if dockerfile != "" || im.open(path.Join(context, "dockerfile")) == nil {
-			return nil, fmt.Errorf("%s is missing: create it", relative(im.project.Dir, file))
+	if dockerfile == "" && im.open(file) == nil {
+		if lowercase := path.Join(context, "dockerfile"); im.open(lowercase) != nil {
+			file = lowercase // Docker's second choice
 		}
-		file = path.Join(context, "dockerfile") // Docker's second choice
+	}
+	if im.open(file) == nil {
+		return nil, fmt.Errorf("%s is missing: create it", relative(im.project.Dir, file))
 	}
 	return &api.BuildSpec{Context: im.fromPlaybook(context), Dockerfile: relative(context, file)}, nil
 }

@@ -25,7 +25,7 @@ type BuildChoice struct {
 }
 
 // ChooseBuilds sets Builds. next and buildable are the result of an import without a target. lookUp asks the cluster
-// for the images of a stack.
+// for the images of a stack. A program is a service or a sidecar, which is named SERVICE/SIDECAR.
 func (t *Target) ChooseBuilds(
 	next *api.StackSpec, buildable []string, lookUp func(*api.StackSpec) ([]*api.ImageLookup, error),
 ) error {
@@ -42,9 +42,9 @@ func (t *Target) ChooseBuilds(
 	for _, s := range candidates {
 		image := s.Task.Image
 		switch {
-		case t.isBuilt(image) && s.Task.Pull != api.PullAlways:
+		case t.isBuilt(image) && s.Task.Pull != api.PullAlways: // Compose would find the image that it has built
 			choices[image] = chooseBuild(image, "it wasn't found when it was first deployed")
-		case slices.Contains(t.pulledFor(programs, image), image):
+		case slices.Contains(t.pulledFor(programs, image), image): // it is deployed, so it exists
 			choices[image] = choosePull(image)
 		default:
 			undecided.Services = append(undecided.Services, &api.ServiceSpec{
@@ -83,7 +83,7 @@ func (t *Target) choiceAfterLookup(programs []*api.ServiceSpec, l *api.ImageLook
 	noNodeResponded := l.Unknown != ""
 	mayReplacePulled := !l.Absent && len(t.pulledFor(programs, l.Image)) > 0
 	switch {
-	case mayReplacePulled, noNodeResponded && t.names(l.Image):
+	case mayReplacePulled, noNodeResponded && t.namesImage(l.Image):
 		return BuildChoice{Note: fmt.Sprintf("the image %s can't be looked up (%s), but a build "+
 			"doesn't replace a deployed image unless you set `pull_policy: build`", l.Image, why)}, nil
 	case noNodeResponded:
@@ -114,8 +114,8 @@ func (t *Target) isBuilt(image string) bool {
 	})
 }
 
-// names reports whether the deployed stack has an image, even if it has never run.
-func (t *Target) names(image string) bool {
+// namesImage reports whether the deployed stack has an image, even if it has never run.
+func (t *Target) namesImage(image string) bool {
 	return slices.ContainsFunc(spec.Programs(t.Stack).Services, func(s *api.ServiceSpec) bool {
 		return s.Task.GetBuild() == nil && s.Task.GetImage() == image
 	})
@@ -127,7 +127,8 @@ func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []str
 	for _, deployed := range spec.Programs(t.Stack).Services {
 		getsImage := func(s *api.ServiceSpec) bool { return s.Name == deployed.Name && s.Task.Image == image }
 		current := deployed.Task.GetImage()
-		hasExisted := t.hasSucceeded || current != spec.WithoutDigest(current)
+		wasResolved := current != spec.WithoutDigest(current)
+		hasExisted := t.hasSucceeded || wasResolved
 		if deployed.Task.GetBuild() == nil && hasExisted && slices.ContainsFunc(programs, getsImage) {
 			all = append(all, current, spec.WithoutDigest(current))
 		}

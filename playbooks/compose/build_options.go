@@ -15,7 +15,7 @@ func (im *importer) namedContexts(at []string, v any) (map[string]string, error)
 	all := map[string]string{}
 	for _, p := range im.pairs(below(at, "additional_contexts"), v) {
 		name := p.name
-		value := string(labelValue(p))
+		value := string(valueOrEmpty(p))
 		switch {
 		case strings.HasPrefix(value, spec.ImageContext):
 			all[name] = value
@@ -33,9 +33,9 @@ func (im *importer) namedContexts(at []string, v any) (map[string]string, error)
 func (im *importer) buildSSH(at []string, v any) (all []string) {
 	for _, p := range im.pairs(below(at, "ssh"), v) {
 		id := p.name
-		file := string(labelValue(p))
+		file := string(valueOrEmpty(p))
 		switch {
-		case file == "":
+		case file == "": // the build uses the SSH agent
 			all = append(all, id)
 		case strings.HasPrefix(file, "~/"):
 			all = append(all, id+"="+file)
@@ -62,7 +62,7 @@ func (im *importer) buildCaches(at []string, v any) (all []string) {
 		cache, err := spec.ParseBuildCache(value)
 		isSecret := func(field string) bool {
 			key, _, _ := strings.Cut(field, "=")
-			return isSecretName(key) || key == "ghtoken"
+			return isSecretName(key) || key == "ghtoken" // for the cache of GitHub Actions
 		}
 		switch key := ownKey(at); {
 		case slices.ContainsFunc(cache, isSecret) || credentials.MatchString(value):

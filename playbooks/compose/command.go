@@ -123,7 +123,10 @@ func (im *importer) filledByCompose(t text) string {
 func (im *importer) withoutParams(at []string, t text) text {
 	var b strings.Builder
 	for _, r := range string(t) {
-		if u := im.vars.only(text(r)); u != nil && u.v.secret == nil && im.filledByCompose(text(r)) != string(r) {
+		u := im.vars.only(text(r))
+		isParam := u != nil && u.v.secret == nil
+		hasValue := im.filledByCompose(text(r)) != string(r)
+		if isParam && hasValue {
 			b.WriteString(im.substitute(at, text(r)))
 		} else {
 			b.WriteRune(r)
@@ -137,23 +140,32 @@ func (im *importer) secretWord(at []string, i int, word string) (t text) {
 	im.note(at, "Compose splits a command after it fills in secrets, and the value of one has spaces, quotes or "+
 		"backslashes, so the words that come from it are secrets of their own; write the command as a list to avoid "+
 		"that")
-	name := fmt.Sprintf("%s_%s_%d", at[1], lastKey(at), i+1)
+	name := fmt.Sprintf("%s_%s_%d", at[1], lastKey(at), i+1) // such as web_command_3
 	for word != "" {
-		end := strings.IndexFunc(word, IsUse)
-		if end < 0 {
-			end = len(word)
-		}
-		value := strings.TrimRight(word[:end], "\r\n") // a secret would lose them
-		if value != "" {
-			t += im.secretText(im.literalSecret(name, value, im.place(at)))
+		piece, canBeSecret := firstPiece(word)
+		word = word[len(piece):]
+		if canBeSecret {
+			t += im.secretText(im.literalSecret(name, piece, im.place(at)))
 			name += "_more"
 		} else {
-			value = string([]rune(word)[0]) // a use or a newline, which stays as it is
-			t += text(value)
+			t += text(piece)
 		}
-		word = word[len(value):]
 	}
 	return t
+}
+
+// firstPiece returns the longest start of a word that a secret can hold: it has no use, and no trailing newline, which
+// orch would drop. If the word starts with one of those, it returns only that character.
+func firstPiece(word string) (piece string, canBeSecret bool) {
+	piece = word
+	if end := strings.IndexFunc(word, IsUse); end >= 0 {
+		piece = word[:end]
+	}
+	piece = strings.TrimRight(piece, "\r\n")
+	if piece == "" {
+		return string([]rune(word)[0]), false
+	}
+	return piece, true
 }
 
 // readEmptyEntrypoint reads an empty entrypoint, which removes that of the image. An empty command needs nothing:

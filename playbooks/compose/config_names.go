@@ -21,6 +21,10 @@ type configUse struct {
 	service *service
 }
 
+// declaredConfigSource returns configUse.source for an entry of the project's configs, which may have no file. The
+// leading slash keeps it apart from all paths in the bundle.
+func declaredConfigSource(name string) string { return "/configs/" + name }
+
 // newConfig returns a config() that gets its name from nameConfigs.
 func (im *importer) newConfig(s *service, source string, target text) *call {
 	c := fn("config", text(source))
@@ -46,12 +50,14 @@ func (im *importer) nameConfigs() {
 	for _, u := range im.configs {
 		offer(u, im.unchangedName(u))
 	}
+	// A file that was edited keeps its name, too, if that is still free.
 	for _, u := range im.configs {
 		if refs := im.deployedRefs(u); len(refs) > 0 {
 			name, _, _ := strings.Cut(refs[0].Name, "/")
 			offer(u, name)
 		}
 	}
+	// The remaining configs are new.
 	for _, u := range im.configs {
 		for n := 1; names[u.call] == ""; n++ {
 			offer(u, nameByParts(u.source, n))

@@ -7,42 +7,53 @@ import (
 
 // readDependencies reads depends_on and links.
 func (im *importer) readDependencies(s *service, at []string, v any) {
-	conditions, ok := v.(map[string]any)
-	if !ok {
-		conditions = map[string]any{}
-		for _, x := range listOf(v) {
-			name, _, _ := strings.Cut(string(scalar(x)), ":")
-			conditions[name] = nil
-		}
-	}
-	for _, name := range im.keysInOrder(at, conditions) {
-		on := im.byName[name]
+	dependencies := dependenciesByName(v)
+	for _, name := range im.keysInOrder(at, dependencies) {
 		here := below(at, name)
-		until := im.waitFunction(here, conditions[name])
-		switch {
-		case on == nil:
-			if mapOf(conditions[name])["required"] != false {
-				im.problem(here, "%s depends on %q, which isn't in the project", s.name, name)
-			}
-			continue
-		case on.replaced:
-			continue // the nodes serve the routes
-		case on.isSidecar() && im.byName[on.sidecarOf] != nil:
-			on = im.byName[on.sidecarOf] // a sidecar starts with its service
+		until := im.waitFunction(here, dependencies[name])
+		isOptional := mapOf(dependencies[name])["required"] == false
+		if needed := im.byName[name]; needed != nil {
+			im.addDependency(s, needed, until, here)
+		} else if !isOptional {
+			im.problem(here, "%s depends on %q, which isn't in the project", s.name, name)
 		}
-		if on == s || slices.Contains(s.needs, on.name) {
-			continue
-		}
-		if until == "ready" && on.isJob { // a job has no health check
-			until = "done"
-		}
-		s.needs = append(s.needs, on.name)
-		var wait node = fn(until, word(on.ident))
-		if cond := on.runs(); cond != nil {
-			wait = onlyIf(cond, wait)
-		}
-		s.add("depends_on", wait, im.place(here))
 	}
+}
+
+// dependenciesByName returns a mapping, which it makes from a list of SERVICE or, in links, SERVICE:ALIAS.
+func dependenciesByName(v any) map[string]any {
+	if byName, isMapping := v.(map[string]any); isMapping {
+		return byName
+	}
+	byName := map[string]any{}
+	for _, x := range listOf(v) {
+		name, _, _ := strings.Cut(string(scalar(x)), ":")
+		byName[name] = nil
+	}
+	return byName
+}
+
+// addDependency lets s wait for another service. until is the result of waitFunction.
+func (im *importer) addDependency(s, needed *service, until string, at []string) {
+	if needed.replaced {
+		return // it is Traefik, whose routes the nodes serve
+	}
+	needed = im.mainService(needed) // a sidecar starts with its main service
+	if needed == s {
+		return // it depends on its own sidecar
+	}
+	if slices.Contains(s.needs, needed.name) {
+		return // as when both links and depends_on name it
+	}
+	if until == "ready" && needed.isJob { // a job has no health check
+		until = "done"
+	}
+	s.needs = append(s.needs, needed.name)
+	var wait node = fn(until, word(needed.ident))
+	if cond := needed.profileCondition(); cond != nil { // nobody waits for a service whose profile is off
+		wait = onlyIf(cond, wait)
+	}
+	s.add("depends_on", wait, im.place(at))
 }
 
 // waitFunction returns the function of a playbook for an entry of depends_on: started, ready or done.

@@ -60,10 +60,7 @@ func (im *importer) readPlacement(s *service, at []string, v any) {
 		switch key {
 		case "constraints":
 			for _, x := range listOf(v) {
-				c := im.substitute(here, x)
-				c = strings.NewReplacer("node.platform.", "node.", "engine.labels.", "node.labels.").Replace(c)
-				c = compare.ReplaceAllString(c, " $1 ")
-				s.add("constraints", text(c), im.place(here))
+				s.add("constraints", constraint(im.substitute(here, x)), im.place(here))
 			}
 		case "preferences":
 			for _, x := range listOf(v) {
@@ -80,7 +77,13 @@ func (im *importer) readPlacement(s *service, at []string, v any) {
 	}
 }
 
-var compare = regexp.MustCompile(`\s*(==|!=)\s*`)
+var comparison = regexp.MustCompile(`\s*(==|!=)\s*`)
+
+// constraint returns a constraint of Swarm with orch's names for attributes, and with spaces around its operator.
+func constraint(swarm string) text {
+	renamed := strings.NewReplacer("node.platform.", "node.", "engine.labels.", "node.labels.").Replace(swarm)
+	return text(comparison.ReplaceAllString(renamed, " $1 "))
+}
 
 func (im *importer) rollout(at []string, v any) node {
 	r := fn("rollout")
@@ -112,7 +115,7 @@ func (im *importer) rollout(at []string, v any) node {
 }
 
 func (im *importer) readLogging(s *service, at []string, v any) {
-	d := dict{{key: text("driver"), value: text("json-file")}}
+	d := dict{{key: text("driver"), value: text("json-file")}} // Docker's default
 	for key, v := range im.supportedKeys(at, v) {
 		here := below(at, key)
 		switch key {
@@ -130,9 +133,12 @@ func (im *importer) readLogging(s *service, at []string, v any) {
 // readPlatform reads OS/ARCHITECTURE[/VARIANT].
 func (im *importer) readPlatform(s *service, at []string, v any) {
 	parts := strings.Split(im.substitute(at, v), "/")
-	if parts[0] != "linux" && len(parts) > 1 {
+	if len(parts) < 2 {
+		return // a single word may be a system or an architecture
+	}
+	if parts[0] != "linux" {
 		im.todo(at, "tasks run on Linux: use an image for it, not for %s", strings.Join(parts, "/"))
-	} else if len(parts) > 1 {
+	} else {
 		s.add("constraints", text("node.arch == "+parts[1]), im.place(at))
 	}
 }

@@ -17,11 +17,14 @@
 //   - The Target is what is known about the cluster. With it, an edited project keeps the data that it has there.
 //   - A sidecar is a service with `network_mode: service:NAME`. It runs in the tasks of NAME, its main service.
 //   - A store is data that the project gives no name: a path such as ./data, or an anonymous volume.
+//   - The place of a mount is its service and its target path. It matches a mount with the one that is deployed.
+//   - A node is an expression of the playbook, and an ident is the name of one of its variables.
 //   - The bundle is the playbook with the files that it reads.
 //
 // # Modes
 //
 // `orch import` writes a playbook that a person goes on to edit. Options.Deploy means that the playbook is evaluated as
 // it is, Options.Module that another playbook gets it from compose(), and Project.Run that the command was given the
-// Compose file itself, so that the variables of the shell are known.
+// Compose file itself, so that the variables of the shell are known. Project.Swarm marks a project that was made from a
+// Swarm's services or from flags.
 package compose

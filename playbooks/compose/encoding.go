@@ -7,7 +7,10 @@ import (
 )
 
 // foreignByte matches how quote writes a byte that isn't UTF-8, in a line that isn't a comment.
-var foreignByte = regexp.MustCompile(`^\s*(?:[^#\s].*[^\\]|[^#\s\\])?(?:\\\\)*\\x([89a-f][0-9a-f])`)
+var foreignByte = regexp.MustCompile(`^\s*` +
+	`(?:[^#\s].*[^\\]|[^#\s\\])?` + // any text that neither starts with # nor ends with a backslash
+	`(?:\\\\)*` + // escaped backslashes, so that the next one starts an escape
+	`\\x([89a-f][0-9a-f])`) // a byte outside ASCII
 
 // foreignBytes returns a problem for each value that a playbook can't hold, because it comes from a file of variables
 // that isn't UTF-8. Such a file is not refused as a whole: its comments, secrets and unused variables do no harm.

@@ -9,17 +9,27 @@ func (im *importer) readEnvironment(s *service) {
 	if d := im.steps.ownEnvironment(s, own); len(d) > 0 {
 		parts = append(parts, d)
 	}
-	if n := len(parts); n > 1 { // a file of this service alone needs no dict of its own
-		first, isDict := parts[n-2].(dict)
-		if last, also := parts[n-1].(dict); isDict && also {
-			parts = append(parts[:n-2], lastOfEach(append(first, last...)))
-		}
-	}
+	parts = joinLastDicts(parts)
 	if len(parts) == 1 {
 		s.args["env"] = parts[0]
 	} else if len(parts) > 1 {
 		s.args["env"] = parts
 	}
+}
+
+// joinLastDicts writes {A} | {B} at the end of a sum as one dict, which is easier to read. The dict of a shared
+// env_file is a variable, so it stays.
+func joinLastDicts(parts sum) sum {
+	n := len(parts)
+	if n < 2 {
+		return parts
+	}
+	left, isLeftDict := parts[n-2].(dict)
+	right, isRightDict := parts[n-1].(dict)
+	if !isLeftDict || !isRightDict {
+		return parts
+	}
+	return append(parts[:n-2], lastOfEach(append(left, right...)))
 }
 
 // envEntries returns variables of a service as a dict. site says where they are written; its key is ignored.
@@ -130,13 +140,16 @@ func (im *importer) secretFromShell(s *service, p pair) (text, bool) {
 // adoptParam prepares a variable's param to stand for a name without a value, and reports whether it can.
 func (im *importer) adoptParam(v *variable) bool {
 	value, isSet := im.vars.values[v.name]
-	if im.vars.notParams[v.name] || v.secret != nil || swarmField.MatchString(value) {
+	if im.vars.notParams[v.name] || v.secret != nil {
 		return false
+	}
+	if swarmField.MatchString(value) {
+		return false // a template in the value of a param wouldn't be filled in
 	}
 	if !v.settled { // this is its first use, which chooses the default
 		v.value = text(value)
 		v.hasDefault = true
-		v.defaultsToNone = !isSet
+		v.defaultsToNone = !isSet // None leaves the variable out of the container, as Compose does
 		v.asText = true
 		v.settled = true
 		return true

@@ -52,22 +52,25 @@ func (im *importer) readSecrets(s *service, at []string, v any) {
 		if !strings.HasPrefix(string(target), "/") {
 			target = "/run/secrets/" + target
 		}
-		of := im.declaredSecret(name, at, SecretSite{Service: s.nameInStack, Path: string(target)})
-		if of == nil {
-			continue
+		site := SecretSite{Service: s.nameInStack, Path: string(target)}
+		if declared := im.declaredSecret(name, at, site); declared != nil {
+			s.add("secrets", im.secretFile(declared, target, mode), im.place(at))
 		}
-		of.printed = true
-		var value node = word(of.ident)
-		// The declaration has the path and mode of the first use. A use that differs needs a call of its own.
-		if of.used && (of.path != target || im.printed(of.mode) != im.printed(mode)) {
-			value = im.secretCall(of).with("path", target).with("mode", mode)
-		} else {
-			of.used = true
-			of.path = target
-			of.mode = mode
-		}
-		s.add("secrets", value, im.place(at))
 	}
+}
+
+// secretFile returns the element of the argument `secrets` for a file. The secret's declaration gets the path and mode
+// of its first file, so a file that differs needs a call of its own.
+func (im *importer) secretFile(s *secret, target text, mode node) node {
+	s.printed = true
+	if s.path == "" {
+		s.path = target
+		s.mode = mode
+	}
+	if s.path == target && im.printed(s.mode) == im.printed(mode) {
+		return word(s.ident)
+	}
+	return im.secretCall(s).with("path", target).with("mode", mode)
 }
 
 // declaredSecret returns a secret of the project, by its name there.
@@ -107,7 +110,7 @@ func (im *importer) declaredSecret(name string, from []string, site SecretSite) 
 		s.name = im.substitute(root, as)
 	}
 	im.addSecret(s, "", name)
-	im.objects["secret "+name] = &object{}
+	im.isUsed[definitionKey{"secrets", name}] = true
 	im.secrets.declared[name] = s
 	return s
 }
@@ -124,8 +127,8 @@ func (im *importer) readConfigs(s *service, at []string, v any) {
 			continue
 		}
 		target = cmp.Or(target, text("/"+name))
-		im.objects["used config "+name] = &object{}
-		c := im.newConfig(s, "/configs/"+name, target)
+		im.isUsed[definitionKey{"configs", name}] = true
+		c := im.newConfig(s, declaredConfigSource(name), target)
 		for key, v := range im.supportedKeys(root, definition) {
 			here := below(root, key)
 			switch key {

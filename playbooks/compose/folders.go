@@ -17,25 +17,32 @@ func (im *importer) mountProjectPath(s *service, m mounted) {
 	im.noteSkippedVolume(d, m.at)
 	switch kind := im.steps.kindOf(d, m); {
 	case kind == asVolume:
-		name := im.steps.volumeOf(d, m.at)
-		volume := im.unnamedVolume(name, m)
-		if im.steps.startsWithFiles(d) {
-			volume = im.filledVolume(s, d, m)
-		} else {
-			im.noteVolume(d, m, name)
-		}
-		im.noteHidden(d, m, name)
-		im.noteChange(m, name)
-		im.addMount(s, m, fn("mount", volume, m.target))
+		im.mountAsVolume(s, d, m)
 	case kind == asConfigs:
 		im.noteChange(m, "")
 		im.steps.addConfigs(s, d, m)
 	case found == nil && isSettings(m.path) && deployed == nil:
+		// Docker would put an empty folder in the place of a file such as nginx.conf.
 		im.reportMissing(m.at, m.value, fmt.Sprintf("create it, and add config(%q, file = %q, path = %q)",
 			path.Base(m.path), m.path, im.valueOf(m.target)))
 	default:
 		im.bindLocal(s, m, d, deployed)
 	}
+}
+
+// mountAsVolume mounts a volume in place of a folder of the project.
+func (im *importer) mountAsVolume(s *service, d *store, m mounted) {
+	name := im.steps.volumeOf(d, m.at)
+	var volume node
+	if im.steps.startsWithFiles(d) {
+		volume = im.filledVolume(s, d, m)
+	} else {
+		volume = im.unnamedVolume(name, m)
+		im.noteVolume(d, m, name)
+	}
+	im.noteHidden(d, m, name)
+	im.noteChange(m, name)
+	im.addMount(s, m, fn("mount", volume, m.target))
 }
 
 // bindLocal mounts a path of the project from the node. deployed is the mount in its place, or nil.
@@ -48,12 +55,13 @@ func (im *importer) bindLocal(s *service, m mounted, d *store, deployed *api.Mou
 
 // mayCreate reports whether a node may create a path of the project that it lacks.
 func (im *importer) mayCreate(m mounted, d *store, deployed *api.Mount) bool {
-	isDeployedSo := im.isBindOf(deployed, d) && deployed.Create
+	// The argument is part of a task's version, so it has to stay after the node has created the folder.
+	isDeployedWithCreate := im.isBindOf(deployed, d) && deployed.Create
 	if im.options.Target.Local {
-		return im.onDisk(d) == nil || isDeployedSo
+		return im.onDisk(d) == nil || isDeployedWithCreate
 	}
 	// On another node, an empty folder must not stand in for the project's files. A task that writes stays on its node.
-	return isDeployedSo && !m.readOnly
+	return isDeployedWithCreate && !m.readOnly
 }
 
 // noteBind says what it takes to mount a path of the project from the node.
@@ -67,7 +75,7 @@ func (im *importer) noteBind(m mounted, d *store, deployed *api.Mount) {
 		return
 	}
 	switch {
-	case hasOutgrownConfigs:
+	case hasOutgrownConfigs: // the nodes don't have the folder, so working tasks would lose their files
 		im.problem(m.at, "%s is deployed as configs, but has outgrown them (%s): copy it into the image, or put "+
 			"it on the nodes and name its absolute path there, outside the project's folder", m.value, limit)
 	case limit != "" && !d.isProjectFolder():
@@ -130,7 +138,8 @@ func (im *importer) noteHidden(d *store, m mounted, name string) {
 		}
 	}
 	for _, inner := range im.storage().writtenBelow[d.path] {
-		if !inner.hasClusterVolume && (inner.isOnNode || im.writtenKind(inner) != asVolume) {
+		getsNewVolume := !inner.isOnNode && im.writtenKind(inner) == asVolume
+		if !inner.hasClusterVolume && !getsNewVolume { // a volume gets its own note, from the loop above
 			im.note(m.at, "%s is not visible in the volume %s", shownPath(inner.path), name)
 		}
 	}

@@ -26,7 +26,7 @@ const (
 func (im *importer) kindOf(d *store, m mounted) mountKind {
 	kind := im.basicKind(d, m)
 	if found := im.onDisk(d); found == nil || !found.Dir || d.isProjectFolder() {
-		return kind
+		return kind // the project's own folder is never sent along
 	}
 	deployed := im.storage().deployedMounts[m.place]
 	if im.isBindOf(deployed, d) {
@@ -63,7 +63,7 @@ func (im *importer) basicKind(d *store, m mounted) mountKind {
 	case fitsConfigs:
 		return asConfigs
 	}
-	return im.writtenKind(d)
+	return im.writtenKind(d) // it is missing, empty or too large, so :ro makes no difference
 }
 
 // fitsConfigs reports whether a path has files that a release can carry.
@@ -98,7 +98,7 @@ func (im *importer) writtenKind(d *store) mountKind {
 	case areAllSettings(found.Files), !found.Dir && !isData(found.Files[0]):
 		return asConfigs // settings are often mounted without :ro, although nothing writes to them
 	}
-	return asBind
+	return asBind // it already has data, such as a database
 }
 
 // reconsiderConfigs returns the kind of a folder whose basic kind is configs, which lose what tasks write.

@@ -21,12 +21,14 @@ func (im *importer) startsWithFiles(d *store) bool {
 	t := &im.options.Target
 	switch found := im.onDisk(d); {
 	case found == nil || found.Tree == nil:
-		return false
+		return false // there is nothing to send, or too much
 	case !d.hasClusterVolume:
 		return true
 	case spec.DeclaredVolume(t.Stack, d.volume) != nil:
 		return im.hasFiles(d.volume) // a deployed declaration stays as it is
 	}
+	// The volume has outlived its declaration, as when its stack was removed. A local cluster mounts a folder with
+	// files from the node, so there the volume has started empty.
 	return !t.Local
 }
 
@@ -42,9 +44,9 @@ func (im *importer) filledVolume(s *service, d *store, m mounted) node {
 			"folder don't reach it: copy them with `orch cp`, or add :ro if nothing writes there", d.volume, m.value)
 	}
 	key := "files " + d.volume
-	if im.objects[key] == nil {
+	if im.objects[key] == nil { // all mounts of the folder share one declaration
 		c, isCall := im.unnamedVolume(d.volume, m).(*call)
-		if !isCall {
+		if !isCall { // it is only a name, which can't take the argument `files`
 			c = fn("volume", text(d.volume))
 		}
 		files := im.volumeFiles(s, d, m)
@@ -112,7 +114,7 @@ func (im *importer) describeTree(c *call, d *store, keepsMode func(fs.FileMode) 
 		if keepsMode(mode) {
 			modes = append(modes, part{key: text(name), value: octal(mode)})
 		}
-		if keepsMode(mode) || !hasEntries[name] {
+		if keepsMode(mode) || !hasEntries[name] { // any other folder is implied by the paths in it
 			folders = append(folders, part{value: text(name)})
 		}
 	}

@@ -17,7 +17,7 @@ func (im *importer) formerly(root []string, definition any) node {
 	if project == "" {
 		return nil
 	}
-	v := &api.VolumeSpec{
+	v := &api.VolumeSpec{ // with the fields that CheckFormerly needs
 		Name: objectName(root[1]), Driver: im.valueOfNode(m["driver"]), Unpinned: im.pin(root, definition) != nil,
 		Options:  map[string]string{"type": im.valueOfNode(options["type"])},
 		Formerly: []string{cmp.Or(im.valueOfNode(m["name"]), project+"_"+root[1])},

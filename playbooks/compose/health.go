@@ -27,7 +27,7 @@ func (im *importer) readHealthcheck(s *service, at []string, v any) {
 		case "interval", "timeout", "start_period":
 			options = append(options, part{name: key, value: im.duration(here, v), at: im.place(here)})
 		case "retries":
-			if n := im.int(here, v); n != word("0") {
+			if n := im.int(here, v); n != word("0") { // Docker takes 0 for the default
 				options = append(options, part{name: key, value: n, at: im.place(here)})
 			}
 		case "disable":
@@ -41,7 +41,7 @@ func (im *importer) readHealthcheck(s *service, at []string, v any) {
 		im.todo(at, "the image's health check keeps its own times: add `test:` with its command to change them")
 		return
 	case test == nil:
-		return
+		return // the image's health check applies, or healthCommand has reported an error
 	case s.isJob:
 		im.note(at, "a job ends, so it has no health check")
 		return

@@ -35,26 +35,35 @@ func (ns names) reserve(all ...string) {
 
 // pick returns a name like s; kind is added if the name is taken.
 func (ns names) pick(s, kind string) string {
-	var b []byte
-	for i := range len(s) {
-		switch c := s[i]; {
-		case 'a' <= c && c <= 'z', '0' <= c && c <= '9' && len(b) > 0:
-			b = append(b, c)
-		case 'A' <= c && c <= 'Z':
-			b = append(b, c-'A'+'a')
-		case len(b) > 0 && b[len(b)-1] != '_':
-			b = append(b, '_')
-		}
-	}
-	name := cmp.Or(strings.TrimRight(string(b), "_"), kind)
+	name := cmp.Or(identifier(s), kind)
 	free := func(s string) bool { return ns[s] == 0 && !slices.Contains(reserved, s) }
 	if !free(name) {
 		name += "_" + kind
 	}
 	for base := name; !free(name); {
-		ns[base] = max(ns[base], 1) + 1
+		ns[base] = max(ns[base], 1) + 1 // suffixes start at 2, also for a reserved name
 		name = base + "_" + strconv.Itoa(ns[base])
 	}
 	ns[name] = 1
 	return name
+}
+
+// identifier returns s in snake case, starting at its first letter.
+func identifier(s string) string {
+	var b []byte
+	for _, c := range []byte(s) {
+		switch {
+		case 'a' <= c && c <= 'z':
+			b = append(b, c)
+		case 'A' <= c && c <= 'Z':
+			b = append(b, c-'A'+'a')
+		case len(b) == 0:
+			continue
+		case '0' <= c && c <= '9':
+			b = append(b, c)
+		case b[len(b)-1] != '_':
+			b = append(b, '_')
+		}
+	}
+	return strings.TrimRight(string(b), "_")
 }

@@ -39,8 +39,9 @@ type importer struct {
 	// What the playbook declares.
 	names    names
 	secrets  secrets
-	objects  map[string]*object // by "KIND NAME"; an empty object only records that something has been seen
-	made     []*object          // those with a variable, in the order of their first use
+	objects  map[string]*object     // by "KIND NAME"
+	isUsed   map[definitionKey]bool // the project's networks, volumes, secrets and configs that a service uses
+	declared []*object              // those with a variable, in the order of their first use
 	configs  []configUse
 	profiles []*profile
 	routes   routes
@@ -55,6 +56,8 @@ type importer struct {
 	unset     []UnsetMount
 	writable  []WritableFolder
 	buildable []string
+
+	hasNotedDefaultNetwork bool
 }
 
 // profile is a param that says whether the services of a profile run.
@@ -74,7 +77,7 @@ func Import(p *Project, o Options) (*Playbook, error) {
 		}
 	}
 	im := convert(p, o, notParams)
-	if len(im.problems) > 0 {
+	if len(im.problems) > 0 { // a variable that isn't set may be their cause
 		return nil, &Error{sortedNotes(append(im.problems, UnsetVariables(im.vars.unset)...))}
 	}
 	playbook := im.steps.playbook()
@@ -111,7 +114,7 @@ func newImporter(p *Project, o Options, notParams map[string]bool) *importer {
 	im := &importer{
 		project: p, options: o, names: names{}, byName: map[string]*service{}, static: map[string]*service{},
 		objects: map[string]*object{}, noted: map[noteKey]int{}, files: map[string][]byte{}, secrets: newSecrets(),
-		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{},
+		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{}, isUsed: map[definitionKey]bool{},
 		vars: &variables{
 			byName: map[string]*variable{}, values: p.Values, substituted: map[string]bool{}, notParams: notParams,
 			derived: map[string]bool{}, explained: map[string]bool{},
@@ -127,7 +130,7 @@ func newImporter(p *Project, o Options, notParams map[string]bool) *importer {
 // convert reads a project into the model of its playbook. The variables in notParams don't become params.
 func convert(p *Project, o Options, notParams map[string]bool) *importer {
 	im := newImporter(p, o, notParams)
-	im.model, _ = im.read(p.Model, nil).(map[string]any)
+	im.model = mapOf(im.readModel(p.Model, nil))
 	im.vars.derive(p.Substituted, im.vars.derived)
 	im.settleVariables()
 	im.declareServices()
@@ -162,8 +165,8 @@ func convert(p *Project, o Options, notParams map[string]bool) *importer {
 	return im
 }
 
-// read returns a value of the project with all its strings as texts.
-func (im *importer) read(v any, path []string) any {
+// readModel returns a value of the project with all its strings as texts. On the way, it checks orch's extensions.
+func (im *importer) readModel(v any, path []string) any {
 	switch v := v.(type) {
 	case string:
 		return im.readString(v, path)
@@ -178,14 +181,14 @@ func (im *importer) read(v any, path []string) any {
 		out := make(map[string]any, len(v))
 		for _, k := range im.keysInOrder(path, v) {
 			if !isExtension(path, k) {
-				out[k] = im.read(v[k], below(path, k))
+				out[k] = im.readModel(v[k], below(path, k))
 			}
 		}
 		return out
 	case []any:
 		out := make([]any, len(v))
 		for i, x := range v {
-			out[i] = im.read(x, below(path, fmt.Sprint(i)))
+			out[i] = im.readModel(x, below(path, fmt.Sprint(i)))
 		}
 		return out
 	}

@@ -47,8 +47,9 @@ func (v *variable) mayBe(kind string, path []string, convert func(string) (node,
 	written := fmt.Sprint(n)
 	key := lastKey(path)
 	isOff := written == "0" || written == "0.0" || written[0] == '-'
-	if isOff && key != "replicas" && key != "scale" {
-		return false // the argument is left out for such a value
+	isReplicaCount := key == "replicas" || key == "scale"
+	if isOff && !isReplicaCount {
+		return false // such a value means "no limit" or "any", for which the argument has to be left out
 	}
 	// If 512m became 512Mi, a use of the same variable in a command would change too.
 	return written == string(v.value) || !v.asText
@@ -75,7 +76,7 @@ func (im *importer) float(path []string, v any) node {
 		}
 		text := strconv.FormatFloat(f, 'f', -1, 64)
 		if !strings.Contains(text, ".") {
-			text += ".0"
+			text += ".0" // a param has the type of its default
 		}
 		return word(text), nil
 	})
@@ -119,28 +120,32 @@ func boolean(b bool) node {
 
 var size = regexp.MustCompile(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([kmgtKMGT]?)i?[bB]?\s*$`)
 
+var binaryUnits = []struct {
+	bytes int64
+	name  string
+}{{1 << 30, "Gi"}, {1 << 20, "Mi"}, {1 << 10, "Ki"}}
+
 // sizeOf converts a size such as 512m, which counts in powers of 1024.
 func sizeOf(s string) (node, error) {
 	m := size.FindStringSubmatch(s)
 	if m == nil {
 		return nil, fmt.Errorf("%q is not a size such as 512m", s)
 	}
-	if m[2] != "" {
-		return text(m[1] + strings.ToUpper(m[2]) + "i"), nil
+	amount, unit := m[1], m[2]
+	if unit != "" {
+		return text(amount + strings.ToUpper(unit) + "i"), nil
 	}
-	n, err := strconv.ParseInt(m[1], 10, 62)
+	n, err := strconv.ParseInt(amount, 10, 62) // a fraction of a byte is an error, and so is a size near overflow
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a size such as 512m", s)
 	}
-	for _, unit := range []struct {
-		bits int
-		name string
-	}{{30, "Gi"}, {20, "Mi"}, {10, "Ki"}} {
-		if n > 0 && n%(1<<unit.bits) == 0 {
-			return text(fmt.Sprint(n>>unit.bits) + unit.name), nil
+	// A number of bytes, as Swarm reports it, is easier to read in the largest unit that divides it.
+	for _, unit := range binaryUnits {
+		if n > 0 && n%unit.bytes == 0 {
+			return text(fmt.Sprint(n/unit.bytes) + unit.name), nil
 		}
 	}
-	return word(m[1]), nil
+	return word(amount), nil
 }
 
 // size returns a size, or nil for none.

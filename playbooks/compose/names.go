@@ -21,6 +21,8 @@ func (im *importer) setComposeNames(s *service) {
 
 // composeProject returns the name with which Compose starts the names of the project's containers and networks.
 func (im *importer) composeProject() string {
+	// The project's name may have underscores, which the stack's lacks. But a stack that is named differently is a
+	// project of its own, as with `docker compose -p`.
 	if name := im.project.Name; spec.IsComposeProject(name) && StackName(name) == im.steps.stackName() {
 		return name
 	}

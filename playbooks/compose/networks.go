@@ -2,12 +2,8 @@ package compose
 
 import "strings"
 
-// readNetworks reads networks and network_mode.
+// readNetworks attaches a service to the networks that it lists.
 func (im *importer) readNetworks(s *service, at []string, v any) {
-	if lastKey(at) == "network_mode" {
-		im.readNetworkMode(s, at, im.substitute(at, v))
-		return
-	}
 	names := im.listedNetworks(s)
 	for _, name := range names {
 		here := below(at, name)
@@ -46,15 +42,15 @@ func (im *importer) networksOf(s *service) []string {
 }
 
 // joinDefaultNetwork attaches a service without networks of its own, if the project says more about the default one.
+// Otherwise, the playbook needs no argument, because a stack has a default network, too.
 func (im *importer) joinDefaultNetwork(s *service) {
 	root := []string{"networks", "default"}
 	if im.isCustomized(root) {
 		s.add("networks", im.network("default"), im.place(root))
 		return
 	}
-	const noted = "notes on the default network" // they are made once, not for each service
-	if im.objects[noted] == nil {
-		im.objects[noted] = &object{}
+	if !im.hasNotedDefaultNetwork { // the notes are made once, not for each service
+		im.hasNotedDefaultNetwork = true
 		im.noteUnsupportedKeys(root, im.defined(root))
 	}
 }
@@ -72,7 +68,8 @@ func (im *importer) isCustomized(root []string) bool {
 
 // composeName returns the name by which other projects join one of the project's networks, or nil if it has none.
 func (im *importer) composeName(root []string) node {
-	name, at := scalar(mapOf(im.defined(root))["name"]), below(root, "name")
+	at := below(root, "name")
+	name := scalar(im.defined(at))
 	switch plain, known := im.vars.resolve(name); {
 	case !known:
 		im.note(at, "%s has no value, so other projects can't join the network by this name", im.vars.source(name))
@@ -117,6 +114,7 @@ func (im *importer) network(name string) node {
 	}
 	o := &object{at: im.place(root)}
 	im.objects["network "+name] = o
+	im.isUsed[definitionKey{"networks", name}] = true
 	c := fn("network", as)
 	for key, v := range im.supportedKeys(root, definition) {
 		here := below(root, key)

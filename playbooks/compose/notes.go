@@ -43,7 +43,7 @@ func (im *importer) note(path []string, format string, args ...any) {
 // todo makes a note and a comment in the playbook: what orch can't do, and what a person has to decide.
 func (im *importer) todo(path []string, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	about := shown(path[:min(2, len(path))])
+	about := shown(path[:min(2, len(path))]) // the service or the object
 	im.notes = append(im.notes, Note{Place: im.place(path), Text: "to do: " + about + ": " + text, Todo: true})
 	if len(path) > 1 && im.byName[path[1]] != nil && path[0] == "services" {
 		s := im.byName[path[1]]
@@ -78,11 +78,14 @@ func sortedNotes(all []Note) []Note {
 		text  string
 	}
 	seen := map[key]bool{}
-	return slices.DeleteFunc(all, func(n Note) bool {
-		again := seen[key{n.Place, n.Text}]
-		seen[key{n.Place, n.Text}] = true
-		return again
-	})
+	unique := all[:0]
+	for _, n := range all {
+		if !seen[key{n.Place, n.Text}] {
+			seen[key{n.Place, n.Text}] = true
+			unique = append(unique, n)
+		}
+	}
+	return unique
 }
 
 func comparePlaces(a, b Place) int {

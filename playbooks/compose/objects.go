@@ -4,7 +4,7 @@ import "strings"
 
 // object is a network, a volume, a config or a dict that the playbook declares before the services.
 type object struct {
-	ident    string
+	ident    string // its variable; "": services repeat its value, as for a volume that only has a name
 	value    node
 	comments []string
 	at       Place
@@ -14,7 +14,7 @@ type object struct {
 func (im *importer) declare(o *object, name, kind string, value node) {
 	o.value = value
 	o.ident = im.names.pick(name, kind)
-	im.made = append(im.made, o)
+	im.declared = append(im.declared, o)
 }
 
 // node returns how services refer to an object.
@@ -37,7 +37,7 @@ func (im *importer) external(definition any, name string) (bool, text) {
 		return x, as
 	case text:
 		return x == "true", as
-	case map[string]any:
+	case map[string]any: // the deprecated form `external: {name: NAME}`
 		if x["name"] != nil {
 			as = scalar(x["name"])
 		}
@@ -46,15 +46,17 @@ func (im *importer) external(definition any, name string) (bool, text) {
 	return false, as
 }
 
+// definitionKey names a definition in a section of the project, such as volumes.
+type definitionKey struct{ section, name string }
+
 // noteUnusedObjects makes notes of what no service uses.
 func (im *importer) noteUnusedObjects() {
-	for _, kind := range []string{"networks", "volumes", "secrets", "configs"} {
-		for _, name := range im.keysInOrder([]string{kind}, mapOf(im.model[kind])) {
-			one := strings.TrimSuffix(kind, "s")
-			used := im.objects[one+" "+name] != nil || im.objects["used "+one+" "+name] != nil
-			isImplicit := kind == "networks" && name == "default" // services are on it without naming it
-			if !used && !isImplicit {
-				im.note([]string{kind, name}, "%s %s is left out: no service uses it", one, name)
+	for _, section := range []string{"networks", "volumes", "secrets", "configs"} {
+		for _, name := range im.keysInOrder([]string{section}, mapOf(im.model[section])) {
+			isImplicit := section == "networks" && name == "default" // services are on it without naming it
+			if !im.isUsed[definitionKey{section, name}] && !isImplicit {
+				kind := strings.TrimSuffix(section, "s")
+				im.note([]string{section, name}, "%s %s is left out: no service uses it", kind, name)
 			}
 		}
 	}

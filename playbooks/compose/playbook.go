@@ -29,7 +29,7 @@ func (im *importer) stackLabels() node {
 
 // StackName returns the name of the stack that a project of this name becomes.
 func StackName(name string) string {
-	name = strings.Trim(invalid.ReplaceAllString(strings.ToLower(name), "-"), "-")
+	name = dashed(name)
 	if name == "" {
 		return "app"
 	}
@@ -73,7 +73,7 @@ func (im *importer) playbook() *Playbook {
 
 // declarations returns the statements for the objects and the services.
 func (im *importer) declarations() (all []statement) {
-	for i, o := range im.made {
+	for i, o := range im.declared {
 		all = append(all, statement{
 			comments: o.comments, name: o.ident, value: o.value, at: o.at, gap: i == 0 || o.comments != nil,
 		})
@@ -154,9 +154,10 @@ func (im *importer) serviceCall(s *service) node {
 	c := &call{fn: "service", wide: true, parts: []part{{value: text(s.nameInStack)}}}
 	others := jobOnly
 	if s.isJob {
-		c.fn, others = "job", serviceOnly
+		c.fn = "job"
+		others = serviceOnly
 	}
-	for _, name := range order {
+	for _, name := range argumentOrder {
 		if s.args[name] != nil && !slices.Contains(others, name) {
 			c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
 		}
@@ -168,7 +169,7 @@ func (im *importer) serviceCall(s *service) node {
 func (im *importer) stackLists() (services, jobs list) {
 	for _, s := range im.orderedServices() {
 		var value node = word(s.ident)
-		if cond := s.runs(); cond != nil {
+		if cond := s.profileCondition(); cond != nil {
 			value = onlyIf(cond, value)
 		}
 		if s.isJob {

@@ -97,7 +97,7 @@ func (im *importer) readPort(s *service, listPath, at []string, m map[string]any
 	args := im.portArguments(s, at, m)
 	target := args["target"]
 	if target == nil {
-		return
+		return // it is missing, or has been reported as invalid
 	}
 	isPublished := args["publish"] != nil
 	isHostMode := args["mode"] != nil
@@ -111,6 +111,12 @@ func (im *importer) readPort(s *service, listPath, at []string, m map[string]any
 	if isPublished && !isHostMode && im.canKeepClientAddress(s, at, args["protocol"]) {
 		im.steps.keepClientAddress(s, at, c)
 	}
+	im.addPort(s, at, c, m["published"])
+}
+
+// addPort gives a service the result of a call of port(), unless it has that port. published is as the project has it.
+func (im *importer) addPort(s *service, at []string, c *call, published any) {
+	target := c.parts[0].value
 	var value node = c
 	if len(c.parts) == 1 {
 		value = target // 80 is short for port(80)
@@ -120,17 +126,18 @@ func (im *importer) readPort(s *service, listPath, at []string, m map[string]any
 	if s.ports[printed] {
 		return // it is both exposed and published, or published for both IPv4 and IPv6, as every port is in orch
 	}
-	if isPublished {
+	if indexOfArgument(c.parts, "publish") >= 0 {
+		// ${PORT:-80}:80 and 80:80 are printed differently, but would conflict.
 		current := im.withCurrentValues(c)
 		if s.ports[current] {
 			im.note(at, "the port %s is published twice with the current values, so the second entry is left out",
-				im.substitute(at, m["published"]))
+				im.substitute(at, published))
 			return
 		}
 		s.ports[current] = true
 	}
 	s.ports[printed] = true
-	s.ports[im.printed(target)] = true
+	s.ports[im.printed(target)] = true // exposing it later adds nothing
 	s.add("ports", value, im.place(at))
 }
 
@@ -154,7 +161,7 @@ func (im *importer) portArguments(s *service, at []string, m map[string]any) map
 				args[key] = text(p)
 			}
 		case "app_protocol":
-			if p := im.substitute(here, v); strings.HasPrefix(p, "http") && p != "https" {
+			if p := im.substitute(here, v); strings.HasPrefix(p, "http") && p != "https" { // such as http2
 				args["protocol"] = text("http")
 			}
 		case "mode":
@@ -189,12 +196,13 @@ func (im *importer) withCurrentValues(c *call) (all string) {
 func (im *importer) publishedPort(at []string, v any) node {
 	plain := im.valueOf(v)
 	first, last, isRange := portBounds(text(plain))
-	switch {
-	case scalar(v) == "0":
+	if scalar(v) == "0" {
 		return nil
-	case !isRange:
+	}
+	if !isRange {
 		return im.int(at, v)
-	case im.takenPorts == nil:
+	}
+	if im.takenPorts == nil {
 		im.takenPorts = im.fixedPorts()
 	}
 	for n := first; n <= last; n++ {

@@ -10,12 +10,12 @@ const width = 100
 
 // printer writes a model in the style of `orch fmt`.
 type printer struct {
-	vars   *variables
-	aside  bool // for a message or a comparison: what it prints doesn't count as used
-	out    strings.Builder
-	at     Place   // that the current line comes from
-	lines  []Place // of the lines that are complete
-	indent int
+	vars         *variables
+	isForMessage bool // for a message or a comparison: what it prints doesn't count as used
+	out          strings.Builder
+	at           Place   // that the current line comes from
+	lines        []Place // of the lines that are complete
+	indent       int
 }
 
 func (p *printer) print(all []statement) {
@@ -205,7 +205,7 @@ func (im *importer) printed(n node) string {
 	if n == nil {
 		return ""
 	}
-	return (&printer{vars: im.vars, aside: true}).flat(n)
+	return (&printer{vars: im.vars, isForMessage: true}).flat(n)
 }
 
 // markUsed makes the playbook declare the params and secrets in t, even if it doesn't contain t.

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -10,7 +11,7 @@ import (
 
 // text returns the expression for a text: a string, a variable, or several of them.
 func (p *printer) text(t text) string {
-	if !p.aside && p.vars.needsVerbatim(t) {
+	if !p.isForMessage && p.vars.needsVerbatim(t) {
 		return "verbatim(" + p.joined(t) + ")"
 	}
 	return p.joined(t)
@@ -22,40 +23,28 @@ func (p *printer) joined(t text) string {
 	if u := p.vars.only(t); u != nil {
 		return p.use(*u)
 	}
-	var format strings.Builder
-	var values []string
-	plain := true // all values are strings, so that + joins them
-	var sum []string
-	var literal strings.Builder
-	flush := func() {
-		if literal.Len() > 0 {
-			sum = append(sum, quote(literal.String()))
-		}
-		literal.Reset()
-	}
-	for _, r := range string(t) {
-		if !IsUse(r) {
-			literal.WriteRune(r)
-			format.WriteRune(r)
-			if r == '%' {
-				format.WriteByte('%')
-			}
-			continue
-		}
-		flush()
-		u := p.vars.uses[UseIndex(r)]
-		value := p.operand(u)
-		plain = plain && u.v.isText() && !u.v.defaultsToNone
-		sum = append(sum, value)
-		values = append(values, value)
-		format.WriteString("%s")
-	}
-	flush()
-	switch {
-	case len(values) == 0:
+	uses := p.vars.used(t)
+	if len(uses) == 0 {
 		return quote(string(t))
-	case plain && len(sum) == 2:
-		return strings.Join(sum, " + ")
+	}
+	var format strings.Builder
+	var values []string // for the format
+	var terms []string  // for +
+	for _, piece := range t.pieces() {
+		if u := p.vars.only(piece); u != nil {
+			value := p.operand(*u)
+			format.WriteString("%s")
+			values = append(values, value)
+			terms = append(terms, value)
+		} else {
+			format.WriteString(strings.ReplaceAll(string(piece), "%", "%%"))
+			terms = append(terms, quote(string(piece)))
+		}
+	}
+	needsFormat := func(u use) bool { return !u.v.isText() || u.v.defaultsToNone } // + fails for a number or None
+	switch {
+	case len(terms) == 2 && !slices.ContainsFunc(uses, needsFormat):
+		return strings.Join(terms, " + ")
 	case len(values) == 1:
 		return quote(format.String()) + " % " + values[0]
 	}
@@ -64,7 +53,7 @@ func (p *printer) joined(t text) string {
 
 // use returns the expression for a use that is a whole value.
 func (p *printer) use(u use) string {
-	if !p.aside {
+	if !p.isForMessage {
 		u.v.printed = true
 		if u.v.secret != nil {
 			u.v.secret.printed = true
@@ -94,7 +83,7 @@ func (p *printer) operand(u use) string {
 	return expression
 }
 
-// quote returns a string literal.
+// quote returns a string literal, with the quotes that need the fewest escapes. Several lines get triple quotes.
 func quote(s string) string {
 	mark := `"`
 	if strings.Contains(s, `"`) && !strings.Contains(s, "'") {
@@ -107,7 +96,7 @@ func quote(s string) string {
 	b.WriteString(mark)
 	for i, r := range s {
 		switch {
-		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\uFFFD"):
+		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\uFFFD"): // a byte that isn't UTF-8
 			fmt.Fprintf(&b, `\x%02x`, s[i])
 		case r == '\\':
 			b.WriteString(`\\`)

@@ -39,7 +39,7 @@ func (im *importer) markPrivateConfigs() {
 func (im *importer) privacyMarks() (marks []privacyMark) {
 	for name, definition := range mapOf(im.defined([]string{"configs"})) {
 		if isPrivate, isSet := mapOf(definition)[privateKey].(bool); isSet {
-			marks = append(marks, privacyMark{"/configs/" + name, isPrivate})
+			marks = append(marks, privacyMark{declaredConfigSource(name), isPrivate})
 		}
 	}
 	for _, s := range im.services {

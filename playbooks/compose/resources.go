@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// limits are the arguments of resources(), in their order.
-var limits = []string{"cpus", "memory", "cpus_limit", "memory_limit", "pids"}
+// resourceOrder is the order of the arguments of resources().
+var resourceOrder = []string{"cpus", "memory", "cpus_limit", "memory_limit", "pids"}
 
 // resourceArguments has the argument of resources() for each key of a service, and for each below deploy.resources.
 var resourceArguments = map[string]string{
@@ -52,7 +52,7 @@ func (s *service) setResource(name string, value node) {
 	}
 	given[name] = value
 	r := fn("resources")
-	for _, name := range limits {
+	for _, name := range resourceOrder {
 		r.with(name, given[name])
 	}
 	s.args["resources"] = r
@@ -78,7 +78,7 @@ func (im *importer) readCPUQuota(s *service, at []string, v any) {
 
 // readGPUs reads gpus, and the devices that deploy reserves.
 func (im *importer) readGPUs(s *service, at []string, v any) {
-	if t, ok := v.(text); ok {
+	if t, ok := v.(text); ok { // as in `gpus: all`
 		s.args["gpus"] = t
 		return
 	}
@@ -89,7 +89,7 @@ func (im *importer) readGPUs(s *service, at []string, v any) {
 			continue
 		}
 		for key, v := range im.supportedKeys(at, x) {
-			if key == "count" && scalar(v) != "all" && scalar(v) != "-1" {
+			if key == "count" && scalar(v) != "all" && scalar(v) != "-1" { // Docker takes -1 for all
 				count = im.int(below(at, key), v)
 			}
 		}
@@ -97,6 +97,7 @@ func (im *importer) readGPUs(s *service, at []string, v any) {
 	}
 }
 
+// ulimits returns a dict whose values are numbers, or SOFT:HARD.
 func (im *importer) ulimits(at []string, v any) node {
 	var d dict
 	m := mapOf(v)
@@ -118,6 +119,7 @@ func (im *importer) ulimits(at []string, v any) node {
 	return d
 }
 
+// readDevices writes each device in the shortest form of SOURCE[:TARGET][:PERMISSIONS].
 func (im *importer) readDevices(s *service, at []string, v any) {
 	for _, x := range listOf(v) {
 		device := scalar(x)

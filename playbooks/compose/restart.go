@@ -23,7 +23,7 @@ func (im *importer) readRestart(s *service, at []string, v any) {
 		s.args["restart"] = fn("restart", text("none"))
 	case policy == "on-failure":
 		r := fn("restart", text(policy))
-		if count != "" && count != "0" {
+		if count != "" && count != "0" { // 0 means no limit
 			r.with("max_attempts", im.int(at, text(count)))
 		}
 		s.args["restart"] = r
@@ -41,15 +41,11 @@ func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 		here := below(at, key)
 		switch key {
 		case "condition":
-			// Compose also takes the values of restart here: mapRestartPolicyCondition in pkg/compose/create.go.
-			if c := im.substitute(here, v); c != "any" && c != "always" && c != "unless-stopped" {
-				if c == "no" {
-					c = "none"
-				}
-				r.parts = append([]part{{value: text(c)}}, r.parts...)
+			if condition := restartCondition(im.substitute(here, v)); condition != "any" { // that is the default
+				r.parts = append([]part{{value: condition}}, r.parts...) // it is given by position
 			}
 		case "max_attempts":
-			if n := im.int(here, v); n != word("0") {
+			if n := im.int(here, v); n != word("0") { // 0 means no limit
 				r.with(key, n)
 			}
 		case "delay", "window":
@@ -69,4 +65,16 @@ func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 	if len(r.parts) > 0 {
 		s.args["restart"] = r
 	}
+}
+
+// restartCondition returns the condition of a restart_policy. Compose also takes the values of the key restart there
+// (mapRestartPolicyCondition in its pkg/compose/create.go).
+func restartCondition(condition string) text {
+	switch condition {
+	case "always", "unless-stopped":
+		return "any"
+	case "no":
+		return "none"
+	}
+	return text(condition)
 }

@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,7 +44,7 @@ func (im *importer) readLabels(s *service) {
 		kind := key[:strings.IndexAny(key+".", ".[")] // its first part, such as http in http.routers.web.rule
 		switch {
 		case !ok || !im.routes.isReplaced: // if Traefik stays, it reads its labels
-			d = append(d, part{key: text(p.name), value: labelValue(p), at: im.place(p.path)})
+			d = append(d, part{key: text(p.name), value: valueOrEmpty(p), at: im.place(p.path)})
 		case kind == "enable", kind == "http":
 			continue // findRoutes has read them
 		case kind == "tcp", kind == "udp":
@@ -83,17 +82,12 @@ func (im *importer) addRoutes(s *service) {
 // routePort returns the port of a route, and adds it to the service's. Without a label, Traefik uses the lowest port
 // that the container exposes (pkg/provider/docker/shared.go).
 func (im *importer) routePort(s *service, c *traefik.Route) (port node) {
-	switch known := streamPorts(s); {
+	switch known := tcpPorts(s); {
 	case c.Port != "":
 		port = im.int(c.At, text(c.Port))
 	case len(known) > 0:
-		value := func(n node) int {
-			t, _ := n.(text)
-			i, _ := strconv.Atoi(cmp.Or(im.valueOrSource(t), im.printed(n)))
-			return i
-		}
-		return slices.MinFunc(known, func(a, b node) int { return value(a) - value(b) })
-	default: // Traefik would ask the image
+		return slices.MinFunc(known, func(a, b node) int { return im.portNumber(a) - im.portNumber(b) })
+	default: // Traefik would read the image's EXPOSE, which the importer can't see
 		v := im.vars.named(strings.ReplaceAll(s.nameInStack, "-", "_")+"_port", im.place(c.At))
 		v.kind = "int"
 		v.users = []string{s.name}
@@ -104,8 +98,18 @@ func (im *importer) routePort(s *service, c *traefik.Route) (port node) {
 	return port
 }
 
-// streamPorts returns the TCP ports that a service has so far.
-func streamPorts(s *service) (known []node) {
+// portNumber returns the current number of a port, which is a number or a param. It is 0 for a required param.
+func (im *importer) portNumber(port node) int {
+	digits := im.printed(port)
+	if param, isParam := port.(text); isParam {
+		digits = im.valueOrSource(param)
+	}
+	n, _ := strconv.Atoi(digits)
+	return n
+}
+
+// tcpPorts returns the TCP ports that a service has so far.
+func tcpPorts(s *service) (known []node) {
 	for _, p := range s.lists["ports"] {
 		if long, ok := p.value.(*call); !ok {
 			known = append(known, p.value)
@@ -118,7 +122,7 @@ func streamPorts(s *service) (known []node) {
 
 // declarePort adds a TCP port to those of a service, unless it has it.
 func (im *importer) declarePort(s *service, port node, at []string) {
-	if !slices.ContainsFunc(streamPorts(s), func(n node) bool { return im.printed(n) == im.printed(port) }) {
+	if !slices.ContainsFunc(tcpPorts(s), func(n node) bool { return im.printed(n) == im.printed(port) }) {
 		s.add("ports", port, im.place(at))
 	}
 }
@@ -132,7 +136,7 @@ func (im *importer) expression(v traefik.Value) node {
 		return texts(v)
 	case int:
 		return number(v)
-	case bool:
+	case bool: // a traefik.Value is never false
 		return word("True")
 	case []traefik.Label:
 		var d dict
@@ -147,7 +151,7 @@ func (im *importer) expression(v traefik.Value) node {
 		}
 		return made
 	}
-	return v
+	return v // a secret or a size, which is a node already
 }
 
 // routeSecret returns a secret with a value. If that is unknown, somebody has to create the secret.

@@ -8,18 +8,17 @@ import (
 // secret is a secret() of the playbook.
 type secret struct {
 	name     string // in the stack, or in the cluster if it is external
-	ident    string
+	ident    string // its variable in the playbook
 	external bool
 	value    string
-	known    bool
-	file     string
+	known    bool   // the project has its value, in value or in file
+	file     string // the path of the project's file with its value
 	variable string // that has the value
 	origin   SecretOrigin
-	path     text // of its file in tasks; "": the default
+	path     text // of its first file in a task; "": no task gets it as a file
 	mode     node
 	at       Place
 	literal  bool // its value is written where it is used
-	used     bool // as a file
 	printed  bool // the playbook uses it
 }
 
@@ -33,6 +32,7 @@ type secrets struct {
 	byStart    map[string][]*secret // those that hideKnownPasswords looks for, by the start of their values
 }
 
+// literal identifies a password that is written out in the project.
 type literal struct{ scope, name, value string }
 
 func newSecrets() secrets {
@@ -83,9 +83,9 @@ func (im *importer) addSecret(s *secret, scope, name string) {
 	im.secrets.all = append(im.secrets.all, s)
 
 	// A password such as "postgres" is also an ordinary word in commands, so only one with a digit is looked for.
-	isDistinctive := len(s.value) >= minConcealed && strings.ContainsAny(s.value, "0123456789")
+	isDistinctive := len(s.value) >= minSearchedLength && strings.ContainsAny(s.value, "0123456789")
 	if s.known && s.file == "" && isDistinctive {
-		start := s.value[:minConcealed]
+		start := s.value[:minSearchedLength]
 		im.secrets.byStart[start] = append(im.secrets.byStart[start], s)
 	}
 }
@@ -112,7 +112,8 @@ func (im *importer) literalSecretAt(where envSite, name, value string, at Place)
 	s := im.secrets.literals[key]
 	if s == nil {
 		s = &secret{value: value, known: true, literal: true, at: at, origin: SecretOrigin{Sites: where.sites()}}
-		if im.options.Deploy && !im.ownsSecrets() { // a command with one service, after which the stack is named
+		// A service from flags gives its name to the stack, which an external name already starts with.
+		if im.options.Deploy && !im.ownsSecrets() {
 			where.scope = ""
 		}
 		im.addSecret(s, where.scope, name)
@@ -135,7 +136,8 @@ func (im *importer) secretCall(s *secret) *call {
 	case s.file != "":
 		return c.with("from_file", text(s.file))
 	}
-	return c.with("from_env", text(cmp.Or(s.variable, s.name))) // `orch run` reads the project first
+	// No shell needs this variable, because the command supplies the value from the project.
+	return c.with("from_env", text(cmp.Or(s.variable, s.name)))
 }
 
 func (im *importer) secretStatements() (all []statement) {

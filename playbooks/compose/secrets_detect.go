@@ -31,6 +31,7 @@ var boundary = regexp.MustCompile(`[^A-Za-z0-9]+|([a-z0-9])([A-Z])`)
 func isSecretName(name string) bool {
 	words := strings.Split(strings.ToUpper(boundary.ReplaceAllString(name, "${1}_${2}")), "_")
 	isWorkingDirectory := words[0] == "PWD" // unlike MYSQL_PWD
+	// A name such as _APP_KEY isn't recognized. Changing that would restart the services that are deployed with one.
 	if strings.HasPrefix(name, "_") || isWorkingDirectory {
 		return false
 	}
@@ -104,7 +105,7 @@ func (im *importer) isLiteralSecret(name string, value text) bool {
 func (im *importer) hideKnownPasswords(t text) text {
 	var out text
 	copied := 0 // out stands for t[:copied]
-	for i := 0; i+minConcealed <= len(t); {
+	for i := 0; i+minSearchedLength <= len(t); {
 		s := im.longestSecretAt(string(t[i:]))
 		if s == nil {
 			i++
@@ -119,7 +120,7 @@ func (im *importer) hideKnownPasswords(t text) text {
 
 // longestSecretAt returns the secret with the longest value that rest starts with, or nil.
 func (im *importer) longestSecretAt(rest string) (longest *secret) {
-	for _, s := range im.secrets.byStart[rest[:minConcealed]] {
+	for _, s := range im.secrets.byStart[rest[:minSearchedLength]] {
 		isLonger := longest == nil || len(s.value) > len(longest.value)
 		if isLonger && strings.HasPrefix(rest, s.value) {
 			longest = s
@@ -128,8 +129,8 @@ func (im *importer) longestSecretAt(rest string) (longest *secret) {
 	return longest
 }
 
-// minConcealed is the length of the shortest password that is looked for in other texts.
-const minConcealed = 6
+// minSearchedLength is the length of the shortest password that is looked for in other texts.
+const minSearchedLength = 6
 
 // hidePasswords returns the value of an environment variable, with secrets instead of what must not be in a playbook.
 func (im *importer) hidePasswords(at envSite, value text, place Place) text {

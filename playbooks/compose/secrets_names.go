@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	invalid       = regexp.MustCompile(`[^a-z0-9]+`)
-	invalidInName = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
+	invalidInLabel = regexp.MustCompile(`[^a-z0-9]+`)
+	invalidInName  = regexp.MustCompile(`^[^A-Za-z0-9]+|[^A-Za-z0-9._-]+`)
 )
 
 // nameOwnSecret names a secret that belongs to the stack.
@@ -18,10 +18,30 @@ func (im *importer) nameOwnSecret(s *secret, scope, name string) {
 	s.name = im.uniqueSecretName(im.secretName(scope, name), s.at)
 }
 
-// externalName returns a name with the stack in it, as such names are those of the cluster.
+// externalName returns a name such as shop-db-password. It has the stack in it, because external secrets share one
+// namespace. It prefers FormerName, so that a secret that somebody has already created is still found.
 func (im *importer) externalName(scope, name string) string {
-	id := strings.Trim(invalid.ReplaceAllString(strings.ToLower(scope+"-"+name), "-"), "-")
-	return fitName(StackName(cmp.Or(im.options.Name, im.project.FormerName, im.project.Name))+"-"+id, "")
+	stack := StackName(cmp.Or(im.options.Name, im.project.FormerName, im.project.Name))
+	return fitName(stack + "-" + dashed(scope+"-"+name))
+}
+
+// dashed returns a name in lowercase, with a dash for each run of characters that a DNS label can't have.
+func dashed(name string) string {
+	return strings.Trim(invalidInLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
+}
+
+// fitName shortens a name that is too long.
+func fitName(name string) string {
+	if len(name) <= maxNameLength {
+		return name
+	}
+	return withHash(name, "")
+}
+
+// withHash returns the start of a name, followed by a hash of the whole name and of what distinguishes it from others.
+func withHash(name, distinction string) string {
+	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(name+" "+distinction)))[:6]
+	return strings.TrimPrefix(truncated(name, maxNameLength-len(hash)-1)+"-"+hash, "-") // name may be empty
 }
 
 // secretName returns a name in the stack, such as DB_PASSWORD or web.API_KEY. A playbook may read several projects.
@@ -33,24 +53,15 @@ func (im *importer) secretName(scope, name string) string {
 		name = im.steps.stackName() + "." + name
 	}
 	if valid := invalidInName.ReplaceAllString(name, ""); valid != name {
-		return fitName(valid, name)
+		return withHash(valid, name) // two names may differ only in the characters that were removed
 	}
-	return fitName(name, "")
-}
-
-// fitName returns a name that isn't too long. It ends with a hash of distinction, unless that is empty.
-func fitName(name, distinction string) string {
-	if distinction == "" && len(name) <= maxNameLength {
-		return name
-	}
-	hash := fmt.Sprintf("%x", sha256.Sum256([]byte(name+" "+distinction)))[:6]
-	return strings.TrimPrefix(name[:min(len(name), maxNameLength-len(hash)-1)]+"-"+hash, "-")
+	return fitName(name)
 }
 
 // uniqueSecretName returns a name that no other secret has. Two have the same one if, say, a variable has two defaults.
 func (im *importer) uniqueSecretName(name string, at Place) string {
 	for base, i := name, 2; im.secrets.names[name]; i++ {
-		name = fitName(base, fmt.Sprint(i, at.Line))
+		name = withHash(base, fmt.Sprint(i, at.Line))
 	}
 	im.secrets.names[name] = true
 	return name

@@ -44,7 +44,7 @@ func (im *importer) recordedNewlines() url.Values {
 	}
 	for _, s := range im.services {
 		if i := slices.IndexFunc(s.labels, func(p pair) bool { return p.name == newlinesLabel }); i >= 0 {
-			labels = append(labels, im.valueOf(labelValue(s.labels[i])))
+			labels = append(labels, im.valueOf(valueOrEmpty(s.labels[i])))
 		}
 	}
 	recorded, _ := url.ParseQuery(strings.Join(labels, "&")) // an invalid part names no secret

@@ -73,7 +73,7 @@ func (im *importer) addSecretForUse(v *variable, u *use, sites []SecretSite) *va
 	if known { // this warns of that variable, if there is one
 		im.recordSubstitution(Substituted{Use: Use{Unset: u.from.Unset}, Place: s.at})
 	}
-	if !u.from.isAlternative() {
+	if !u.from.isAlternative() { // otherwise the secret has the word's value, not the variable's
 		s.variable = v.name
 	}
 	im.addSecret(s, "", v.name)
@@ -93,12 +93,12 @@ func (im *importer) secretVariable(name string, sites []SecretSite, at Place) (t
 	value, set := im.vars.values[name]
 	var s *secret
 	switch v := im.vars.byName[name]; {
-	case v != nil && v.secret != nil && v.secret.value == value:
+	case v != nil && v.secret != nil && v.secret.value == value: // a default, as in ${NAME:-word}, doesn't count
 		s = v.secret
 	case im.needsSecret(name, sites):
 		s = &secret{value: value, known: set, variable: name, at: at, origin: SecretOrigin{Sites: sites}}
 		im.addSecret(s, "", name)
-		im.vars.substituted[name] = true
+		im.vars.substituted[name] = true // so that it isn't also a param, and Playbook.Variables lists it
 	default:
 		return "", false
 	}

@@ -19,7 +19,7 @@ type service struct {
 	profiles    []*profile
 	args        map[string]node // the arguments of its call in the playbook
 	lists       map[string]list // arguments that several keys add to
-	ports       map[string]bool // that it has, as they are printed, and their targets
+	ports       map[string]bool // what makes another port a duplicate; see addPort
 	comments    []string
 	needs       []string         // services that have to be declared before
 	places      map[string]Place // of the arguments
@@ -27,8 +27,8 @@ type service struct {
 	replaced    bool             // a proxy that orch's routes replace
 }
 
-// order is that of the arguments of service(), job() and sidecar() in a playbook.
-var order = strings.Fields(`image pull entrypoint command user workdir hostname mode replicas completions
+// argumentOrder is the order of the arguments of service(), job() and sidecar() in a playbook.
+var argumentOrder = strings.Fields(`image pull entrypoint command user workdir hostname mode replicas completions
 	parallelism retries ports routes aliases env networks mounts keep_image_volumes secrets configs health
 	depends_on restart resources constraints spread max_per_node update rollback sidecars
 	stop_signal stop_grace labels init stdin tty read_only privileged cap_add cap_drop devices
@@ -80,7 +80,7 @@ func (im *importer) findJobs() {
 
 // ServiceName returns the name that a service gets in a stack, unless another one has it.
 func ServiceName(name string) string {
-	return cmp.Or(strings.Trim(invalid.ReplaceAllString(strings.ToLower(name), "-"), "-"), "service")
+	return cmp.Or(dashed(name), "service")
 }
 
 // freeServiceName returns the name of a service in the stack, and adds it to taken. orch's names are those of DNS.
@@ -104,8 +104,8 @@ func (im *importer) profile(name string) *profile {
 	return p
 }
 
-// runs returns the condition under which a service runs, or nil if it always does.
-func (s *service) runs() node {
+// profileCondition returns the condition under which a service runs, or nil if it always does.
+func (s *service) profileCondition() node {
 	var all []string
 	for _, p := range s.profiles {
 		all = append(all, p.ident)
@@ -137,9 +137,9 @@ func (s *service) setLabel(name, value string) {
 	s.args["labels"] = append(labels, part{key: text(name), value: text(value)})
 }
 
-// recordPlaces records the place of the arguments that a key has set.
+// recordPlaces gives a place to all arguments that have none yet. It is called after each key, with that key's place.
 func (s *service) recordPlaces(from Place) {
-	for _, name := range order {
+	for _, name := range argumentOrder {
 		if _, known := s.places[name]; !known && (s.args[name] != nil || len(s.lists[name]) > 0) {
 			s.places[name] = from
 		}

@@ -28,8 +28,10 @@ func (im *importer) readServiceKey(s *service, key string, at []string, v any) {
 		return // completeService reads both together
 	case "ports", "expose":
 		im.readPorts(s, at, v)
-	case "networks", "network_mode":
+	case "networks":
 		im.readNetworks(s, at, v)
+	case "network_mode":
+		im.readNetworkMode(s, at, im.substitute(at, v))
 	case "volumes":
 		im.readVolumes(s, at, v)
 	case "volumes_from":
@@ -61,6 +63,7 @@ func (im *importer) readServiceKey(s *service, key string, at []string, v any) {
 
 // completeService sets the arguments that depend on several keys, or on the absence of one.
 func (im *importer) completeService(s *service) {
+	// A service with the key deploy may be written for Swarm, which by default always restarts it, as orch does.
 	if !s.isJob && isUnset(s.keys["restart"]) && isUnset(s.keys["deploy"]) {
 		im.steps.setDefaultRestart(s)
 	}
@@ -88,7 +91,8 @@ func (im *importer) completeService(s *service) {
 	im.steps.markTranslation(s)
 	im.chooseUpdateOrder(s)
 	s.recordPlaces(im.place(below(s.path, "labels")))
-	if s.args["image"] == nil && s.keys["build"] == nil && s.keys["provider"] == nil {
+	isRefused := s.keys["provider"] != nil // supportedKeys has reported that
+	if s.args["image"] == nil && s.keys["build"] == nil && !isRefused {
 		im.problem(s.path, "service %q has neither an image nor a build", s.name)
 	}
 	for name, l := range s.lists {
@@ -110,7 +114,7 @@ func (im *importer) markTranslation(s *service) {
 	}
 }
 
-// readSimpleKey sets the arguments that have only one value.
+// readSimpleKey reads the keys that refer to no other service or object of the project.
 func (im *importer) readSimpleKey(s *service, key string, at []string, v any) {
 	switch key {
 	case "user", "hostname":
@@ -166,6 +170,7 @@ func (im *importer) readSimpleKey(s *service, key string, at []string, v any) {
 	case "platform":
 		im.readPlatform(s, at, v)
 	case "pull_policy":
+		// readBuild handles the policy "build". All others that aren't listed here get orch's default.
 		switch policy := im.substitute(at, v); policy {
 		case "always", "never":
 			s.args["pull"] = text(policy)

@@ -20,41 +20,46 @@ func (im *importer) moveSidecars() {
 		if !s.isSidecar() {
 			continue
 		}
-		of := im.byName[s.sidecarOf]
-		if of == nil || of == s {
+		main := im.byName[s.sidecarOf]
+		if main == nil || main == s {
 			continue // readNetworkMode has reported it
 		}
-		if of.isSidecar() {
+		if main.isSidecar() {
 			im.problem(below(s.path, "network_mode"), "%s shares the network of %s, which shares that of %s: name %s",
-				s.name, of.name, of.sidecarOf, of.sidecarOf)
+				s.name, main.name, main.sidecarOf, main.sidecarOf)
 			continue
 		}
-		c := &call{fn: "sidecar", wide: true, parts: []part{{value: text(s.nameInStack)}}}
-		for _, name := range order {
-			if s.args[name] != nil && slices.Contains(sidecarArgs, name) {
-				c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
-			}
-		}
-		c.with("start", text("after")) // as its network is that of the service
+		c := sidecarCall(s)
 		runs := im.steps.sidecarCondition(s)
 		for _, name := range taskArgs {
 			if l := s.lists[name]; len(l) > 0 {
-				of.args[name] = merged(im, of.args[name], l, runs)
+				main.args[name] = im.merged(main.args[name], l, runs)
 			}
 		}
-		if s.runs() == nil { // otherwise it may never run
-			im.checkSidecarMounts(s, of, mounts)
+		// A sidecar with a profile may never run, so its conflicts don't fail the import.
+		if s.profileCondition() == nil {
+			im.checkSidecarMounts(s, main, mounts)
 		}
-		im.noteSidecarLosses(s, of)
-		of.args["sidecars"] = merged(im, of.args["sidecars"],
+		im.noteSidecarLosses(s, main)
+		main.args["sidecars"] = im.merged(main.args["sidecars"],
 			list{{value: c, comments: s.comments, at: im.place(s.path)}}, runs)
 	}
 }
 
+func sidecarCall(s *service) *call {
+	c := &call{fn: "sidecar", wide: true, parts: []part{{value: text(s.nameInStack)}}}
+	for _, name := range argumentOrder {
+		if s.args[name] != nil && slices.Contains(sidecarArgs, name) {
+			c.parts = append(c.parts, part{name: name, value: s.args[name], at: s.places[name]})
+		}
+	}
+	return c.with("start", text("after")) // Compose also starts the owner of the network first
+}
+
 // checkSidecarMounts reports paths at which a sidecar and the rest of its task mount different things. mounts has those
 // of the task so far.
-func (im *importer) checkSidecarMounts(s, of *service, mounts map[mountPlace]mounted) {
-	for _, one := range []*service{of, s} {
+func (im *importer) checkSidecarMounts(s, main *service, mounts map[mountPlace]mounted) {
+	for _, one := range []*service{main, s} {
 		for i, x := range listOf(one.keys["volumes"]) {
 			m := im.parseMount(one, x)
 			other, taken := mounts[m.place]
@@ -63,7 +68,7 @@ func (im *importer) checkSidecarMounts(s, of *service, mounts map[mountPlace]mou
 				continue
 			}
 			differs := path.Clean(other.value) != path.Clean(m.value) || other.readOnly != m.readOnly
-			if one == s && differs {
+			if one == s && differs { // the main service's mounts are only recorded
 				im.problem(below(below(s.path, "volumes"), strconv.Itoa(i)), "%s and %s have different mounts at "+
 					"%s, but services that share a network also share their mounts: change one of the paths",
 					other.owner, s.name, m.place.target)
@@ -73,7 +78,7 @@ func (im *importer) checkSidecarMounts(s, of *service, mounts map[mountPlace]mou
 }
 
 // merged adds the elements that a list doesn't have yet. They count only while cond holds, unless that is nil.
-func merged(im *importer, n node, more list, cond node) list {
+func (im *importer) merged(n node, more list, cond node) list {
 	all, _ := n.(list)
 	for _, x := range more {
 		i := slices.IndexFunc(all, func(y part) bool {
@@ -105,9 +110,9 @@ func merged(im *importer, n node, more list, cond node) list {
 }
 
 // noteSidecarLosses makes a note of all that is different for s as a sidecar of another service.
-func (im *importer) noteSidecarLosses(s, of *service) {
+func (im *importer) noteSidecarLosses(s, main *service) {
 	var lost []string
-	for _, name := range order {
+	for _, name := range argumentOrder {
 		if s.args[name] == nil || slices.Contains(sidecarArgs, name) || slices.Contains(taskArgs, name) {
 			continue
 		}
@@ -117,7 +122,7 @@ func (im *importer) noteSidecarLosses(s, of *service) {
 		case "restart":
 			im.note(s.path, "a sidecar is restarted whenever it exits, also with exit code 0")
 		case "pull":
-			if im.printed(s.args[name]) != im.printed(of.args[name]) {
+			if im.printed(s.args[name]) != im.printed(main.args[name]) {
 				lost = append(lost, name)
 			}
 		default:
@@ -126,31 +131,32 @@ func (im *importer) noteSidecarLosses(s, of *service) {
 	}
 	if len(lost) > 0 {
 		im.todo(s.path, "it shares the network of %s, so it is a sidecar, which runs without its own %s",
-			of.name, strings.Join(lost, ", "))
+			main.name, strings.Join(lost, ", "))
 	}
-	if s.args["pull"] == nil && of.args["pull"] != nil {
-		im.note(s.path, "a sidecar has the pull policy of its service, %s", of.name)
+	if s.args["pull"] == nil && main.args["pull"] != nil {
+		im.note(s.path, "a sidecar has the pull policy of its service, %s", main.name)
 	}
 	if s.isJob {
-		im.todo(s.path, "it is meant to run to completion, but a sidecar of %s is restarted whenever it exits", of.name)
+		im.todo(s.path, "it is meant to run to completion, but a sidecar of %s is restarted whenever it exits",
+			main.name)
 	}
-	if slices.ContainsFunc([]string{"mounts", "secrets", "configs"}, func(k string) bool { return of.args[k] != nil }) {
-		im.note(s.path, "%s and its sidecars have each other's mounts, secret files and configs", of.name)
+	if main.args["mounts"] != nil || main.args["secrets"] != nil || main.args["configs"] != nil {
+		im.note(s.path, "%s and its sidecars have each other's mounts, secret files and configs", main.name)
 	}
 	if check, ok := s.args["health"].(*call); ok && check.fn == "health.cmd" {
 		im.note(below(s.path, "healthcheck"), "while a sidecar is unhealthy, %s gets no traffic, and the sidecar is "+
-			"restarted", of.name)
+			"restarted", main.name)
 	}
-	if how := mapOf(s.keys["depends_on"])[of.name]; mapOf(how)["condition"] == text("service_healthy") {
+	if how := mapOf(s.keys["depends_on"])[main.name]; mapOf(how)["condition"] == text("service_healthy") {
 		im.note(below(s.path, "depends_on"), "a sidecar starts once %s is running, even if it isn't healthy yet",
-			of.name)
+			main.name)
 	}
 	for _, name := range s.needs {
-		if name != of.name && !slices.Contains(of.needs, name) {
-			im.note(below(s.path, "depends_on"), "a sidecar of %s doesn't wait for %s", of.name, name)
+		if name != main.name && !slices.Contains(main.needs, name) {
+			im.note(below(s.path, "depends_on"), "a sidecar of %s doesn't wait for %s", main.name, name)
 		}
 	}
 }
 
 // sidecarCondition returns the condition under which a task has a sidecar and its mounts, or nil if it always does.
-func (im *importer) sidecarCondition(s *service) node { return s.runs() }
+func (im *importer) sidecarCondition(s *service) node { return s.profileCondition() }

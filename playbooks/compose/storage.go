@@ -25,14 +25,7 @@ func (im *importer) readVolumes(s *service, at []string, v any) {
 			case "read_only":
 				im.bool(m.at, v) // parseMount has read it, but reports no errors
 			case "bind", "volume", "tmpfs":
-				for key, v := range im.supportedKeys(below(at, key), v) {
-					switch key {
-					case "size":
-						m.size = im.size(m.at, v)
-					case "mode":
-						m.mode = im.mode(m.at, v, 0o7777)
-					}
-				}
+				im.readMountOptions(&m, below(at, key), v)
 			default:
 				im.reportUnhandled(below(at, key))
 			}
@@ -41,8 +34,29 @@ func (im *importer) readVolumes(s *service, at []string, v any) {
 	}
 }
 
+// readMountOptions reads the mapping bind, volume or tmpfs of a mount. parseMount has read create_host_path.
+func (im *importer) readMountOptions(m *mounted, at []string, options any) {
+	for key, v := range im.supportedKeys(at, options) {
+		switch key {
+		case "size":
+			m.size = im.size(m.at, v)
+		case "mode":
+			m.mode = im.mode(m.at, v, 0o7777)
+		}
+	}
+}
+
 // drive matches what Compose's parser reads as a path of Windows.
 var drive = regexp.MustCompile(`^(\./)?[a-zA-Z]:(/|$)`)
+
+// isTakenForDrive reports whether Compose's parser has misread a mount such as d:/data. It takes that for one path,
+// which becomes the target, or the source if :ro follows.
+func (m mounted) isTakenForDrive() bool {
+	if path.IsAbs(m.place.target) {
+		return false
+	}
+	return drive.MatchString(m.place.target) || drive.MatchString(m.value)
+}
 
 func (im *importer) translateMount(s *service, m mounted) {
 	im.checkSource(s, m)
@@ -52,7 +66,7 @@ func (im *importer) translateMount(s *service, m mounted) {
 		im.addMount(s, m, fn("mount", c, m.target))
 	case m.kind == "tmpfs":
 		im.steps.addTmpfs(s, m)
-	case !path.IsAbs(m.place.target) && (drive.MatchString(m.place.target) || drive.MatchString(m.value)):
+	case m.isTakenForDrive():
 		im.problem(m.at, "a volume whose name is one letter is taken for a Windows drive: give the volume a longer "+
 			"name")
 	case m.kind != "bind" && m.kind != "volume":
@@ -91,9 +105,9 @@ func (im *importer) bindHostPath(s *service, m mounted) {
 	// if the folder is known to be missing.
 	deployed := im.storage().deployedMounts[m.place]
 	if deployed != nil && deployed.Source == m.value && !deployed.Create {
-		m.create = m.create && im.options.Target.Local && im.open(m.value) == nil
+		m.create = m.create && im.isMissingOnNode(m.value)
 	}
-	if m.known && !im.vars.hasTaskAttribute(m.source) {
+	if m.known && !im.vars.hasTaskAttribute(m.source) { // otherwise there is no single path to compare
 		im.noteChange(m, m.value)
 	}
 	im.steps.addBind(s, m, m.source)
@@ -110,4 +124,9 @@ func (im *importer) addBind(s *service, m mounted, source text) {
 func (im *importer) addMount(s *service, m mounted, c *call) {
 	c.with("read_only", boolean(m.readOnly))
 	s.add("mounts", c, im.place(m.at))
+}
+
+// isMissingOnNode reports whether the node is known to lack a path. The importer only sees the disk of a local cluster.
+func (im *importer) isMissingOnNode(source string) bool {
+	return im.options.Target.Local && im.open(source) == nil
 }

@@ -81,7 +81,9 @@ func (im *importer) hasDataOf(volume string, d *store) bool {
 	if slices.ContainsFunc(d.places, func(at mountPlace) bool { return slices.Contains(users, at.service) }) {
 		return true // a service that mounts the store has used it
 	}
-	if len(users) == 0 { // nobody knows who has used it, so the name has to do
+	// If nobody knows who has used it, the name has to do. A less specific name only counts for a removed stack, whose
+	// mounts are unknown.
+	if len(users) == 0 {
 		return isOwnName || im.options.Target.Stack == nil
 	}
 	return isOwnName && im.isRenamed(d, volume)
@@ -92,9 +94,12 @@ func (im *importer) hasDataOf(volume string, d *store) bool {
 func (im *importer) isRenamed(d *store, volume string) bool {
 	st := im.storage()
 	for _, old := range st.users[volume] {
+		if st.isInProject(old) {
+			continue
+		}
 		for _, at := range d.places {
-			if !st.isInProject(old) && st.deployedMounts[mountPlace{old, at.target}].GetSource() == volume &&
-				st.deployed[old].Task.Image == st.images[at.service] {
+			hadItThere := st.deployedMounts[mountPlace{old, at.target}].GetSource() == volume
+			if hadItThere && st.deployed[old].Task.Image == st.images[at.service] {
 				return true
 			}
 		}

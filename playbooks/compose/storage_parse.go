@@ -47,8 +47,9 @@ func (im *importer) parseMount(s *service, x any) mounted {
 	}
 	m.place = mountPlace{im.mainService(s).nameInStack, path.Clean(im.valueOf(m.target))}
 	m.value, m.known = im.vars.resolve(m.source)
+	// An absolute path in the project's folder, such as ${PWD}/data, is the same as ./data.
 	if rest, ok := strings.CutPrefix(m.value+"/", im.project.Dir+"/"); ok && m.known && im.project.Dir != "" {
-		m.value = strings.TrimSuffix("./"+rest, "/") // as by ${PWD}
+		m.value = strings.TrimSuffix("./"+rest, "/")
 	}
 	if im.isPerTask(m.source) {
 		return m
@@ -65,13 +66,14 @@ func (im *importer) parseMount(s *service, x any) mounted {
 // chooseKindByValue corrects the kind of a mount whose source has variables. Compose's parser hasn't seen their values,
 // so it takes ${DATA}:/data for a named volume even if DATA is a path.
 func (m *mounted) chooseKindByValue() {
+	if m.kind != "volume" && !m.known {
+		return // nothing contradicts the parser
+	}
 	if m.kind == "volume" {
 		m.create = true // as for any path in the short syntax
-	} else if !m.known {
-		return
 	}
 	isPath := m.value != "" && strings.ContainsRune("./~", rune(m.value[0]))
-	if isPath || !m.known {
+	if isPath || !m.known { // a required param counts as a path
 		m.kind = "bind"
 	} else {
 		m.kind = "volume"

@@ -55,7 +55,8 @@ var free = []string{
 	"networks.*.driver_opts", "volumes.*.driver_opts", "services.*.build.args",
 }
 
-// pattern returns the key of the table for a path, and whether the keys below it are known by the table.
+// pattern returns the key of the table for a path, such as services.*.ports.mode for [services web ports 0 mode].
+// closed means that the table lists every key that may be below it.
 func pattern(path []string) (key string, closed bool) {
 	for i, name := range path {
 		if i > 0 && slices.Contains(named, key) {
@@ -66,8 +67,8 @@ func pattern(path []string) (key string, closed bool) {
 		key = strings.TrimPrefix(key+"."+name, ".")
 	}
 	r := rows[key]
-	leaf := r != nil && (r.Outcome == Ignored || r.Outcome == Todo || r.Outcome == Refused)
-	return key, !leaf && !slices.Contains(free, key)
+	isLeftOut := r != nil && r.Outcome != Mapped && r.Outcome != Same // so the keys below it have no rows
+	return key, !isLeftOut && !slices.Contains(free, key)
 }
 
 var projectRows = []Row{
@@ -272,7 +273,7 @@ func Unknown(path []string) (hint string, unknown bool) {
 			known = append(known, rest)
 		}
 	}
-	if len(known) == 0 { // a value
+	if len(known) == 0 { // the parent takes no keys at all, which is for Compose's parser to report
 		return "", false
 	}
 	slices.Sort(known)

@@ -96,9 +96,9 @@ func VolumeUsers(listed []*api.VolumeStatus) map[string][]string {
 	users := map[string][]string{}
 	for _, v := range listed {
 		if v.Row != nil && !v.Row.Exists && !v.Row.Unowned {
-			continue // it has never had data
+			continue // no node has created it, or found data there to adopt
 		}
-		_, name, _ := strings.Cut(v.Id, "/")
+		_, name, _ := strings.Cut(v.Id, "/") // STACK/NAME
 		services := users[name]
 		for _, slot := range slices.Concat(v.Slots, v.Row.GetSlots()) { // STACK/SERVICE.KEY
 			_, slot, _ = strings.Cut(slot, "/")

@@ -4,11 +4,31 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // text is a string of a Compose file in which each use of a variable is one rune: firstUse + its index in
 // variables.uses.
 type text string
+
+// pieces splits t into its single uses and the literal text between them.
+func (t text) pieces() (all []text) {
+	start := 0 // of the current literal text
+	for i, r := range string(t) {
+		if !IsUse(r) {
+			continue
+		}
+		if i > start {
+			all = append(all, t[start:i])
+		}
+		all = append(all, text(r))
+		start = i + utf8.RuneLen(r)
+	}
+	if start < len(t) {
+		all = append(all, t[start:])
+	}
+	return all
+}
 
 // used returns the uses in t.
 func (vs *variables) used(t text) (all []use) {

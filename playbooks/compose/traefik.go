@@ -27,22 +27,36 @@ func (im *importer) traefikProject() *traefik.Project {
 		Open: im.openForTraefik,
 	}
 	for _, s := range im.services {
-		image, _, _ := strings.Cut(im.valueOf(s.keys["image"]), "@")
-		name, tag, _ := strings.Cut(path.Base(image), ":")
-		isOfficial := name == "traefik"
-		isBuilt := s.keys["build"] != nil
 		seen := im.traefikService(s)
-		isBuiltTraefik := s.name == "traefik" && isBuilt
-		hasTraefikFlags := s.keys["command"] != nil && traefikFlag.MatchString(fmt.Sprint(s.keys["command"]))
-		if isOfficial || isBuiltTraefik || hasTraefikFlags {
+		name, tag := im.imageNameAndTag(s)
+		if runsTraefik(s, name) {
 			if major, _, _ := strings.Cut(strings.TrimPrefix(tag, "v"), "."); major == "1" {
 				return &traefik.Project{}
 			}
-			seen.Proxy = func() *traefik.Container { return im.replaceProxy(s, !isOfficial || isBuilt) }
+			isCustom := name != "traefik" || s.keys["build"] != nil
+			seen.Proxy = func() *traefik.Container { return im.replaceProxy(s, isCustom) }
 		}
 		p.Services = append(p.Services, seen)
 	}
 	return p
+}
+
+// imageNameAndTag returns traefik and v3 for the image docker.io/library/traefik:v3@DIGEST.
+func (im *importer) imageNameAndTag(s *service) (name, tag string) {
+	image, _, _ := strings.Cut(im.valueOf(s.keys["image"]), "@")
+	name, tag, _ = strings.Cut(path.Base(image), ":")
+	return name, tag
+}
+
+// runsTraefik recognizes Traefik by its image, by the name of a service that is built, or by its flags.
+func runsTraefik(s *service, imageName string) bool {
+	if imageName == "traefik" {
+		return true
+	}
+	if s.name == "traefik" && s.keys["build"] != nil {
+		return true
+	}
+	return s.keys["command"] != nil && traefikFlag.MatchString(fmt.Sprint(s.keys["command"]))
 }
 
 // traefikFlag tells that a service runs Traefik from an image of its own.
@@ -59,7 +73,7 @@ func (im *importer) traefikService(s *service) *traefik.Service {
 	containerLabels := im.pairs(below(s.path, "labels"), s.keys["labels"])
 	deployLabels := im.pairs(below(below(s.path, "deploy"), "labels"), mapOf(s.keys["deploy"])["labels"])
 	for _, p := range append(containerLabels, deployLabels...) {
-		seen.Labels = append(seen.Labels, traefik.Label{Name: p.name, Value: string(labelValue(p)), At: p.path})
+		seen.Labels = append(seen.Labels, traefik.Label{Name: p.name, Value: string(valueOrEmpty(p)), At: p.path})
 	}
 	for _, network := range mapOf(s.keys["networks"]) {
 		for _, alias := range aliasesOn(network) {
@@ -77,7 +91,7 @@ func (im *importer) openForTraefik(path string) *traefik.Found {
 	seen := &traefik.Found{Dir: found.Dir, More: found.More}
 	for _, f := range found.Files {
 		seen.Paths = append(seen.Paths, f.Path)
-		seen.Content = f.Content
+		seen.Content = f.Content // it is only read if this is the only file
 	}
 	return seen
 }

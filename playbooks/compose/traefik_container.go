@@ -64,7 +64,7 @@ func (im *importer) proxyEnvironment(s *service) (env map[string]string, incompl
 			})
 		incomplete = cmp.Or(incomplete, err)
 		for name, value := range values {
-			if !strings.ContainsFunc(value, IsUse) {
+			if !strings.ContainsFunc(value, IsUse) { // such characters would be taken for variables
 				env[name] = value
 			}
 		}
@@ -93,6 +93,7 @@ func (im *importer) proxyMounts(s *service) (all []traefik.Mount) {
 	return all
 }
 
+// proxyVolume returns a mount. It only has a source if that is a path of the project, which the importer can read.
 func (im *importer) proxyVolume(v any) traefik.Mount {
 	long, ok := v.(map[string]any)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 
 // This file reads the mappings, lists and scalars of the project's model.
 
-// keysInOrder returns the keys of a mapping in the order of the file.
+// keysInOrder returns the keys of a mapping in the order of the files. Keys without their own place are sorted by name.
 func (im *importer) keysInOrder(path []string, m map[string]any) []string {
 	keys := slices.Sorted(maps.Keys(m))
 	if len(keys) < 2 {
@@ -164,7 +164,7 @@ func (im *importer) pairs(path []string, v any) (all []pair) {
 	return all
 }
 
-func labelValue(p pair) text {
+func valueOrEmpty(p pair) text {
 	if p.value == nil {
 		return ""
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // variable is a variable of a Compose file, which becomes a param or a secret.
@@ -101,7 +102,8 @@ func (im *importer) useAt(path []string, u use) text {
 	return text(UseRune(len(im.vars.uses) - 1))
 }
 
-// readString returns the string of the project at a path as a text.
+// readString returns the string of the project at a path as a text. In the project, equal uses share one rune.
+// Here each gets its own, because what it becomes depends on its place.
 func (im *importer) readString(s string, path []string) text {
 	if !strings.ContainsFunc(s, IsUse) {
 		return im.fillTemplates(s, path)
@@ -128,18 +130,24 @@ func (im *importer) readString(s string, path []string) text {
 			u.v.usedBy(path[1])
 		}
 		if len(path) == 4 && serviceKey(path) == "environment" {
-			start := 0 // of the value in s
-			u.key = lastKey(path)
-			if isDigits(u.key) { // s is NAME=VALUE in a list
-				u.key, _, _ = strings.Cut(s, "=")
-				start = len(u.key) + 1
-			}
-			u.isWhole = i == start && i+len(string(r)) == len(s)
+			name, value := environmentEntry(lastKey(path), s)
+			u.key = name
+			isLast := i+utf8.RuneLen(r) == len(s)
+			u.isWhole = isLast && value == string(r)
 		}
 		out.WriteString(string(im.fillTemplates(literal.String(), path) + im.use(u)))
 		literal.Reset()
 	}
 	return text(out.String()) + im.fillTemplates(literal.String(), path)
+}
+
+// environmentEntry returns the name and the value of the string s, which is under a key or an index in environment.
+func environmentEntry(key, s string) (name, value string) {
+	if !isDigits(key) {
+		return key, s
+	}
+	name, value, _ = strings.Cut(s, "=")
+	return name, value
 }
 
 // value returns what a use stands for with the default of its variable.

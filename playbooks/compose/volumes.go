@@ -15,6 +15,7 @@ func (im *importer) volume(name string) node {
 	root := []string{"volumes", name}
 	o := &object{value: text(objectName(name)), at: im.place(root)}
 	im.objects["volume "+name] = o
+	im.isUsed[definitionKey{"volumes", name}] = true
 	definition := im.defined(root)
 	external, as := im.external(definition, name)
 	c := fn("volume", text(objectName(name)))
@@ -33,7 +34,7 @@ func (im *importer) volume(name string) node {
 			im.reportUnhandled(here)
 		}
 	}
-	if external {
+	if external { // it exists already, so its driver and options don't apply
 		c = fn("volume", as).with("external", word("True"))
 	}
 	c.with("renamed_from", im.renamedFrom(root, definition))
@@ -87,6 +88,7 @@ func (im *importer) resolveDevice(at []string, device text) text {
 // externalTemplate reports whether the project says that volumes whose name has a template exist already.
 func (im *importer) externalTemplate(source text) bool {
 	for name, definition := range mapOf(im.project.Model["volumes"]) {
+		// Each use has its own rune, so texts are compared in their printed form.
 		if im.printed(im.taskAttributes(name, nil)) == im.printed(source) {
 			external, _ := im.external(definition, name)
 			return external

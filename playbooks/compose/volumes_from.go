@@ -28,41 +28,48 @@ func (im *importer) readVolumesFrom(s *service, at []string, v any) {
 // inheritedMounts returns the mounts that a service gets by volumes_from. As in Docker (registerMountPoints in
 // daemon/volumes.go), later ones replace earlier ones, and its own replace them all. seen has earlier results.
 func (im *importer) inheritedMounts(s *service, seen map[*service][]mounted) (all []mounted) {
-	if known, ok := seen[s]; ok || s.keys["volumes_from"] == nil {
+	if s.keys["volumes_from"] == nil {
+		return nil
+	}
+	if known, ok := seen[s]; ok {
 		return known
 	}
 	seen[s] = nil // ends a cycle
-	without := func(target string) {
-		all = slices.DeleteFunc(all, func(m mounted) bool { return m.place.target == target })
-	}
 	for _, x := range listOf(s.keys["volumes_from"]) {
 		name, access, _ := strings.Cut(im.valueOf(x), ":")
-		of := im.byName[name]
-		if of == nil {
-			continue
+		from := im.byName[name]
+		if from == nil {
+			continue // readVolumesFrom reports it
 		}
-		mounts := slices.Clone(im.inheritedMounts(of, seen))
-		for _, x := range listOf(of.keys["volumes"]) {
-			if m := im.parseMount(of, x); m.kind != "tmpfs" {
-				m.pin = im.pin(below(of.path, "volumes"), x)
-				m.copies = copiesOf(x)
-				mounts = append(mounts, m)
-			}
-		}
-		for _, m := range mounts {
-			without(m.place.target)
+		for _, m := range slices.Concat(im.inheritedMounts(from, seen), im.inheritableMounts(from)) {
 			m.place.service = im.mainService(s).nameInStack
 			m.readOnly = m.readOnly || access == "ro"
-			all = append(all, m)
+			all = append(withoutTarget(all, m.place.target), m)
 		}
 	}
 	for _, x := range listOf(s.keys["volumes"]) {
-		without(im.parseMount(s, x).place.target)
+		all = withoutTarget(all, im.parseMount(s, x).place.target)
 	}
 	for _, x := range listOf(s.keys["tmpfs"]) {
 		target, _, _ := strings.Cut(im.valueOf(x), ":")
-		without(path.Clean(target))
+		all = withoutTarget(all, path.Clean(target))
 	}
 	seen[s] = all
 	return all
+}
+
+// inheritableMounts returns the mounts that a service lists itself, except for a tmpfs, which containers can't share.
+func (im *importer) inheritableMounts(s *service) (all []mounted) {
+	for _, x := range listOf(s.keys["volumes"]) {
+		if m := im.parseMount(s, x); m.kind != "tmpfs" {
+			m.pin = im.pin(below(s.path, "volumes"), x)
+			m.copies = copiesOf(x)
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func withoutTarget(mounts []mounted, target string) []mounted {
+	return slices.DeleteFunc(mounts, func(m mounted) bool { return m.place.target == target })
 }

@@ -2,6 +2,7 @@ package project
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -23,7 +24,8 @@ import (
 func environment(
 	dir string, files []string, shell map[string]string, g gaps,
 ) (values map[string]string, used []compose.Substituted, err error) {
-	if file := filepath.Join(dir, ".env"); len(files) == 0 {
+	if len(files) == 0 {
+		file := filepath.Join(dir, ".env")
 		if info, err := os.Stat(file); err == nil && !info.IsDir() {
 			files = []string{file}
 		}
@@ -52,6 +54,7 @@ func environment(
 	return values, used, nil
 }
 
+// envName matches the start of a line that may assign a variable, and captures its name.
 var envName = regexp.MustCompile(`^\s*(?:export\s+)?([^\s=:#]+)`)
 
 // readEnvFile is compose.Project.ReadEnv. Unlike in .env, a CRLF within a value becomes LF: deployed stacks have such
@@ -71,22 +74,10 @@ func readEnvFile(
 func readEnv(
 	f compose.File, format string, values map[string]string, lookup func(string) (string, bool), g gaps,
 ) (*compose.Env, error) {
-	content := f.Content
 	before := maps.Clone(values)
-	lookedUp := map[string]bool{} // by the parser, which ignores a $NAME in single quotes or in a comment
-	switch format {
-	case "":
-		err := dotenv.ParseWithFormat(bytes.NewReader(content), f.Path, values, func(name string) (string, bool) {
-			lookedUp[name] = true
-			return lookup(name)
-		}, format)
-		if err != nil {
-			return nil, fmt.Errorf("%s", strings.TrimPrefix(err.Error(), "failed to read "+f.Path+": "))
-		}
-	case "raw":
-		readRaw(string(content), values, lookup)
-	default:
-		return nil, fmt.Errorf("there is no format %s: use raw, or leave it out", strconv.Quote(format))
+	lookedUp, err := parseEnv(f, format, values, lookup)
+	if err != nil {
+		return nil, err
 	}
 	// The parser keeps neither order nor places, so a second pass over the lines finds them.
 	env := &compose.Env{}
@@ -101,7 +92,7 @@ func readEnv(
 		value, ok := before[name]
 		return value, ok
 	}
-	for i, line := range strings.Split(string(content), "\n") {
+	for i, line := range strings.Split(string(f.Content), "\n") {
 		match := envName.FindStringSubmatch(line)
 		if match == nil {
 			continue
@@ -116,7 +107,7 @@ func readEnv(
 				env.Substituted = append(env.Substituted, compose.Substituted{Use: u, Place: at, Entry: name})
 			}
 		}
-		if _, set := values[name]; set && !seen[name] {
+		if _, set := values[name]; set && !seen[name] { // a line within a quoted value only looks like a name
 			seen[name] = true
 			env.Names = append(env.Names, name)
 		}
@@ -128,6 +119,29 @@ func readEnv(
 		}
 	}
 	return env, nil
+}
+
+// parseEnv adds the variables of a file to values. It returns the names that the parser has looked up, which don't
+// include a $NAME in single quotes or in a comment.
+func parseEnv(
+	f compose.File, format string, values map[string]string, lookup func(string) (string, bool),
+) (lookedUp map[string]bool, err error) {
+	if format == "raw" {
+		readRaw(string(f.Content), values, lookup)
+		return nil, nil
+	}
+	if format != "" {
+		return nil, fmt.Errorf("there is no format %s: use raw, or leave it out", strconv.Quote(format))
+	}
+	lookedUp = map[string]bool{}
+	err = dotenv.ParseWithFormat(bytes.NewReader(f.Content), f.Path, values, func(name string) (string, bool) {
+		lookedUp[name] = true
+		return lookup(name)
+	}, format)
+	if err != nil { // the callers name the file
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "failed to read "+f.Path+": "))
+	}
+	return lookedUp, nil
 }
 
 // readRaw reads the format of `docker run --env-file`, which Compose calls raw (docker/cli, pkg/kvfile): values are

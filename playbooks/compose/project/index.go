@@ -259,15 +259,18 @@ func (ix *index) locate(err error) error {
 			text = rest
 		}
 	}
-	best, longest := compose.Place{File: ix.names[0]}, 0
+	// The longest path that the message contains is the most specific one.
+	best := compose.Place{File: ix.names[0]}
+	longest := 0
 	for path, p := range ix.places {
 		shown := strings.ReplaceAll(path, compose.Separator, ".")
 		if len(shown) > longest && strings.Contains(text, shown) {
-			best, longest = p, len(shown)
+			best = p
+			longest = len(shown)
 		}
 	}
 	if longest == 0 && errors.Is(err, os.ErrNotExist) {
-		return err
+		return err // it names the missing file itself
 	}
 	return &compose.Error{Problems: []compose.Note{{Place: best, Text: text}}}
 }

@@ -170,7 +170,8 @@ func Usual(dir string) []string {
 func WithOverride(file string) []string {
 	dir, name := filepath.Split(file)
 	for _, names := range defaultNames {
-		if override := dir + names.override; name == names.file {
+		if name == names.file {
+			override := dir + names.override
 			if _, err := os.Stat(override); err == nil {
 				return []string{file, override}
 			}

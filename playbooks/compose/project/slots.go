@@ -98,7 +98,7 @@ func shortPort(s *substitution, marked string) (any, string) {
 	const example = "1" // stands in for a required param, so that the rest can be parsed
 	parsed, err := types.ParsePortConfig(s.resolve(marked, example))
 	if err != nil || len(parsed) != 1 {
-		return nil, ""
+		return nil, "" // compose-go reports the error, or expands the range
 	}
 	p := parsed[0]
 	port := map[string]any{"target": int(p.Target), "protocol": p.Protocol, "mode": p.Mode}
@@ -130,7 +130,8 @@ func shortPort(s *substitution, marked string) (any, string) {
 	return port, stillMarked
 }
 
-// absolute makes a marked path look absolute to compose-go. unmark removes it.
+// absolute makes a marked path look absolute to compose-go, which would otherwise take it for the name of a volume. Its
+// last rune follows those of all uses, so no path has it. unmark removes it.
 const absolute = "/\U0010FFFE"
 
 // hostPath keeps the variables in an absolute path, or in one that starts with a required param.
@@ -144,9 +145,15 @@ func hostPath(s *substitution, marked string) (any, string) {
 
 // shortVolume keeps the variables in the source of SOURCE:TARGET[:OPTIONS], if that is a path on the host.
 func shortVolume(s *substitution, marked string) (any, string) {
-	source, rest, ok := strings.Cut(marked, ":")
-	if _, stillMarked := hostPath(s, source); !ok || stillMarked == "" || strings.Contains(s.resolve(source, ""), ":") {
+	source, rest, hasSource := strings.Cut(marked, ":")
+	if !hasSource {
 		return nil, ""
+	}
+	if _, stillMarked := hostPath(s, source); stillMarked == "" {
+		return nil, "" // the name of a volume or a path of the project decides what the mount becomes
+	}
+	if strings.Contains(s.resolve(source, ""), ":") {
+		return nil, "" // a variable holds more than the source
 	}
 	return absolute + source + ":" + s.resolve(rest, ""), source
 }
@@ -159,7 +166,7 @@ func extensionPath(keys []string) tree.Path {
 	if !isExtension || strings.HasPrefix(keys[at], "x-orch-") {
 		return ""
 	}
-	var p tree.Path
+	var p tree.Path // such as services.*.x-notes.*, because compose-go's paths have no indexes of lists
 	for i, key := range keys {
 		if i != 0 && i != at {
 			key = tree.PathMatchAll

@@ -31,7 +31,7 @@ func readTree(full, path string) *compose.Tree {
 			return err
 		}
 		f, isRead := read(at, filepath.ToSlash(filepath.Join(path, rel)))
-		if target, err := os.Readlink(at); err == nil && rel != "." {
+		if target, err := os.Readlink(at); err == nil && rel != "." { // a folder that is itself a link gets no tree
 			// A link that leads out of the folder to a file stands for that file, which a task wouldn't find otherwise.
 			staysInside := !filepath.IsAbs(target) && filepath.IsLocal(filepath.Join(filepath.Dir(rel), target))
 			if staysInside || !isRead {

@@ -27,20 +27,8 @@ func (s *substitution) watchSources(all casts) {
 	for _, at := range sourcePaths {
 		cast := all[at]
 		all[at] = func(value string) (any, error) {
-			source, rest := s.current.marked, ""
-			if at == shortMount {
-				source, rest = s.cutSource(source)
-			}
-			for _, u := range s.current.uses {
-				gap, lacks := s.unsetVariable(u)
-				if !lacks || !strings.ContainsRune(source, s.runes[u]) {
-					continue
-				}
-				gap.Name = u.Name
-				s.unset = append(s.unset, gap)
-				if s.trace {
-					return tracer + strconv.Itoa(len(s.unset)-1) + rest, nil
-				}
+			if traced := s.recordUnset(at); traced != "" {
+				return traced, nil
 			}
 			if cast == nil {
 				return value, nil
@@ -48,6 +36,29 @@ func (s *substitution) watchSources(all casts) {
 			return cast(value)
 		}
 	}
+}
+
+// recordUnset records the unset variables in the source that the current string has. While tracing, it stops at the
+// first one and returns the string with a tracer as its source. Otherwise, it returns "".
+func (s *substitution) recordUnset(at tree.Path) (traced string) {
+	source := s.current.marked
+	rest := ""
+	if at == shortMount {
+		source, rest = s.cutSource(source)
+	}
+	for _, u := range s.current.uses {
+		gap, isIncomplete := s.unsetVariable(u)
+		isInSource := strings.ContainsRune(source, s.runes[u])
+		if !isIncomplete || !isInSource {
+			continue
+		}
+		gap.Name = u.Name // the variable in the source, which an env file may have built from the unset one
+		s.unset = append(s.unset, gap)
+		if s.trace {
+			return tracer + strconv.Itoa(len(s.unset)-1) + rest
+		}
+	}
+	return ""
 }
 
 // unsetVariable returns the unset variable that leaves a use in the current string incomplete, if there is one.

@@ -27,7 +27,7 @@ func (g gaps) behind(u compose.Use, mapping template.Mapping) (compose.Substitut
 	if gap, ok := g[assignment{u.Name, u.Own}]; ok && isSet && !isAlternative {
 		return gap, true
 	}
-	usesWord := isSet == isAlternative
+	usesWord := isSet == isAlternative // ${NAME+word} does if NAME is set, and ${NAME-word} if it isn't
 	if usesWord && u.Nested != "" {
 		word := u.Source[len("${"+u.Name+u.Op) : len(u.Source)-1]
 		for _, inner := range usesIn(word, mapping) {
@@ -40,7 +40,10 @@ func (g gaps) behind(u compose.Use, mapping template.Mapping) (compose.Substitut
 }
 
 // envValue matches a line that assigns a value. Its groups are the part in which variables are substituted.
-var envValue = regexp.MustCompile(`^[^=:#]+[=:]\s*(?:'.*|("(?:\\.|[^"])*).*|(.*?)(?: #.*)?)$`)
+var envValue = regexp.MustCompile(`^[^=:#]+[=:]\s*(?:` +
+	`'.*|` + // nothing is substituted in single quotes
+	`("(?:\\.|[^"])*).*|` + // a value in double quotes
+	`(.*?)(?: #.*)?)$`) // an unquoted value, up to a comment
 
 // record notes whether the line of an env file that makes an assignment lacks a variable.
 func (g gaps) record(a assignment, line string, at compose.Place, mapping template.Mapping) {

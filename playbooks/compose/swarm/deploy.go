@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// mode converts a service's mode, which has one of four keys. The values of the global ones are empty.
 func mode(m object, deploy map[string]any) {
 	if _, global := m.rest["Global"]; global {
 		deploy["mode"] = "global"
@@ -21,13 +22,12 @@ func mode(m object, deploy map[string]any) {
 	if _, is := m.rest["ReplicatedJob"]; is {
 		deploy["mode"] = "replicated-job"
 		job := m.below("ReplicatedJob")
-		job.take("MaxConcurrent")
+		job.ignore("MaxConcurrent") // Compose only has one number for a job
 		if n := int(job.number("TotalCompletions")); n != 1 {
 			set(deploy, "replicas", n)
 		}
 	}
-	m.take("Global")
-	m.take("GlobalJob")
+	m.ignore("Global", "GlobalJob")
 }
 
 func (x *converter) placement(p object, deploy map[string]any) {
@@ -37,7 +37,7 @@ func (x *converter) placement(p object, deploy map[string]any) {
 	for _, text := range constraints {
 		x.recordNodeLabels(text.(string))
 	}
-	p.take("Platforms") // of the image: its registry says so
+	p.ignore("Platforms") // Docker has copied them from the image's manifest
 	var spread []any
 	for _, s := range p.each("Preferences") {
 		by := s.below("Spread").text("SpreadDescriptor")
@@ -68,18 +68,20 @@ func (x *converter) recordNodeLabels(expression string) {
 func resources(r object, deploy map[string]any) {
 	out := map[string]any{}
 	for compose, docker := range map[string]string{"limits": "Limits", "reservations": "Reservations"} {
-		o, some := r.below(docker), map[string]any{}
+		o := r.below(docker)
+		amounts := map[string]any{}
 		if n := o.number("NanoCPUs"); n > 0 {
-			some["cpus"] = strconv.FormatFloat(n/1e9, 'f', -1, 64)
+			amounts["cpus"] = strconv.FormatFloat(n/1e9, 'f', -1, 64)
 		}
-		set(some, "memory", int(o.number("MemoryBytes")))
-		set(some, "pids", int(o.number("Pids")))
-		set(some, "generic_resources", o.list("GenericResources"))
-		set(out, compose, some)
+		set(amounts, "memory", int(o.number("MemoryBytes")))
+		set(amounts, "pids", int(o.number("Pids")))
+		set(amounts, "generic_resources", o.list("GenericResources"))
+		set(out, compose, amounts)
 	}
 	set(deploy, "resources", out)
 }
 
+// restart converts a restart policy without the Swarm's defaults.
 func restart(r object, deploy map[string]any) {
 	out := map[string]any{}
 	set(out, "condition", r.textUnless("any", "Condition"))
@@ -92,9 +94,9 @@ func restart(r object, deploy map[string]any) {
 // rollout converts an update or rollback policy without the Swarm's defaults.
 func rollout(r object) map[string]any {
 	out := map[string]any{}
-	n, some := r.take("Parallelism").(float64)
-	if some && n != 1 {
-		out["parallelism"] = strconv.Itoa(int(n))
+	n, isSet := r.take("Parallelism").(float64)
+	if isSet && n != 1 {
+		out["parallelism"] = strconv.Itoa(int(n)) // as a string, because set would drop 0, which means all at once
 	}
 	set(out, "delay", r.duration("Delay", 0))
 	set(out, "monitor", r.duration("Monitor", 5*time.Second))
@@ -106,31 +108,42 @@ func rollout(r object) map[string]any {
 
 // ports converts published ports. Where the Swarm chose the number, it stays.
 func (x *converter) ports(service map[string]any, endpoint object, out map[string]any, info *Service) {
-	chosen := map[string]float64{}
-	for _, x := range field[[]any](service, "Endpoint", "Ports") {
-		m, _ := x.(map[string]any)
-		p := newObject(m)
-		chosen[p.textUnless("tcp", "Protocol")+strconv.Itoa(int(p.number("TargetPort")))] = p.number("PublishedPort")
-	}
+	chosen := publishedPorts(service)
 	var all []any
 	for _, p := range endpoint.each("Ports") {
 		target := int(p.number("TargetPort"))
 		transport := p.textUnless("tcp", "Protocol")
-		published := cmp.Or(p.number("PublishedPort"), chosen[transport+strconv.Itoa(target)])
+		published := cmp.Or(p.number("PublishedPort"), chosen[portKey{transport, target}])
 		one := map[string]any{"target": target}
 		set(one, "published", strconv.Itoa(int(published)))
 		set(one, "protocol", transport)
 		where := p.textUnless("ingress", "PublishMode")
 		set(one, "mode", where)
-		p.take("Name")
+		p.ignore("Name")
 		all = append(all, one)
-		if where == "" {
+		if where == "" { // the default mode publishes it on all nodes
 			info.Ports = append(info.Ports, int(published))
 		} else {
-			info.Own = append(info.Own, int(published))
+			info.HostPorts = append(info.HostPorts, int(published))
 		}
 	}
 	set(out, "ports", all)
+}
+
+// portKey identifies a port of a service. Its transport is "" for TCP.
+type portKey struct {
+	transport string
+	target    int
+}
+
+// publishedPorts returns the numbers that a service's ports really have, including those that the Swarm has chosen.
+func publishedPorts(service map[string]any) map[portKey]float64 {
+	published := map[portKey]float64{}
+	for _, p := range newObject(service).below("Endpoint").each("Ports") {
+		key := portKey{p.textUnless("tcp", "Protocol"), int(p.number("TargetPort"))}
+		published[key] = p.number("PublishedPort")
+	}
+	return published
 }
 
 // anyNodeOf returns the node of a running task of a service, or "".

@@ -28,7 +28,7 @@ type Service struct {
 	Name         string // in the Swarm
 	Writes       bool   // to volumes or folders of its node, which only one task may do
 	Ports        []int  // published on all nodes
-	Own          []int  // ports that each task has on its node
+	HostPorts    []int  // ports that each task has on its node
 	Global       bool
 	As           string // its name in the playbook's stack
 	short        string // its name in the project

@@ -23,6 +23,13 @@ func (o object) take(key string) any {
 	return v
 }
 
+// ignore takes keys that are known but not carried over, so that they get no note.
+func (o object) ignore(keys ...string) {
+	for _, key := range keys {
+		delete(o.rest, key)
+	}
+}
+
 func (o object) text(key string) string {
 	s, _ := o.take(key).(string)
 	return s

@@ -30,9 +30,7 @@ func (x *converter) service(s map[string]any) {
 
 	set(deploy, "labels", ownLabels(spec.dict("Labels")))
 	template := spec.below("TaskTemplate")
-	for _, ignored := range []string{"ForceUpdate", "Runtime"} { // a counter, and always "container"
-		template.take(ignored)
-	}
+	template.ignore("ForceUpdate", "Runtime") // the first only counts restarts, and the second is always "container"
 	x.container(full, name, template.below("ContainerSpec"), out, &info)
 	x.placement(template.below("Placement"), deploy)
 	resources(template.below("Resources"), deploy)
@@ -47,7 +45,7 @@ func (x *converter) service(s map[string]any) {
 	set(deploy, "update_config", rollout(spec.below("UpdateConfig")))
 	set(deploy, "rollback_config", rollout(spec.below("RollbackConfig")))
 	endpoint := spec.below("EndpointSpec")
-	endpoint.take("Mode") // orch has both: a virtual address, and one for each task
+	endpoint.ignore("Mode") // orch has both: a virtual address, and one for each task
 	x.ports(s, endpoint, out, &info)
 	if node := x.nodeWithData(s, info); node != "" {
 		pinToNode(deploy, node)
@@ -78,7 +76,8 @@ func (x *converter) networksOf(service string, all []object) any {
 	settings := map[string]any{}
 	hasAliases := false
 	for _, n := range all {
-		n.take("DriverOpts")
+		n.ignore("DriverOpts")
+		// `docker stack deploy` adds the service's short name as an alias, which is its real name in orch.
 		aliases := slices.DeleteFunc(n.texts("Aliases"), func(a any) bool { return a == service })
 		name := x.network(n.text("Target"))
 		names = append(names, name)
@@ -95,11 +94,13 @@ func (x *converter) networksOf(service string, all []object) any {
 	return names
 }
 
+// ownLabels removes the labels that `docker stack deploy` has added.
 func ownLabels(labels map[string]any) map[string]any {
 	maps.DeleteFunc(labels, func(k string, _ any) bool { return strings.HasPrefix(k, "com.docker.stack.") })
 	return labels
 }
 
+// container converts a ContainerSpec. full is the service's name in the Swarm, and name the one in the project.
 func (x *converter) container(full, name string, c object, out map[string]any, info *Service) {
 	out["image"] = c.text("Image")
 	set(out, "labels", ownLabels(c.dict("Labels")))
@@ -183,16 +184,14 @@ func (x *converter) mount(m object, info *Service) map[string]any {
 	name := m.text("Source")
 	set(out, "source", name)
 	set(out, "read_only", m.bool("ReadOnly"))
-	m.take("BindOptions") // propagation: as Docker's default
-	m.take("Consistency")
+	m.ignore("BindOptions", "Consistency") // binds get Docker's defaults
 	tmpfs := m.below("TmpfsOptions")
 	memory := map[string]any{}
 	set(memory, "size", int(tmpfs.number("SizeBytes")))
 	set(memory, "mode", int(tmpfs.number("Mode")))
 	set(out, "tmpfs", memory)
 	options := m.below("VolumeOptions")
-	options.take("Labels")
-	options.take("NoCopy")
+	options.ignore("Labels", "NoCopy")
 	driver := options.below("DriverConfig")
 	kind := driver.text("Name")
 	driverOptions := driver.dict("Options")
@@ -223,7 +222,7 @@ func (x *converter) files(full, name string, c object, out map[string]any) {
 	var secrets, configs []any
 	for _, s := range c.each("Secrets") {
 		f, id := s.below("File"), s.text("SecretName")
-		s.take("SecretID")
+		s.ignore("SecretID")
 		target := f.text("Name")
 		secrets = append(secrets, reference(id, target, f))
 		x.secrets[id] = map[string]any{"external": true}
@@ -233,7 +232,7 @@ func (x *converter) files(full, name string, c object, out map[string]any) {
 		x.Secrets = append(x.Secrets, Secret{Name: id, Service: full, Path: target, Node: x.anyNodeOf(full)})
 	}
 	for _, s := range c.each("Configs") {
-		s.take("Runtime")
+		s.ignore("Runtime")
 		f, id := s.below("File"), s.text("ConfigName")
 		x.config(name, s.text("ConfigID"), id)
 		configs = append(configs, reference(x.short(id), f.text("Name"), f))

@@ -81,7 +81,7 @@ func (l *stepList) createSecrets(secrets []Secret) {
 func (l *stepList) stopExclusive(services []Service) int {
 	var scaled, removed []string
 	for _, x := range services {
-		if !x.Writes && len(x.Own) == 0 {
+		if !x.Writes && len(x.HostPorts) == 0 {
 			continue
 		}
 		if x.Global { // Docker can't scale it

@@ -35,10 +35,11 @@ func (a *authServer) isSame(other *authServer) bool {
 // X-Forwarded headers, whatever trustForwardHeader says, and pass all of the server's cookies on.
 func (im *Project) forwardAuth(c *candidate, d *definition, options *setting) {
 	a := &authServer{spec: &api.ForwardAuth{
-		CopyHeaders: commaList(im.fixedValue(options.get("authresponseheaders"))), Timeout: durationpb.New(time.Second),
+		CopyHeaders: commaList(im.fixedValue(options.get("authresponseheaders"))),
+		Timeout:     durationpb.New(time.Second), // it only has to be valid for the check below, and isn't printed
 	}}
 	if why := im.locate(a, options.get("address")); why != "" {
-		c.lacks("the address of its middleware %s %s", d.name, why)
+		c.refuseGuard("the address of its middleware %s %s", d.name, why)
 		return
 	}
 	isChanged := slices.ContainsFunc(c.requestHeaders, func(h Label) bool {
@@ -48,11 +49,11 @@ func (im *Project) forwardAuth(c *candidate, d *definition, options *setting) {
 	_, problem := spec.ForwardAuthProblem(a.spec)
 	switch {
 	case problem != "":
-		c.lacks("its middleware %s can't become a forward_auth (%s)", d.name, problem)
+		c.refuseGuard("its middleware %s can't become a forward_auth (%s)", d.name, problem)
 	case c.authServer != nil && !c.authServer.isSame(a):
-		c.lacks("it has two forwardAuth middlewares, whereas a route has one")
+		c.refuseGuard("it has two forwardAuth middlewares, whereas a route has one")
 	case c.hasStripped || isChanged:
-		c.lacks("its middleware %s checks requests after their path or headers were changed, whereas a route's "+
+		c.refuseGuard("its middleware %s checks requests after their path or headers were changed, whereas a route's "+
 			"forward_auth checks them as the client sent them", d.name)
 	}
 	c.authServer = a
@@ -120,7 +121,7 @@ func (c *candidate) checkCopies() {
 	}
 	for _, h := range c.requestHeaders {
 		if slices.ContainsFunc(c.authServer.spec.CopyHeaders, h.isHeader) {
-			c.lacks("it both sets the header %s and copies it from its forwardAuth server", h.Name)
+			c.refuseGuard("it both sets the header %s and copies it from its forwardAuth server", h.Name)
 		}
 	}
 }
@@ -134,98 +135,4 @@ func (a *authServer) call() Value {
 		call = fn("forward_auth", a.spec.Service, a.spec.Path).with("port", int(a.spec.Port))
 	}
 	return call.withIf(len(a.spec.CopyHeaders) > 0, "copy_headers", a.spec.CopyHeaders)
-}
-
-// rate is the limit of a rateLimit middleware. The zero value limits nothing.
-type rate struct {
-	requests, burst int
-	per             time.Duration
-}
-
-// rateLimit follows New in pkg/middlewares/ratelimiter/rate_limiter.go.
-func (im *Project) rateLimit(c *candidate, d *definition, options *setting) {
-	intOption := func(key string) int {
-		n, err := strconv.ParseInt(cmp.Or(im.fixedValue(options.get(key)), "0"), 10, 32)
-		if err != nil {
-			c.lacks("the option %s of its middleware %s isn't a number", key, d.name)
-		}
-		return int(n)
-	}
-	period := cmp.Or(im.fixedValue(options.get("period")), "0")
-	if _, err := strconv.Atoi(period); err == nil { // github.com/traefik/paerser, types/duration.go
-		period += "s"
-	}
-	per, err := time.ParseDuration(period)
-	r := rate{requests: intOption("average"), burst: max(intOption("burst"), 1), per: cmp.Or(per, time.Second)}
-	if r.requests <= 0 {
-		return // Traefik limits nothing without an average
-	}
-	_, problem := spec.RateLimitProblem(&api.RateLimit{
-		Requests: uint32(r.requests), Burst: uint32(r.burst), Per: durationpb.New(r.per),
-	})
-	switch {
-	case err != nil || problem != "":
-		c.lacks("routes can't have the rate of its middleware %s", d.name)
-	case intOption("sourcecriterion.ipstrategy.depth") != 0 || c.entry.settings.get("proxyprotocol") != nil:
-		c.lacks("its middleware %s counts the addresses that a load balancer reports, which needs "+
-			"`orch route settings --trusted-proxy`", d.name)
-	case c.rate != rate{} && c.rate != r:
-		c.lacks("it has two rate limits, whereas a route has one")
-	}
-	c.rate = r
-	c.note("the rate limit of Traefik's middleware %s applies to each route on each node separately", d.name)
-}
-
-func (r rate) call() Value {
-	if r == (rate{}) {
-		return nil
-	}
-	return fn("rate_limit", r.requests).with("per", r.per.String()).with("burst", r.burst)
-}
-
-// corsOptions are those of a headers middleware that cors reads.
-const corsOptions = `accesscontrolallowcredentials accesscontrolallowheaders accesscontrolallowmethods
-	accesscontrolalloworiginlist accesscontrolexposeheaders accesscontrolmaxage addvaryheader`
-
-// cors follows pkg/middlewares/headers/header.go. A route without cors lets no other origin in by itself, so what can't
-// be carried over is left out.
-func (im *Project) cors(c *candidate, d *definition, options *setting) {
-	isSet := false
-	for key := range options.leaves {
-		if key != "addvaryheader" && isAmong(key, corsOptions) {
-			isSet = true
-		}
-	}
-	if !isSet {
-		return
-	}
-	values := func(key string) []string { return commaList(im.fixedValue(options.get("accesscontrol" + key))) }
-	o := &api.Cors{
-		Origins: values("alloworiginlist"), Methods: values("allowmethods"), Headers: values("allowheaders"),
-		Expose: values("exposeheaders"), Credentials: im.isOn(options.get("accesscontrolallowcredentials")),
-	}
-	_, problem := spec.CorsProblem(o)
-	isPattern := func(origin string) bool { return origin != "*" && strings.Contains(origin, "*") }
-	switch {
-	case c.hasCors:
-		problem = "an earlier middleware answers the preflight requests"
-	case c.login != nil || c.authServer != nil:
-		problem = "Traefik asks for a login first, whereas a route answers preflight requests without one"
-	case len(o.Origins) == 0:
-		problem = "it lists no origins"
-	case slices.ContainsFunc(o.Origins, isPattern):
-		problem = `Traefik takes the "*" in its origins literally, whereas a route doesn't`
-	}
-	c.hasCors = true
-	if problem != "" {
-		c.note("the CORS headers of Traefik's middleware %s are left out: %s", d.name, problem)
-		return
-	}
-	// Without these two, a route would allow all methods and headers.
-	call := fn("cors", o.Origins).with("methods", o.Methods).with("headers", o.Headers)
-	call.withIf(len(o.Expose) > 0, "expose", o.Expose).withIf(o.Credentials, "credentials", true)
-	if seconds, err := strconv.ParseUint(im.fixedValue(options.get("accesscontrolmaxage")), 10, 31); err == nil {
-		call.with("max_age", fmt.Sprintf("%ds", seconds))
-	}
-	c.cors = call
 }

@@ -61,8 +61,8 @@ func (c *candidate) refuse(format string, args ...any) {
 	c.refusal = cmp.Or(c.refusal, fmt.Sprintf(format, args...))
 }
 
-// lacks records that a candidate has something that may be a guard and can't be carried over.
-func (c *candidate) lacks(format string, args ...any) {
+// refuseGuard refuses a candidate that has something that may be a guard and can't be carried over.
+func (c *candidate) refuseGuard(format string, args ...any) {
 	c.hasUnknownGuards = true
 	c.refuse(format+"; protect the service another way, then add its route in a playbook", args...)
 }

@@ -105,6 +105,7 @@ func (c *candidate) isRedundant(s *site) bool {
 		return true
 	}
 
+	// Its router is also on a public entry point, and that candidate gets the route or the TODO.
 	isPublicSibling := func(d *candidate) bool { return d.router == c.router && d.entry.hidden == "" }
 	if c.entry.hidden != "" && slices.ContainsFunc(s.rivals, isPublicSibling) {
 		return true
@@ -118,6 +119,7 @@ func (c *candidate) isRedundant(s *site) bool {
 	if route.router == c.router && c.rule.other == "" && c.ruleClients == nil {
 		return true
 	}
+	// Another router has the route and does the same, as when there is one for HTTP and one for HTTPS.
 	return route.hasSameBackend(c) && c.isRepeated && c.isEquallyStrict(route)
 }
 

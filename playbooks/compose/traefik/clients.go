@@ -60,7 +60,7 @@ func (im *Project) readNetworks(c *candidate, list []string) *networks {
 			p, err := parseNetwork(client)
 			switch {
 			case err != nil:
-				c.lacks("its allowed client %q is neither an address nor a network", client)
+				c.refuseGuard("its allowed client %q is neither an address nor a network", client)
 			case p != p.Masked(): // 10.1.2.3/8 means 10.0.0.0/8
 				n.written = append(n.written, p.Masked().String())
 			case client == value:
@@ -103,10 +103,10 @@ func (im *Project) narrowed(c *candidate, before *networks, list []string) *netw
 		n = before.intersect(n)
 	}
 	if len(n.written) == 0 { // for a route, an empty list allows everyone
-		c.lacks("orch finds no client that all of its allow lists accept")
+		c.refuseGuard("orch finds no client that all of its allow lists accept")
 	}
 	if c.entry.settings.get("proxyprotocol") != nil {
-		c.lacks("its allow list checks addresses from the PROXY protocol, which needs " +
+		c.refuseGuard("its allow list checks addresses from the PROXY protocol, which needs " +
 			"`orch route settings --trusted-proxy`")
 	}
 	return n
@@ -114,7 +114,7 @@ func (im *Project) narrowed(c *candidate, before *networks, list []string) *netw
 
 func (im *Project) allowList(c *candidate, d *definition, options *setting) {
 	if depth := im.fixedValue(options.get("ipstrategy.depth")); depth != "" && depth != "0" {
-		c.lacks("its middleware %s checks an address in X-Forwarded-For, which needs "+
+		c.refuseGuard("its middleware %s checks an address in X-Forwarded-For, which needs "+
 			"`orch route settings --trusted-proxy`", d.name)
 	}
 	c.allow = im.narrowed(c, c.allow, commaList(options.get("sourcerange").text()))

@@ -14,7 +14,7 @@ func (im *Project) applyEntryPoint(c *candidate) {
 	}
 	for key, s := range e.settings.leaves {
 		if !im.isSupportedEntryPointOption(key, s) {
-			c.lacks("routes have nothing like the option %s of its entry point %s", key, e.name)
+			c.refuseGuard("routes have nothing like the option %s of its entry point %s", key, e.name)
 		}
 	}
 	c.redirects = e.settings.get("http.redirections") != nil

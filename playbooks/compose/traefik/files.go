@@ -65,7 +65,7 @@ func (im *Project) proxyFile(p *proxy, file string) (string, error) {
 func (im *Project) proxyFolder(p *proxy, dir string) (files []string, err error) {
 	dir = p.absolute(dir)
 	outer := p.mountOf(dir)
-	if outer == nil && p.IsCustom {
+	if outer == nil && p.IsCustom { // the image may have files there
 		return nil, fmt.Errorf("%s isn't mounted from the project", dir)
 	}
 	// The files come from the mount that contains the folder, and from all files and folders that are mounted into it.
@@ -80,28 +80,40 @@ func (im *Project) proxyFolder(p *proxy, dir string) (files []string, err error)
 			files = append(files, m.Target)
 			continue
 		}
-		if m.Source == "" {
-			return nil, fmt.Errorf("%s isn't mounted from the project", root)
+		inFolder, err := im.mountedSettingsFiles(m, root)
+		if err != nil {
+			return nil, err
 		}
-		source := path.Join(m.Source, strings.TrimPrefix(root, m.Target))
-		found := im.Open(source)
-		if found == nil { // Docker creates an empty folder
-			continue
-		}
-		if found.More {
-			return nil, fmt.Errorf("%s has too many or too large files", source)
-		}
-		for _, f := range found.Paths {
-			if name := strings.TrimPrefix(path.Clean(f), source+"/"); found.Dir && isSettingsFile(name) {
-				files = append(files, path.Join(root, name))
-			}
+		files = append(files, inFolder...)
+	}
+	return files, nil
+}
+
+// mountedSettingsFiles returns the configuration files below root, which is a folder of the container within m.
+func (im *Project) mountedSettingsFiles(m Mount, root string) (files []string, err error) {
+	if m.Source == "" {
+		return nil, fmt.Errorf("%s isn't mounted from the project", root)
+	}
+	source := path.Join(m.Source, strings.TrimPrefix(root, m.Target))
+	found := im.Open(source)
+	if found == nil {
+		return nil, nil // Docker creates an empty folder
+	}
+	if found.More {
+		return nil, fmt.Errorf("%s has too many or too large files", source)
+	}
+	for _, f := range found.Paths {
+		if name := strings.TrimPrefix(path.Clean(f), source+"/"); found.Dir && isSettingsFile(name) {
+			files = append(files, path.Join(root, name))
 		}
 	}
 	return files, nil
 }
 
 var (
-	envTemplate   = regexp.MustCompile("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
+	// envTemplate matches {{ env "NAME" }}, and captures the name.
+	envTemplate = regexp.MustCompile("{{-?\\s*env\\s+[\"`](\\w+)[\"`]\\s*-?}}")
+	// otherTemplate matches any template in a line that isn't a comment.
 	otherTemplate = regexp.MustCompile(`(?m)^\s*[^#\s].*{{|^\s*{{`)
 )
 

@@ -54,7 +54,7 @@ func (c *candidate) setHeader(d *[]Label, name string, value string) {
 		return
 	}
 	if name == "Host" {
-		c.lacks("routes can't change the Host header")
+		c.refuseGuard("routes can't change the Host header")
 	}
 	*d = append(slices.DeleteFunc(*d, func(h Label) bool { return h.isHeader(name) }), Label{name, value, c.at})
 }

@@ -12,7 +12,7 @@ import (
 type login struct {
 	users   []string // name:hash
 	isKnown bool     // else they are in a variable without a value, and somebody has to create the secret
-	secret  Value    // that one
+	secret  Value    // with the users, once a route has needed it
 }
 
 // isWithin reports whether every user of l is also one of other.
@@ -61,26 +61,25 @@ func (im *Project) basicAuth(c *candidate, d *definition, options *setting) {
 	if d.login == nil {
 		l, err := im.readLogin(c.proxy, options)
 		if err != nil {
-			c.lacks("the users of its middleware %s are unknown: %v", d.name, err)
+			c.refuseGuard("the users of its middleware %s are unknown: %v", d.name, err)
 			return
 		}
 		d.login = l
 	}
 	switch l := d.login; {
 	case l.isKnown && len(l.users) == 0:
-		c.lacks("its middleware %s has no users", d.name)
+		c.refuseGuard("its middleware %s has no users", d.name)
 	case c.login == nil || l.isWithin(c.login):
 		c.login = l
 	case !c.login.isWithin(l):
-		c.lacks("it has two password checks with different users, whereas a route has one")
+		c.refuseGuard("it has two password checks with different users, whereas a route has one")
 	}
-	if d.login.isKnown && slices.ContainsFunc(d.login.users, func(u string) bool {
-		return htpasswd.Check([]byte(u)) != nil
-	}) {
+	hasUnknownHash := func(user string) bool { return htpasswd.Check([]byte(user)) != nil }
+	if d.login.isKnown && slices.ContainsFunc(d.login.users, hasUnknownHash) {
 		c.todos = append(c.todos, fmt.Sprintf("the middleware %s has a user whose hash orch can't check; "+
 			"create new hashes with `htpasswd -nB`", d.name))
 	}
 	if im.isOn(options.get("removeheader")) {
-		c.setHeader(&c.requestHeaders, "Authorization", "")
+		c.setHeader(&c.requestHeaders, "Authorization", "") // an empty value removes the header
 	}
 }

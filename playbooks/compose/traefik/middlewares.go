@@ -65,16 +65,16 @@ func (im *Project) applyMiddlewares(c *candidate, list *setting, from string, ch
 		c.applied++
 		switch {
 		case c.applied > maxMiddlewares:
-			c.lacks("it has more than %d middlewares", maxMiddlewares)
+			c.refuseGuard("it has more than %d middlewares", maxMiddlewares)
 			return
 		case d == nil:
-			c.lacks("its middleware %s isn't among those that Traefik reads from the project", name)
+			c.refuseGuard("its middleware %s isn't among those that Traefik reads from the project", name)
 		case d.conflicts:
-			c.lacks("its middleware %s is defined twice with different settings", name)
+			c.refuseGuard("its middleware %s is defined twice with different settings", name)
 		case slices.Contains(chains, d):
-			c.lacks("its middleware %s is a chain that contains itself", name)
+			c.refuseGuard("its middleware %s is a chain that contains itself", name)
 		case len(d.children) != 1:
-			c.lacks("its middleware %s doesn't have exactly one type", name)
+			c.refuseGuard("its middleware %s doesn't have exactly one type", name)
 		case d.hasOnly("chain.middlewares"): // it is a chain, and has no other option
 			im.applyMiddlewares(c, d.get("chain.middlewares"), d.provider, append(slices.Clip(chains), d))
 		default:
@@ -88,7 +88,7 @@ func (im *Project) applyMiddleware(c *candidate, d *definition, options *setting
 	row, ok := middlewares[kind]
 	switch {
 	case !ok:
-		c.lacks("routes have nothing like its middleware %s (%s)", d.name, kind)
+		c.refuseGuard("routes have nothing like its middleware %s (%s)", d.name, kind)
 		return
 	case row.harmless == "*":
 		c.note("Traefik's middleware %s is left out: %s", d.name, row.advice)
@@ -98,7 +98,7 @@ func (im *Project) applyMiddleware(c *candidate, d *definition, options *setting
 		if isAmong(key, row.harmless) {
 			c.note("%s.%s of Traefik is left out", kind, key)
 		} else if !isAmong(key, row.carried) {
-			c.lacks("routes have nothing like the option %s of its middleware %s", key, d.name)
+			c.refuseGuard("routes have nothing like the option %s of its middleware %s", key, d.name)
 		}
 	}
 	row.carry(im, c, d, options)
@@ -107,7 +107,7 @@ func (im *Project) applyMiddleware(c *candidate, d *definition, options *setting
 func (im *Project) redirectScheme(c *candidate, d *definition, options *setting) {
 	c.redirects = true
 	if im.fixedValue(options.get("scheme")) != "https" {
-		c.lacks("its middleware %s redirects to another scheme than https", d.name)
+		c.refuseGuard("its middleware %s redirects to another scheme than https", d.name)
 	}
 }
 
@@ -129,7 +129,9 @@ func (im *Project) stripPrefix(c *candidate, d *definition, options *setting) {
 			return
 		case c.path == "": // every path of the service is open anyway
 			c.todos = append(c.todos, "only the route's own path can be removed, not "+prefix)
-		case c.stripsPath || strings.HasPrefix(c.path, prefix) || isBelow(prefix, c.path):
+		case c.stripsPath, strings.HasPrefix(c.path, prefix), isBelow(prefix, c.path):
+			// Traefik would remove a second prefix, a part of the route's path, or more than that path. Any other
+			// prefix matches none of the route's requests.
 			c.refuse("its middleware %s removes %s, whereas a route can only remove its own path; change one of them",
 				d.name, prefix)
 		}
@@ -139,11 +141,11 @@ func (im *Project) stripPrefix(c *candidate, d *definition, options *setting) {
 func (im *Project) buffering(c *candidate, d *definition, options *setting) {
 	limit := options.get("maxrequestbodybytes")
 	if limit == nil || im.current(limit.value) == "0" {
-		return
+		return // there is no limit
 	}
 	size, printed := im.Size(c.at, limit.value)
 	if c.maxBody != nil && c.printedMaxBody != printed {
-		c.lacks("its middleware %s sets a second limit for request bodies", d.name)
+		c.refuseGuard("its middleware %s sets a second limit for request bodies", d.name)
 	}
 	c.maxBody, c.printedMaxBody = size, printed
 }

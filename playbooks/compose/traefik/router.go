@@ -196,7 +196,7 @@ func (im *Project) checkRouter(c *candidate) {
 	}
 	for key := range r.leaves {
 		if key != "tls" && !isAmong(key, routerOptions) {
-			c.lacks("routes have nothing like its option %s", key)
+			c.refuseGuard("routes have nothing like its option %s", key)
 		}
 	}
 	if r.container == nil {
@@ -207,10 +207,10 @@ func (im *Project) checkRouter(c *candidate) {
 	// may have any version.
 	hasInvalidLabel := !r.container.settings.get("http").hasOnly("routers middlewares services")
 	if label := r.container.unknown; label != "" && (!p.isInProject() || hasInvalidLabel) {
-		c.lacks("orch doesn't know the label %s", label)
+		c.refuseGuard("orch doesn't know the label %s", label)
 	}
 	if r.container.HasLabelFile {
-		c.lacks("orch doesn't read the labels in label_file")
+		c.refuseGuard("orch doesn't read the labels in label_file")
 	}
 	if r.conflicts && !r.container.HasProfiles { // with profiles, the two may never run together
 		c.refuse("another service has a different router of that name, so Traefik drops both; rename one")

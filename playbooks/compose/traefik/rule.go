@@ -18,7 +18,8 @@ import (
 // maxAlternatives limits how many alternatives a rule may expand to.
 const maxAlternatives = 100
 
-// alternative is one way to match a rule. It describes at least the requests that match.
+// alternative is one way to match a rule. If it can't describe a condition, it covers more requests than really
+// match, so that a router's guards are never overlooked.
 type alternative struct {
 	host    string // "": any that fits the pattern
 	pattern string // a wildcard or regular expression for the hostname
@@ -137,25 +138,28 @@ func matcher(call *ast.CallExpr) (name string, values []string, ok bool) {
 	return id.Name, values, true
 }
 
+// matcherAlternatives returns an alternative for each value of a matcher, except that ClientIP's form one list.
 func matcherAlternatives(name string, values []string) (all []alternative) {
 	kind := strings.ToLower(name)
 	if kind == "clientip" {
 		return []alternative{{clients: values}}
 	}
+	isHost := kind == "host" || kind == "hostheader"
+	isPath := kind == "path" || kind == "pathprefix"
 	for _, v := range values {
-		switch isHost := kind == "host" || kind == "hostheader"; {
-		case v == "":
+		switch {
+		case v == "": // it gets a hostname that no site has, so that it competes with no other router
 			all = append(all, alternative{host: "invalid.", other: "an empty " + name})
 		case kind == "hostregexp":
 			all = append(all, alternative{pattern: v, other: name})
-		case isHost && strings.HasPrefix(v, "*"):
+		case isHost && strings.HasPrefix(v, "*"): // hostFilter reads it as a template
 			all = append(all, alternative{pattern: "{any}" + v[1:], other: "a wildcard"})
 		case isHost:
 			all = append(all, alternative{host: v})
-		case (kind == "path" || kind == "pathprefix") && strings.Contains(v, "{"):
+		case isPath && strings.Contains(v, "{"): // /users/{id} may match anything that starts with /users/
 			before, _, _ := strings.Cut(v, "{")
 			all = append(all, alternative{path: before, other: "a pattern in " + name})
-		case kind == "path" || kind == "pathprefix":
+		case isPath:
 			all = append(all, alternative{path: v, isExact: kind == "path"})
 		default:
 			return []alternative{{other: name}}

@@ -31,7 +31,7 @@ func (im *Project) applyService(c *candidate) {
 		case isAmong(key, harmlessServiceOptions):
 			c.note("%s of Traefik is left out: requests are balanced without it", key)
 		default:
-			c.lacks("routes have nothing like the option %s of its service", key)
+			c.refuseGuard("routes have nothing like the option %s of its service", key)
 		}
 	}
 }

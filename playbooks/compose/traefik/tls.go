@@ -40,7 +40,8 @@ func (im *Project) applyTLSOptions(c *candidate, name, provider string) {
 		name = "default"
 	}
 	if d == nil || d.conflicts || d.provider != "file" {
-		c.lacks("its TLS options %s, which may ask for client certificates, aren't defined once in the project", name)
+		c.refuseGuard("its TLS options %s, which may ask for client certificates, aren't defined once in the project",
+			name)
 		return
 	}
 	c.tlsOptions = cmp.Or(c.tlsOptions, d.name)
@@ -56,7 +57,7 @@ func (im *Project) applyTLSOptions(c *candidate, name, provider string) {
 		case isAmong(key, harmlessTLSOptions):
 			c.note("the TLS option %s of Traefik is left out", key)
 		default:
-			c.lacks("routes have nothing like its TLS option %s", key)
+			c.refuseGuard("routes have nothing like its TLS option %s", key)
 		}
 	}
 	im.applyClientAuth(c, d)
@@ -75,11 +76,11 @@ func (im *Project) applyClientAuth(c *candidate, d *definition) {
 	case files != nil && (kind == "" || kind == "RequireAndVerifyClientCert"): // pkg/tls/tlsmanager.go
 		ca := im.certificates(c, files, "its client certificates")
 		if c.clientCA != "" && c.clientCA != ca {
-			c.lacks("it and its entry point trust different CAs for client certificates")
+			c.refuseGuard("it and its entry point trust different CAs for client certificates")
 		}
 		c.clientCA = ca
 	default:
-		c.lacks("routes have nothing like its clientAuthType %s", kind)
+		c.refuseGuard("routes have nothing like its clientAuthType %s", kind)
 	}
 }
 
@@ -93,7 +94,7 @@ func (im *Project) certificates(c *candidate, files []string, of string) string 
 		}
 		content, err := im.proxyFile(c.proxy, file)
 		if err != nil {
-			c.lacks("the CA of %s is unknown: %v", of, err)
+			c.refuseGuard("the CA of %s is unknown: %v", of, err)
 		}
 		all = append(all, strings.TrimSpace(content))
 	}

@@ -68,13 +68,8 @@ const harmlessLabels = `enable docker swarm tcp udp tls.stores constraint-label 
 func Routes(im *Project) (routes []*Route, isReplaced bool) {
 	for _, s := range im.Services {
 		im.readLabels(s)
-		for _, r := range s.settings.get("http.routers").all() {
-			if rule := r.get("rule"); rule != nil && s.Proxy == nil {
-				isReplaced = isReplaced || strings.Contains(strings.ToLower(im.current(rule.value)), "host(")
-			}
-		}
 	}
-	if !isReplaced {
+	if !slices.ContainsFunc(im.Services, im.hasHostRule) {
 		return nil, false
 	}
 	var all []*candidate
@@ -102,6 +97,16 @@ func Routes(im *Project) (routes []*Route, isReplaced bool) {
 	return routes, true
 }
 
+// hasHostRule reports whether a service has a router for a hostname. Traefik's own, as for its dashboard, don't count.
+func (im *Project) hasHostRule(s *Service) bool {
+	if s.Proxy != nil {
+		return false
+	}
+	return slices.ContainsFunc(s.settings.get("http.routers").all(), func(router *setting) bool {
+		return strings.Contains(strings.ToLower(im.current(router.get("rule").text())), "host(")
+	})
+}
+
 func (im *Project) readLabels(s *Service) {
 	s.settings = &setting{}
 	for _, l := range s.Labels {
@@ -122,7 +127,7 @@ func (im *Project) whyIgnored(p *proxy, c *Service) string {
 	case enable != nil && !im.isOn(enable):
 		return "traefik.enable isn't true"
 	case !p.hasKnownConfig():
-		return ""
+		return "" // by default, Traefik serves all containers
 	case p.provider == nil:
 		return p.service.Name + " has no Docker provider"
 	case enable == nil && !im.isExposedByDefault(p.provider):

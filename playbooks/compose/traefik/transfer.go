@@ -27,13 +27,17 @@ func (im *Project) compress(c *candidate, d *definition, options *setting) {
 	values := func(key string) []string { return commaList(strings.ToLower(im.fixedValue(options.get(key)))) }
 	isUnsupported := func(t string) bool { return spec.CompressedTypeProblem(t) != "" }
 
-	encodings := slices.DeleteFunc(values("encodings"), func(e string) bool { return e != "gzip" && e != "zstd" })
+	isUnknownEncoding := func(e string) bool { return e != "gzip" && e != "zstd" }
+	encodings := slices.DeleteFunc(values("encodings"), isUnknownEncoding)
 	types := slices.DeleteFunc(values("includedcontenttypes"), isUnsupported)
+	// An empty list would mean the route's defaults, and so compress what Traefik doesn't.
+	lostAllEncodings := len(encodings) == 0 && values("encodings") != nil
+	lostAllTypes := len(types) == 0 && values("includedcontenttypes") != nil
 	switch {
 	case slices.ContainsFunc(values("excludedcontenttypes"), mayCompress):
 		c.note("Traefik's middleware %s is left out: a route lists the types to compress, not those to exclude", d.name)
 		return
-	case len(encodings) == 0 && values("encodings") != nil, len(types) == 0 && values("includedcontenttypes") != nil:
+	case lostAllEncodings, lostAllTypes:
 		c.note("Traefik's middleware %s is left out: routes have none of its encodings or content types", d.name)
 		return
 	}
@@ -107,23 +111,27 @@ func (im *Project) applyTransport(c *candidate, balancer *setting) {
 	if name := im.fixedValue(balancer.get("serverstransport")); name != "" && name != "default@internal" {
 		d := c.proxy.lookup("http.serverstransports", name, "docker")
 		if d == nil || d.conflicts || d.provider != "file" {
-			c.lacks("its serversTransport %s isn't defined once in the project", name)
+			c.refuseGuard("its serversTransport %s isn't defined once in the project", name)
 			return
 		}
 		transport = d.setting
 	} else if scheme != "https" {
-		return
+		return // the default transport's TLS options are meant for other services
 	}
 	for key := range transport.leaves {
 		if isAmong(key, "maxidleconnsperhost forwardingtimeouts disablehttp2") {
 			c.note("%s of Traefik's serversTransport is left out", key)
 		} else if !isAmong(key, "servername insecureskipverify rootcas") {
-			c.lacks("routes have nothing like the option %s of its serversTransport", key)
+			c.refuseGuard("routes have nothing like the option %s of its serversTransport", key)
 		}
 	}
-	if scheme != "https" {
-		return
+	if scheme == "https" {
+		im.applyTaskTLS(c, transport)
 	}
+}
+
+// applyTaskTLS carries over how Traefik verifies the certificates of a service.
+func (im *Project) applyTaskTLS(c *candidate, transport *setting) {
 	t := &taskTLS{
 		serverName: im.fixedValue(transport.get("servername")),
 		isInsecure: im.isOn(transport.get("insecureskipverify")),
