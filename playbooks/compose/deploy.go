@@ -122,7 +122,9 @@ func (im *importer) readLogging(s *service, at []string, v any) {
 		case "driver":
 			d[0].value = scalar(v)
 		case "options":
-			d = append(d, part{key: text(key), value: im.dict(here, v)})
+			if options := im.dict(here, v); options != nil { // all of them may be null
+				d = append(d, part{key: text(key), value: options})
+			}
 		default:
 			im.reportUnhandled(here)
 		}

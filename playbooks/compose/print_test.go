@@ -1,0 +1,30 @@
+package compose_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/playbooks/compose"
+	"orch/playbooks/compose/project"
+	"orch/playbooks/eval"
+)
+
+func importWithoutPanic(t *testing.T, text string) (playbook *compose.Playbook, err error) {
+	file := filepath.Join(string(newDisk(t)), "compose.yml")
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+	p, err := project.Read(t.Context(), project.Options{Files: []string{file}})
+	require.NoError(t, err)
+	require.NotPanics(t, func() { playbook, err = compose.Import(p, compose.Options{}) })
+	return playbook, err
+}
+
+func TestLoggingOptionsWithoutValues(t *testing.T) {
+	p, err := importWithoutPanic(t, `services: {web: {image: app, logging: {options: {tag: null}}}}`)
+	require.NoError(t, err)
+	require.Contains(t, string(p.Text), `log = {"driver": "json-file"}`)
+	_, err = eval.Eval(t.Context(), eval.Options{Bundle: bundle(p)})
+	require.NoError(t, err)
+}
