@@ -159,6 +159,9 @@ func (p *printer) prefix(x part) string {
 
 // flat returns a node on one line, or "" if it has comments.
 func (p *printer) flat(n node) string {
+	if n == nil && p.isForMessage {
+		return "None" // an invalid value has been reported, but the translation goes on to compare its call with others
+	}
 	switch n := n.(type) {
 	case word:
 		return string(n)

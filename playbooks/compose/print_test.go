@@ -28,3 +28,11 @@ func TestLoggingOptionsWithoutValues(t *testing.T) {
 	_, err = eval.Eval(t.Context(), eval.Options{Bundle: bundle(p)})
 	require.NoError(t, err)
 }
+
+func TestInvalidValueInSidecar(t *testing.T) {
+	_, err := importWithoutPanic(t, `services:
+  web: {image: app}
+  vpn: {image: vpn, network_mode: "service:web", healthcheck: {test: [CMD, ping], interval: soon}}
+`)
+	require.ErrorContains(t, err, `"soon" is not a duration`)
+}
