@@ -55,7 +55,11 @@ func (x *converter) recordNodeLabels(expression string) {
 	if !found {
 		return
 	}
-	name := strings.TrimSpace(strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune("=! ", r) })[0])
+	operands := strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune("=! ", r) })
+	if len(operands) == 0 {
+		return // it names no label
+	}
+	name := strings.TrimSpace(operands[0])
 	for _, n := range x.all.Nodes {
 		value, has := field[any](n, "Spec", "Labels", name).(string)
 		l := NodeLabel{field[string](n, "Description", "Hostname"), name, value}

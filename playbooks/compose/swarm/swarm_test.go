@@ -92,3 +92,15 @@ func TestUnknownSettings(t *testing.T) {
 		t.Errorf("got %v", notes)
 	}
 }
+
+func TestPreferenceWithoutLabelName(t *testing.T) {
+	const inspected = `{"Services": [{"Spec": {"Name": "web", "TaskTemplate": {
+		"Placement": {"Preferences": [{"Spread": {"SpreadDescriptor": "node.labels."}}]}}}}]}`
+	var cluster swarm.Cluster
+	if err := json.Unmarshal([]byte(inspected), &cluster); err != nil {
+		t.Fatal(err)
+	}
+	if labels := swarm.Stacks(&cluster)[0].Labels; len(labels) > 0 {
+		t.Errorf("got the labels %v, want none", labels)
+	}
+}
