@@ -3,6 +3,8 @@ package compose
 import (
 	"strings"
 	"time"
+
+	"orch/engine/api"
 )
 
 // setDefaultRestart sets the policy of a service that has none. Compose wouldn't run it again after exit code 0.
@@ -41,7 +43,8 @@ func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 		here := below(at, key)
 		switch key {
 		case "condition":
-			if condition := restartCondition(im.substitute(here, v)); condition != "any" { // that is the default
+			condition := restartCondition(im.substitute(here, v))
+			if condition != api.RestartAny { // that is the default
 				r.parts = append([]part{{value: condition}}, r.parts...) // it is given by position
 			}
 		case "max_attempts":
@@ -72,9 +75,9 @@ func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 func restartCondition(condition string) text {
 	switch condition {
 	case "always", "unless-stopped":
-		return "any"
+		return api.RestartAny
 	case "no":
-		return "none"
+		return api.RestartNone
 	}
 	return text(condition)
 }
