@@ -17,12 +17,13 @@ func TestShellcheck(t *testing.T) {
 	root := filepath.Join("..", "..", "..")
 	var scripts []string
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		isCIScript := filepath.Base(filepath.Dir(path)) == ".ci" && filepath.Ext(path) == ""
 		switch {
 		case err != nil:
 			return err
 		case d.IsDir() && slices.Contains([]string{".git", "bin"}, d.Name()):
 			return fs.SkipDir
-		case !d.IsDir() && (strings.HasSuffix(path, ".sh") || filepath.Base(filepath.Dir(path)) == ".ci"):
+		case !d.IsDir() && (strings.HasSuffix(path, ".sh") || isCIScript):
 			scripts = append(scripts, path)
 		}
 		return nil
