@@ -90,7 +90,8 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 		// Engines restart one at a time, so that the quorum survives. The lock is held until the end of the host's
 		// plan, which verifies that it is back. Engines that revive a cluster have to start together instead.
 		hasQuorum := h.id != "" && h.elected == nil
-		if h.Role == api.RoleEngine && hasQuorum {
+		isEngine := h.Role == api.RoleEngine || h.isEngine(h.id) // a demotion only follows the restart
+		if isEngine && hasQuorum {
 			h.rolling.Lock()
 			h.holdsRolling = true
 		}
