@@ -176,24 +176,28 @@ func (c *checks) unique(s *HostState) {
 			"add addr= to its line, with an address that the other hosts reach")
 	}
 	for _, other := range c.all {
-		if other == s || other.Facts == nil {
-			continue
+		if other != s && other.Facts != nil && c.reportClash(s, other) {
+			return // one finding is enough, however many hosts are alike
 		}
-		switch {
-		case s.address() != "" && s.address() == other.address():
-			c.fail(fmt.Sprintf("it has the address of %s (%s), %s", other, other.Source, s.address()),
-				"is it the same host twice? If not, add addr= to its line")
-		case s.Name != "" && s.Name == other.Name:
-			c.fail(fmt.Sprintf("two hosts are called %q: %s and %s", s.Name, s.Source, other.Source),
-				"add name= to their lines")
-		case s.Facts.Machine != "" && s.Facts.Machine == other.Facts.Machine:
-			c.warn("it has the machine id of "+other.String(),
-				"a copied disk? rm /etc/machine-id; systemd-machine-id-setup")
-		default:
-			continue
-		}
-		return
 	}
+}
+
+// reportClash adds a finding if two hosts share an address, a name or a machine id, and returns whether they do.
+func (c *checks) reportClash(s, other *HostState) bool {
+	switch {
+	case s.address() != "" && s.address() == other.address():
+		c.fail(fmt.Sprintf("it has the address of %s (%s), %s", other, other.Source, s.address()),
+			"is it the same host twice? If not, add addr= to its line")
+	case s.Name != "" && s.Name == other.Name:
+		c.fail(fmt.Sprintf("two hosts are called %q: %s and %s", s.Name, s.Source, other.Source),
+			"add name= to their lines")
+	case s.Facts.Machine != "" && s.Facts.Machine == other.Facts.Machine:
+		c.warn("it has the machine id of "+other.String(),
+			"a copied disk? rm /etc/machine-id; systemd-machine-id-setup")
+	default:
+		return false
+	}
+	return true
 }
 
 // chosenAddress warns of an addr= that has no effect, or that no other host can try.
@@ -225,7 +229,7 @@ func (c *checks) paths(s *HostState) {
 		}
 		at := e.address()
 		switch {
-		case !isBlocked(result):
+		case !isBlocked(result): // the test was inconclusive, which only matters for a port that the cluster needs
 			if e.isEnginePort() {
 				c.warn(fmt.Sprintf("cannot check whether it reaches engine %s at %s (no python3 or perl)",
 					e.host, at), "")

@@ -10,12 +10,16 @@
 // does the rest.
 //
 // A cluster is only founded if no listed host may have one already, as a
-// second, empty cluster would take the first one's place in the contexts.
+// second, empty cluster would take the first one's place in the contexts. Such
+// a host is called a stranger.
 //
 // With Options.Restore, the first engine gets its cluster from a backup, and
 // keeps a record of the old nodes (datadir.Restored). The other hosts join as
 // usual, and inherit from the nodes with their names. That record is how a
 // second run recognizes its own work, and any host that is left from before.
+//
+// A command set is the version of the entries in a cluster's log. A binary
+// can't read data of a newer set than the one that it supports.
 //
 // A rehearsal is a trial restore on spare hosts. It has the real cluster's id.
 //

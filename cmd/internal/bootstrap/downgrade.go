@@ -34,9 +34,11 @@ func hostsRequirement(all []*HostState) (need requirement) {
 		if f == nil || !f.Data {
 			continue
 		}
-		set, version := cmp.Or(f.CommandSet, lastUnmarkedSet), "orch "+f.Version
-		if f.Version == "" { // the binary is gone or broken
-			set, version = state.CommandSet, "the orch that it ran before"
+		set := cmp.Or(f.CommandSet, lastUnmarkedSet) // a binary that doesn't say is from before the mark
+		version := "orch " + f.Version
+		if f.Version == "" { // the binary is gone or broken, so the data may be as new as this program
+			set = state.CommandSet
+			version = "the orch that it ran before"
 		}
 		if set > need.set {
 			need = requirement{set, version, fmt.Sprintf(

@@ -34,15 +34,18 @@ func (e endpoint) listener() string { return e.protocol + "/" + strconv.Itoa(e.p
 
 // endpoints returns the ports of a host that others have to reach.
 func (s *HostState) endpoints(o *Options) []endpoint {
+	// The data plane uses the two ports after the engine's.
+	relayPort := o.Port + 1
+	meshPort := o.Port + 2
 	all := []endpoint{
-		{s, tcp, o.Port + 1, "published ports don't reach its tasks from there"},
-		{s, udp, o.Port + 2, "encrypted networks don't connect the two"},
+		{s, tcp, relayPort, "published ports don't reach its tasks from there"},
+		{s, udp, meshPort, "encrypted networks don't connect the two"},
 	}
 	if s.Role == api.RoleEngine {
 		all = append(all, endpoint{s, tcp, o.Port, ""})
 	}
 	if api.RelaysMesh(s.Labels) {
-		all = append(all, endpoint{s, udp, o.Port + 1, "it can't relay for that host"})
+		all = append(all, endpoint{s, udp, relayPort, "it can't relay for that host"})
 	}
 	return all
 }
@@ -51,10 +54,17 @@ func (s *HostState) endpoints(o *Options) []endpoint {
 // next host's. So each host is tried from another one, and the number of tries
 // doesn't grow with the square of the hosts.
 func endpointsFrom(s *HostState, all []*HostState, o *Options) (tried []endpoint) {
-	unknown := func(e *HostState) bool { return e.Facts == nil || e.address() == "" }
-	all = slices.DeleteFunc(slices.Clone(all), unknown)
-	next := (slices.Index(all, s) + 1) % max(len(all), 1)
-	for i, other := range all {
+	var ring []*HostState // the hosts whose addresses are known
+	for _, other := range all {
+		if other.Facts != nil && other.address() != "" {
+			ring = append(ring, other)
+		}
+	}
+	if len(ring) == 0 {
+		return nil
+	}
+	next := (slices.Index(ring, s) + 1) % len(ring) // a host outside the ring tries the first one
+	for i, other := range ring {
 		if other != s && (i == next || other.Role == api.RoleEngine) {
 			tried = append(tried, other.endpoints(o)...)
 		}

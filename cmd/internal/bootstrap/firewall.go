@@ -61,7 +61,8 @@ func (c *checks) firewall(s *HostState) {
 			blocked = blocked || isBlocked(result)
 		}
 	}
-	if !blocked && (reached || s.Facts.Status != nil) {
+	isNewAndUntested := !reached && !s.Facts.isDaemonUp()
+	if !blocked && !isNewAndUntested {
 		return
 	}
 	c.findings = append(c.findings, Finding{

@@ -94,29 +94,41 @@ func (r *reader) file(path, from string, depth int) []*Host {
 		case len(words) == 0:
 			continue // a blank line or a comment
 		case strings.HasPrefix(words[0], "@"):
-			if len(words) > 1 {
-				r.fail(source, "%q after an include: give each host its own keys, in %s", words[1], words[0][1:])
-			}
-			included := words[0][1:]
-			if path != "-" && !filepath.IsAbs(included) {
-				included = filepath.Join(filepath.Dir(path), included)
-			}
-			hosts = append(hosts, r.file(included, source, depth+1)...)
+			hosts = append(hosts, r.include(words, path, source, depth)...)
 		default:
-			h, errs := parseHost(words)
-			// A comment, and the name of a file, may have any bytes.
-			withoutKeyFile := strings.Replace(strings.Join(words, " "), h.Key, "", 1)
-			if bad, ok := errors.AsType[*textfile.Error](textfile.Check([]byte(withoutKeyFile))); ok {
-				errs = []error{errors.New(bad.Text)}
-			}
-			h.Source, h.Line = source, strings.TrimSpace(line[:end])
-			for _, err := range errs {
-				r.fail(source, "%w", err)
-			}
-			hosts = append(hosts, h)
+			hosts = append(hosts, r.host(words, line[:end], source))
 		}
 	}
 	return hosts
+}
+
+// include returns the hosts of a line @FILE in the inventory at path.
+func (r *reader) include(words []string, path, source string, depth int) []*Host {
+	if len(words) > 1 {
+		r.fail(source, "%q after an include: give each host its own keys, in %s", words[1], words[0][1:])
+	}
+	included := words[0][1:]
+	if path != "-" && !filepath.IsAbs(included) {
+		included = filepath.Join(filepath.Dir(path), included)
+	}
+	return r.file(included, source, depth+1)
+}
+
+// host returns the host of a line, and records its errors.
+func (r *reader) host(words []string, line, source string) *Host {
+	h, errs := parseHost(words)
+	// The words must be valid text, except for the key's file, whose name may have any bytes. A wrong encoding
+	// replaces the other errors, because it is their likely cause.
+	withoutKeyFile := strings.Replace(strings.Join(words, " "), h.Key, "", 1)
+	if bad, ok := errors.AsType[*textfile.Error](textfile.Check([]byte(withoutKeyFile))); ok {
+		errs = []error{errors.New(bad.Text)}
+	}
+	h.Source = source
+	h.Line = strings.TrimSpace(line)
+	for _, err := range errs {
+		r.fail(source, "%w", err)
+	}
+	return h
 }
 
 // content returns a file's content or, if it is a program, its output.
@@ -131,10 +143,13 @@ func (r *reader) content(path string) ([]byte, error) {
 	if info.IsDir() {
 		return nil, fmt.Errorf("%s is a folder", path)
 	}
-	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 || !isProgram(path) {
+	// A pipe can only be read once, so isProgram must not look into it. The mode alone isn't enough, because some file
+	// systems show every file as executable.
+	isExecutable := info.Mode().IsRegular() && info.Mode()&0o111 != 0
+	if !isExecutable || !isProgram(path) {
 		return sizelimit.Text.ReadFile(path)
 	}
-	path, err = filepath.Abs(path)
+	path, err = filepath.Abs(path) // or a plain name would be looked up in $PATH
 	if err != nil {
 		return nil, err
 	}

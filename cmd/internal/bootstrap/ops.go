@@ -87,35 +87,45 @@ func (h *hostRun) op(ctx context.Context, op Op) error {
 	case OpStart:
 		return h.start(ctx)
 	case OpRestart:
-		// Engines restart one at a time, so that the quorum survives. The lock is held until the end of the host's
-		// plan, which verifies that it is back. Engines that revive a cluster have to start together instead.
-		hasQuorum := h.id != "" && h.elected == nil
-		isEngine := h.Role == api.RoleEngine || h.isEngine(h.id) // a demotion only follows the restart
-		if isEngine && hasQuorum {
-			h.rolling.Lock()
-			h.holdsRolling = true
-		}
-		return h.start(ctx)
+		return h.restart(ctx)
 	case OpRole:
 		return h.update(ctx, &api.UpdateNodeRequest{Role: h.Role})
 	case OpLabels:
 		return h.update(ctx, &api.UpdateNodeRequest{Labels: h.Labels})
 	case OpVerify:
-		if h.elected != nil {
-			if err := h.elected(); err != nil {
-				return err
-			}
-		}
-		if err := h.verify(ctx); err != nil {
-			return err
-		}
-		if !h.creates {
-			return nil
-		}
-		// Other hosts send their host keys when they are admitted.
-		return h.update(ctx, &api.UpdateNodeRequest{HostKey: h.Facts.HostKey})
+		return h.awaitReady(ctx)
 	}
 	panic("bootstrap: unknown op " + op.Kind)
+}
+
+// restart restarts a running orch.
+func (h *hostRun) restart(ctx context.Context) error {
+	// Engines restart one at a time, so that the quorum survives. The lock is held until the end of the host's
+	// plan, which verifies that it is back. Engines that revive a cluster have to start together instead.
+	hasQuorum := h.id != "" && h.elected == nil
+	isEngine := h.Role == api.RoleEngine || h.isEngine(h.id) // a demotion only follows the restart
+	if isEngine && hasQuorum {
+		h.rolling.Lock()
+		h.holdsRolling = true
+	}
+	return h.start(ctx)
+}
+
+// awaitReady waits until the cluster sees the node up. The founder then reports its SSH host key.
+func (h *hostRun) awaitReady(ctx context.Context) error {
+	if h.elected != nil {
+		if err := h.elected(); err != nil {
+			return err
+		}
+	}
+	if err := h.verify(ctx); err != nil {
+		return err
+	}
+	if !h.creates {
+		return nil
+	}
+	// Other hosts send their host keys when they are admitted.
+	return h.update(ctx, &api.UpdateNodeRequest{HostKey: h.Facts.HostKey})
 }
 
 func (h *hostRun) warn(op, format string, args ...any) {
@@ -207,8 +217,8 @@ func (h *hostRun) awaitRemoval(ctx context.Context) error {
 	defer cancel()
 	err := poll(limited, func() (bool, error) {
 		f, err := probe(limited, h.shell, h.Options)
-		cluster, _, _ := f.member()
-		return err == nil && cluster == "" && f.Status == nil, nil
+		hasLeft := err == nil && f.clusterID() == "" && !f.isDaemonUp()
+		return hasLeft, nil // a probe that has failed is repeated
 	})
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("it has not left the cluster after %s: let it reach an engine, and run this again; "+
@@ -257,11 +267,14 @@ func (h *hostRun) admit(ctx context.Context) error {
 		Csr: h.identity.CSR, NodeId: h.identity.NodeID, Name: h.Name, Role: h.Role, Labels: inherited(h.Labels, former),
 		EngineAddress: h.engineAddress(h.run.Port), HostKey: h.Facts.HostKey,
 	})
-	if err == nil && former != nil && former.Availability != api.NodeActive {
-		err = c.UpdateNode(ctx, &api.UpdateNodeRequest{Node: m.NodeId, Availability: former.Availability})
-	}
 	if err != nil {
 		return err
+	}
+	if former != nil && former.Availability != api.NodeActive { // a drained or paused node stays so after a restore
+		err := c.UpdateNode(ctx, &api.UpdateNodeRequest{Node: m.NodeId, Availability: former.Availability})
+		if err != nil {
+			return err
+		}
 	}
 	b, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {

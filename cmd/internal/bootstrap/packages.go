@@ -22,21 +22,23 @@ var aptLock = regexp.MustCompile(`Could not get lock (\S+[^.\s])(?:\. It is held
 
 // installPackages runs a script that calls the host's package manager, once no other program holds that one's locks.
 func (h *hostRun) installPackages(ctx context.Context, op, script string) error {
-	said := ""
-	for began := time.Now(); ; {
+	lastNotice := ""
+	began := time.Now()
+	for {
 		_, err := h.shell.Output(ctx, script, nil, h.Facts.Packages)
 		lock := aptLock.FindStringSubmatch(sshexec.Stderr(err))
 		if lock == nil {
 			return err
 		}
+		file := lock[1]
 		holder := cmp.Or(lock[2], "another process")
 		if time.Since(began) >= packageLockTimeout {
 			return fmt.Errorf("%s still holds %s after %s: let it finish, and run this again",
-				holder, lock[1], packageLockTimeout)
+				holder, file, packageLockTimeout)
 		}
-		if text := fmt.Sprintf("waiting for %s, which holds %s", holder, lock[1]); text != said {
+		if text := fmt.Sprintf("waiting for %s, which holds %s", holder, file); text != lastNotice {
 			h.say(Event{Host: h.Name, Op: op, State: EventStarted, Text: text})
-			said = text
+			lastNotice = text
 		}
 		if !wake.Sleep(ctx, packageLockPause) {
 			return ctx.Err()

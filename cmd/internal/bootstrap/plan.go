@@ -39,84 +39,119 @@ type Op struct {
 	Text string `json:"text"`
 }
 
-// plan returns the steps for a host, in order. first is true for the host that a
+// plan returns the steps for a host, in order. isFounder is true for the host that a
 // new cluster is created on; node is the cluster's record of the host, or nil.
-func plan(s *HostState, o *Options, first bool, node *api.Node) []Op {
-	var ops []Op
-	do := func(kind, format string, args ...any) { ops = append(ops, Op{kind, fmt.Sprintf(format, args...)}) }
-	f := s.Facts
-	b := o.Binaries[f.Arch]
+func plan(s *HostState, o *Options, isFounder bool, node *api.Node) []Op {
+	p := &planner{host: s, o: o}
+	p.installPackages()
+	p.installBinary()
+	restores := isFounder && o.Restore != nil
+	if restores { // before the service, so that a wrong key leaves nothing that starts at boot
+		p.enterCluster(OpRestore, "restore the cluster from %s with it as the first engine, at %s",
+			o.Restore.From, s.engineAddress(o.Port))
+	}
+	p.installService()
 
+	if s.removed {
+		p.add(OpLeave, "have orch end the tasks of its removed node")
+	}
+	isMember := s.Facts.clusterID() != "" && !s.removed
+	if !isMember && !restores {
+		if isFounder {
+			p.enterCluster(OpCreate, "create cluster %q with it as the first engine, at %s",
+				o.Cluster, s.engineAddress(o.Port))
+		} else {
+			p.enterCluster(OpAdmit, "admit it as %s %q and install its certificate", api.RoleName(s.Role), s.Name)
+		}
+	}
+	p.startDaemon()
+
+	if node != nil && node.Role != s.Role {
+		p.add(OpRole, "change its role from %s to %s", api.RoleName(node.Role), api.RoleName(s.Role))
+	}
+	// A host that joins gets its labels with OpAdmit.
+	if missing := missingLabels(s, node); len(missing) > 0 && (node != nil || isFounder) {
+		p.add(OpLabels, "set %s", strings.Join(missing, ", "))
+	}
+	if a := publicAddress(s, node); a != nil {
+		p.add(OpPublic, "set its public address to %s", a.Text())
+	}
+	return p.ops
+}
+
+// A planner collects the steps of one host. Its methods only add steps, and change nothing on the host.
+type planner struct {
+	host         *HostState
+	o            *Options
+	ops          []Op
+	needsRestart bool // a step changes something that the daemon only reads when it starts
+}
+
+func (p *planner) add(kind, format string, args ...any) {
+	p.ops = append(p.ops, Op{kind, fmt.Sprintf(format, args...)})
+}
+
+func (p *planner) installPackages() {
+	f, o := p.host.Facts, p.o
 	if o.InstallDocker && f.Docker == "" {
 		if f.DockerInstalled == dockerEngine {
-			do(OpDocker, "start Docker, which is installed")
+			p.add(OpDocker, "start Docker, which is installed")
 		} else {
-			do(OpDocker, "install Docker with %s", f.Packages)
+			p.add(OpDocker, "install Docker with %s", f.Packages)
 		}
 	}
 	if o.installsRestic(f) {
-		do(OpRestic, "install %s with %s", strings.Join(f.lacks(backupPrograms...), " and "), f.Packages)
+		p.add(OpRestic, "install %s with %s", strings.Join(f.lacks(backupPrograms...), " and "), f.Packages)
 	}
-	needsRestart := false
+}
+
+func (p *planner) installBinary() {
+	f, o := p.host.Facts, p.o
+	b := o.Binaries[f.Arch]
 	switch {
 	case f.Binary == "":
-		do(OpUpload, "upload orch for %s (%d MiB) to %s", f.Arch, (b.Size+1<<20-1)>>20, o.binary())
+		const mib = 1 << 20
+		roundedUp := (b.Size + mib - 1) / mib
+		p.add(OpUpload, "upload orch for %s (%d MiB) to %s", f.Arch, roundedUp, o.binary())
 	case f.Binary != b.Sum:
-		do(OpUpload, "replace %s (%s)", o.binary(), f.Version)
-		needsRestart = true
+		p.add(OpUpload, "replace %s (%s)", o.binary(), f.Version)
+		p.needsRestart = true
 	}
-	restores := first && o.Restore != nil
-	if restores { // before the service, so that a wrong key leaves nothing that starts at boot
-		do(OpIdentity, "create the node's id and key in %s", o.DataDir)
-		do(OpRestore, "restore the cluster from %s with it as the first engine, at %s",
-			o.Restore.From, s.engineAddress(o.Port))
-		needsRestart = true
-	}
+}
+
+func (p *planner) installService() {
+	f, o := p.host.Facts, p.o
 	if f.Init == initSystemd && (f.Unit != sum(o.unit()) || !f.Enabled) {
-		do(OpService, "write and enable %s", unitPath)
-		needsRestart = true
+		p.add(OpService, "write and enable %s", unitPath)
+		p.needsRestart = true
 	} else if f.Init != initSystemd && f.Supervisor != sum(o.supervise()) {
-		do(OpService, "write %s, started at boot by %s", o.supervisor(), f.Init)
-		needsRestart = true
+		p.add(OpService, "write %s, started at boot by %s", o.supervisor(), f.Init)
+		p.needsRestart = true
 	}
+}
 
-	if s.removed {
-		do(OpLeave, "have orch end the tasks of its removed node")
-	}
-	isMember := f.clusterID() != "" && !s.removed
-	if !isMember && !restores {
-		do(OpIdentity, "create the node's id and key in %s", o.DataDir)
-		if first {
-			do(OpCreate, "create cluster %q with it as the first engine, at %s", o.Cluster, s.engineAddress(o.Port))
-		} else {
-			do(OpAdmit, "admit it as %s %q and install its certificate", api.RoleName(s.Role), s.Name)
-		}
-		needsRestart = true
-	}
+// enterCluster adds a step that makes the host a node, after the one that creates the key for it.
+func (p *planner) enterCluster(kind, format string, args ...any) {
+	p.add(OpIdentity, "create the node's id and key in %s", p.o.DataDir)
+	p.add(kind, format, args...)
+	p.needsRestart = true
+}
 
-	problem := f.Process.problem(f, b)
+// startDaemon has to follow the methods that set needsRestart.
+func (p *planner) startDaemon() {
+	f := p.host.Facts
+	problem := f.Process.problem(f, p.o.Binaries[f.Arch])
 	switch {
-	case f.Status == nil:
-		do(OpStart, "start orch")
-		do(OpVerify, "verify that it is up")
-	case needsRestart:
-		do(OpRestart, "restart orch; tasks keep running")
-		do(OpVerify, "verify that it is up")
+	case !f.isDaemonUp():
+		p.add(OpStart, "start orch")
+	case p.needsRestart:
+		p.add(OpRestart, "restart orch; tasks keep running")
 	case problem != "":
-		do(OpRestart, "restart orch, as %s; tasks keep running", problem)
-		do(OpVerify, "verify that it is up")
+		p.add(OpRestart, "restart orch, as %s; tasks keep running", problem)
+	default:
+		return
 	}
-	if node != nil && node.Role != s.Role {
-		do(OpRole, "change its role from %s to %s", api.RoleName(node.Role), api.RoleName(s.Role))
-	}
-	// A host that joins gets its labels with OpAdmit.
-	if missing := missingLabels(s, node); len(missing) > 0 && (node != nil || first) {
-		do(OpLabels, "set %s", strings.Join(missing, ", "))
-	}
-	if a := publicAddress(s, node); a != nil {
-		do(OpPublic, "set its public address to %s", a.Text())
-	}
-	return ops
+	p.add(OpVerify, "verify that it is up")
 }
 
 // missingLabels returns the labels of the line that the node lacks, as "key=value".

@@ -44,9 +44,16 @@ func publicAddress(s *HostState, node *api.Node) *api.PublicAddress {
 	if s.Public != nil || isStoredByOperator {
 		return nil
 	}
+	return guessPublicAddress(s, node)
+}
+
+// guessPublicAddress picks one of the addresses that this machine has for a host, preferably of IPv4. It returns nil if
+// none is better than what the cluster knows.
+func guessPublicAddress(s *HostState, node *api.Node) *api.PublicAddress {
+	// own is where other nodes reach the host, and current is where operators are sent so far.
 	own, _, _ := net.SplitHostPort(node.GetEngineAddress())
 	own = cmp.Or(own, s.address())
-	current, _ := netip.ParseAddr(cmp.Or(stored.GetHost(), own))
+	current, _ := netip.ParseAddr(cmp.Or(node.GetPublicAddress().GetHost(), own))
 	var guess netip.Addr
 	for _, ip := range s.dialed {
 		if ip == current || ip.String() == own || s.Address == own {
@@ -80,11 +87,14 @@ const publicAddressSet = 13
 func isPublic(op Op) bool { return op.Kind == OpPublic }
 
 // setPublicAddresses executes the plans' OpPublic. It comes after all other steps, as the cluster only stores public
-// addresses once all its engines are upgraded. If a guess can't be stored, that is a warning, and it leaves the plan.
+// addresses once all its engines are upgraded. If a guess can't be stored, that is a warning.
 func (r *run) setPublicAddresses(ctx context.Context, good []*HostState, plans map[*HostState][]Op) {
-	due := slices.DeleteFunc(slices.Clone(good), func(s *HostState) bool {
-		return r.failed[s.Host] != nil || !slices.ContainsFunc(plans[s], isPublic)
-	})
+	var due []*HostState
+	for _, s := range good {
+		if r.failed[s.Host] == nil && slices.ContainsFunc(plans[s], isPublic) {
+			due = append(due, s)
+		}
+	}
 	if len(due) == 0 {
 		return
 	}
@@ -105,7 +115,7 @@ func (r *run) setPublicAddresses(ctx context.Context, good []*HostState, plans m
 			done = append(done, s.Name+" "+address.Text())
 		case address.Guessed:
 			h.warn(OpPublic, "cannot set its public address to %s: %v", address.Text(), err)
-			plans[s] = slices.DeleteFunc(plans[s], isPublic)
+			plans[s] = slices.DeleteFunc(plans[s], isPublic) // so that countChanged doesn't count it
 		default:
 			err = fmt.Errorf("cannot set its public address: %w", err)
 			r.fail(s.Host, err)

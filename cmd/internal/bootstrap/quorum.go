@@ -64,12 +64,14 @@ func isMajorityLost(all []*HostState, cluster string) bool {
 	lost := 0
 	for _, e := range engines {
 		hasData := func(s *HostState) bool { return s.Facts.nodeID() == e.NodeId }
-		wasThere := func(s *HostState) bool { return s.Name == e.Name || isHostOf(e.Address, s.address(), s.Address) }
-		if !slices.ContainsFunc(all, hasData) && slices.ContainsFunc(all, wasThere) {
+		isItsHost := func(s *HostState) bool { return s.Name == e.Name || isHostOf(e.Address, s.address(), s.Address) }
+		// An engine that the inventory doesn't list may be fine, so it doesn't count as lost.
+		if !slices.ContainsFunc(all, hasData) && slices.ContainsFunc(all, isItsHost) {
 			lost++
 		}
 	}
-	return lost > 0 && len(engines)-lost <= len(engines)/2
+	majority := len(engines)/2 + 1
+	return lost > 0 && len(engines)-lost < majority
 }
 
 // isHostOf reports whether an address, host:port, has one of the hosts.
@@ -89,7 +91,8 @@ func (r *run) awaitLeader(ctx context.Context, timeout time.Duration) error {
 	var last error
 	_ = poll(ctx, func() (bool, error) { // last has the result
 		err := checkLeader(ctx, r.Join)
-		if err == nil || last == nil || ctx.Err() == nil {
+		isCutOff := err != nil && ctx.Err() != nil
+		if !isCutOff || last == nil { // an earlier response says more than the timeout
 			last = err
 		}
 		return err == nil, nil

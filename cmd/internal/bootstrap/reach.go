@@ -101,6 +101,7 @@ func listen(ctx context.Context, s *sshexec.Shell, address string, on []endpoint
 		args = append(args, e.listener())
 	}
 	ctx, cancel := context.WithTimeout(ctx, listenTimeout)
+	// The script prints each port that it has opened, then "ready", and listens until its input is closed.
 	stdin, hold := io.Pipe()
 	out, stdout := io.Pipe()
 	done := make(chan struct{})
@@ -122,7 +123,7 @@ func listen(ctx context.Context, s *sshexec.Shell, address string, on []endpoint
 	}, open
 }
 
-// each calls do for all, n at a time, and returns when the last call has.
+// each calls do for all, n at a time, and returns when the last call has. Once ctx has ended, it skips the rest.
 func each[T any](ctx context.Context, n int, all []T, do func(T)) {
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, n)

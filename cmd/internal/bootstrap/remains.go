@@ -65,8 +65,9 @@ func (o ownership) parse(listing string) (all []remnant) {
 		if r.kind == "image" {
 			r.isOwn = slices.ContainsFunc(o.Images, isFetched)
 		}
-		if r.kind == "volume" && words[len(words)-1] != "local" {
-			r.kind, r.isOwn = pluginVolume, false
+		if driver := words[len(words)-1]; r.kind == "volume" && driver != "local" {
+			r.kind = pluginVolume
+			r.isOwn = false
 		}
 		if !slices.Contains(all, r) {
 			all = append(all, r)
@@ -78,14 +79,11 @@ func (o ownership) parse(listing string) (all []remnant) {
 // readOwnership returns what belongs to the host's node, and to the nodes of earlier resets.
 func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
 	var ledger []fetchedImage
-	for path, to := range map[string]any{h.ownershipFile(): &o, h.DataDir + "/images.json": &ledger} {
-		text, err := h.shell.Output(ctx, `[ ! -e "$1" ] || cat "$1"`, nil, path)
-		if err != nil {
-			return o, err
-		}
-		if err := json.Unmarshal([]byte(text), to); text != "" && err != nil {
-			h.warn(OpRemove, "%s is damaged, so what it lists is not deleted: %v", path, err)
-		}
+	if err := h.readRecord(ctx, h.ownershipFile(), &o); err != nil {
+		return o, err
+	}
+	if err := h.readRecord(ctx, h.DataDir+"/images.json", &ledger); err != nil {
+		return o, err
 	}
 	current := h.Facts.clusterID()
 	for _, id := range []string{current, h.Facts.Rehearsed} {
@@ -95,6 +93,18 @@ func (h *hostRun) readOwnership(ctx context.Context) (o ownership, err error) {
 	}
 	o.Images = append(o.Images, ledger...)
 	return o, nil
+}
+
+// readRecord decodes a JSON file on the host. One that is missing or damaged doesn't prevent the reset.
+func (h *hostRun) readRecord(ctx context.Context, path string, to any) error {
+	text, err := h.shell.Output(ctx, `[ ! -e "$1" ] || cat "$1"`, nil, path)
+	if err != nil || text == "" {
+		return err
+	}
+	if err := json.Unmarshal([]byte(text), to); err != nil {
+		h.warn(OpRemove, "%s is damaged, so what it lists is not deleted: %v", path, err)
+	}
+	return nil
 }
 
 // saveOwnership replaces the host's file, or removes it if nothing is owned.
@@ -110,7 +120,7 @@ func (h *hostRun) saveOwnership(ctx context.Context, o ownership) error {
 
 func (h *hostRun) listRemains(ctx context.Context, o ownership) ([]remnant, error) {
 	if h.Facts.Docker == "" && h.Facts.DockerInstalled != dockerEngine {
-		return nil, nil
+		return nil, nil // the host has no Docker; one that is only stopped causes an error below
 	}
 	var pulled []string
 	for _, i := range o.Images {
@@ -137,7 +147,8 @@ func (h *hostRun) deleteRemains(ctx context.Context, o ownership) error {
 			_, failed[r] = h.shell.Output(ctx, "timeout 600 "+removal(r.kind, r.name), nil)
 		}
 	}
-	all, err = h.listRemains(ctx, o) // an image may have gone with another of its names
+	// A failure only counts if the remnant is still there: an image may have gone with another of its names.
+	all, err = h.listRemains(ctx, o)
 	for _, r := range all {
 		if r.kind == "image" && failed[r] != nil { // others may share it
 			h.warn(OpDelete, "%v", failed[r])

@@ -47,7 +47,8 @@ func (c *checks) restic(f *Facts) {
 // restic installs restic. A cluster works without it, so only a restore fails if that does.
 func (h *hostRun) restic(ctx context.Context) error {
 	err := h.installPackages(ctx, OpRestic, resticScript)
-	if err == nil || ctx.Err() != nil || len(h.Facts.lacks(h.needed()...)) > 0 {
+	blocksRestore := len(h.Facts.lacks(h.needed()...)) > 0
+	if err == nil || ctx.Err() != nil || blocksRestore {
 		return err
 	}
 	h.warn(OpRestic, "cannot install %s, which backups need: %v; run this again, or install it by hand",

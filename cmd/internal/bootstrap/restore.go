@@ -97,7 +97,8 @@ func (f *Facts) clusterName() string {
 	return cmp.Or(f.Status.GetClusterName(), f.ClusterName, id)
 }
 
-// restore makes the host the only engine of the backup's cluster.
+// restore makes the host the only engine of the backup's cluster. It calls itself with chosen, a further flag, once the
+// operator has picked one of several backups.
 func (h *hostRun) restore(ctx context.Context, chosen ...string) error {
 	in := bytes.NewReader(h.Restore.Input)
 	var names []string
@@ -165,8 +166,10 @@ func (h *hostRun) vacate(ctx context.Context, c Cluster, former *datadir.FormerN
 		nodes, err := c.Nodes(wait)
 		i := slices.IndexFunc(nodes, func(n *api.Node) bool { return n.Id == former.ID })
 		switch {
-		case err != nil || i < 0:
-			return true, err
+		case err != nil:
+			return false, err
+		case i < 0: // it is removed already
+			return true, nil
 		case nodes[i].Status == api.NodeUp:
 			return false, nil
 		}

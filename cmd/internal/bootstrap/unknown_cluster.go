@@ -26,6 +26,8 @@ func checkStrangers(all []*HostState, o *Options, first *HostState) (findings []
 			}
 			continue
 		}
+		// A restore that was interrupted leaves its record, but no cluster. Only the same host can start it over.
+		repeatsRestore := o.Restore != nil && s == first
 		switch f := s.Facts; {
 		case f.Elsewhere != "":
 			fail("it is a node of a cluster, with the data folder "+f.Elsewhere,
@@ -34,7 +36,7 @@ func checkStrangers(all []*HostState, o *Options, first *HostState) (findings []
 		case f.Status == nil && f.Process != nil:
 			fail(fmt.Sprintf("orch's process %d uses %s, and doesn't answer", f.Process.PID, o.DataDir),
 				"wait for it, or end it")
-		case f.Restored != nil && (o.Restore == nil || s != first):
+		case f.Restored != nil && !repeatsRestore:
 			fail("a restore was interrupted on it", "run that command again, or --reset the host")
 		case f.State && f.Restored == nil:
 			fail(o.DataDir+" has the files of a cluster that can't be read", "move them away, or --reset the host")

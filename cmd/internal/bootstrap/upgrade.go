@@ -200,52 +200,60 @@ func batches(all []*HostState, leader string) [][]*HostState {
 	return ordered
 }
 
-// waitForLog waits until every engine is a voter, and one has all entries that
+// waitForLog waits until every engine is a voter, and the host's has all entries that
 // the log has now.
 func (r *run) waitForLog(ctx context.Context, s *HostState) error {
 	parent := ctx
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
-	id := s.Facts.nodeID()
-	last := errors.New("the cluster does not answer")
-	var goal uint64
-	var firstHeard *timestamppb.Timestamp
+	progress := &catchUp{host: s}
+	var last error
 	err := poll(ctx, func() (bool, error) {
-		c, err := r.cluster(ctx, r.Patience)
-		if err != nil {
-			last = err
-			return false, nil
-		}
-		info, err := c.Info(ctx)
-		if err != nil {
-			last = err
-			return false, nil
-		}
-		if goal == 0 { // it is set once, or a busy cluster would keep moving it
-			goal = info.AppliedIndex
-		}
-		last = checkEngines(info)
-		if last != nil {
-			return false, nil
-		}
-		for _, e := range info.Engines {
-			if e.NodeId != id || e.State != api.EngineVoter {
-				continue
-			}
-			// What the leader reports first may be from before the restart, so it has to hear from the engine again.
-			if firstHeard == nil {
-				firstHeard = e.Heard
-			}
-			mayBeStale := firstHeard != nil && !e.Heard.AsTime().After(firstHeard.AsTime())
-			if e.Applied < goal || mayBeStale {
-				last = fmt.Errorf("engine %s has %d of %d entries of the log", s, e.Applied, goal)
-				return false, nil
-			}
-		}
-		return true, nil
+		last = r.checkCaughtUp(ctx, progress)
+		return last == nil, nil
 	})
 	if err != nil && parent.Err() == nil {
 		return fmt.Errorf("it has not caught up after %s: %w", r.Patience, last)
 	}
 	return err
+}
+
+// catchUp holds what the leader first reported after an engine's restart. Later reports are compared with it.
+type catchUp struct {
+	host       *HostState
+	goal       uint64                 // the index to reach; it is set once, or a busy cluster would keep moving it
+	firstHeard *timestamppb.Timestamp // when the leader had last heard from the engine
+}
+
+// checkCaughtUp asks the cluster once, and returns why the next engine can't restart yet, or nil.
+func (r *run) checkCaughtUp(ctx context.Context, p *catchUp) error {
+	c, err := r.cluster(ctx, r.Patience)
+	if err != nil {
+		return err
+	}
+	info, err := c.Info(ctx)
+	if err != nil {
+		return err
+	}
+	if p.goal == 0 {
+		p.goal = info.AppliedIndex
+	}
+	if err := checkEngines(info); err != nil {
+		return err
+	}
+	for _, e := range info.Engines {
+		// After checkEngines, an engine that isn't a voter is the leader, which has the whole log.
+		if e.NodeId != p.host.Facts.nodeID() || e.State != api.EngineVoter {
+			continue
+		}
+		// What the leader reports first may be from before the restart, so it has to hear from the engine again.
+		if p.firstHeard == nil {
+			p.firstHeard = e.Heard
+		}
+		mayBeStale := p.firstHeard != nil && !e.Heard.AsTime().After(p.firstHeard.AsTime())
+		if e.Applied < p.goal || mayBeStale {
+			return fmt.Errorf("engine %s has %d of %d entries of the log", p.host, e.Applied, p.goal)
+		}
+	}
+	return nil
 }

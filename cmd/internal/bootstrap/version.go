@@ -17,6 +17,7 @@ var setMark = "\x00orch supports command set\x00" + string(rune(state.CommandSet
 
 // commandSetOf returns the newest command set that a binary is known to support, or 0 if it shows none.
 func commandSetOf(binary []byte) uint32 {
+	// The prefix is cut from the mark, because a second literal would be in the binary too, and might be found first.
 	prefix := []byte(setMark[:len(setMark)-2])
 	if _, rest, found := bytes.Cut(binary, prefix); found && len(rest) >= 2 && rest[1] == 0 {
 		return uint32(rest[0])
