@@ -78,6 +78,7 @@ func (in *inputs) find(file string) (path string, isHashed bool) {
 	return path, isHashed
 }
 
+// findIn is like find, for one context. It goes by the ignore rules of BuildKit, the usual tool.
 func (in *inputs) findIn(f folder, file string) (path string, isHashed bool) {
 	folder, err := realPath(filepath.Dir(file))
 	if err != nil || !exists(file) {

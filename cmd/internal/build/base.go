@@ -36,30 +36,40 @@ func (l *localImage) createdAt() time.Time {
 	return at
 }
 
-// localImages caches the responses of Dockers, by their hosts and the names of images. A host with a nil map has timed
-// out, and isn't asked again.
-type localImages map[string]map[string]*localImage
+// localImages caches the responses of Dockers, by their hosts.
+type localImages map[string]*dockerImages
+
+type dockerImages struct {
+	byName      map[string]*localImage // nil for an image that it lacks
+	hasTimedOut bool                   // it isn't asked again, and counts as having no images
+}
 
 // inspect returns an image of a Docker, or nil if there is no such image or no Docker.
 func (all localImages) inspect(ctx context.Context, d docker, name string) *localImage {
-	if _, ok := all[d.host]; !ok {
-		all[d.host] = map[string]*localImage{}
+	cache := all[d.host]
+	if cache == nil {
+		cache = &dockerImages{byName: map[string]*localImage{}}
+		all[d.host] = cache
 	}
-	if image, ok := all[d.host][name]; ok || all[d.host] == nil {
+	if cache.hasTimedOut {
+		return nil
+	}
+	if image, ok := cache.byName[name]; ok {
 		return image
 	}
 	limited, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	switch images, err := d.inspect(limited, name); {
-	case err == nil && len(images) == 1:
-		all[d.host][name] = images[0]
-	case limited.Err() != nil && ctx.Err() == nil:
-		fmt.Fprintf(d.log, "Note: Docker didn't answer within %s, so base images count as unchanged.\n", inspectTimeout)
-		all[d.host] = nil
-	default:
-		all[d.host][name] = nil
+	images, err := d.inspect(limited, name)
+	if err == nil && len(images) == 1 {
+		cache.byName[name] = images[0]
+		return images[0]
 	}
-	return all[d.host][name]
+	if limited.Err() != nil && ctx.Err() == nil {
+		fmt.Fprintf(d.log, "Note: Docker didn't answer within %s, so base images count as unchanged.\n", inspectTimeout)
+		cache.hasTimedOut = true
+	}
+	cache.byName[name] = nil
+	return nil
 }
 
 // A base is an image that a Dockerfile names, as the Docker that builds has it.
@@ -105,7 +115,12 @@ func (b base) source() string {
 // isLocal reports whether the base is known to have been built here. If neither this nor isPulled holds, Docker can't
 // tell, as the containerd store gives all images a digest.
 func (b base) isLocal() bool {
-	return !slices.ContainsFunc(b.RepoDigests, func(d string) bool { return !strings.HasPrefix(d, "localhost/") })
+	for _, name := range b.RepoDigests {
+		if !strings.HasPrefix(name, "localhost/") { // Podman gives its own builds that prefix
+			return false
+		}
+	}
+	return true
 }
 
 // isPulled reports whether the base is known to have come from a registry.
@@ -120,7 +135,8 @@ func (b base) isPulled() bool {
 // outdates reports whether the base was rebuilt, so that an image has to be built again. A pulled base never does: two
 // machines that have pulled on different days would replace each other's image at each deployment.
 func (b base) outdates(image *api.Image) bool {
-	recorded, pushed := sourcesWith(b.prefix(), image), image.PushedAt.AsTime()
+	recorded := sourcesWith(b.prefix(), image) // the versions of this base that the image was built on
+	pushed := image.PushedAt.AsTime()
 	switch {
 	case b.isPulled() || slices.Contains(recorded, b.source()):
 		return false

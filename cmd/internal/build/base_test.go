@@ -67,7 +67,8 @@ func TestOutdates(t *testing.T) {
 func TestANewerBaseOfUnknownOrigin(t *testing.T) {
 	var log strings.Builder
 	j := &job{Options: Options{Log: &log}, baseNames: []string{"a"}, inputs: &inputs{}}
-	j.local = localImages{"": {"a": described(t, `"RepoDigests": ["a@sha256:1"]`, createdLater, taggedLater)}}
+	newer := described(t, `"RepoDigests": ["a@sha256:1"]`, createdLater, taggedLater)
+	j.local = localImages{"": {byName: map[string]*localImage{"a": newer}}}
 	former := &api.Image{Platform: native, PushedAt: timestamppb.New(in2020)}
 	offered := &api.Image{Stack: "test", Platform: native, PushedAt: former.PushedAt, Sources: []string{sourcePrefix}}
 

@@ -126,7 +126,7 @@ type job struct {
 
 // identify finds the source of the build.
 func (j *job) identify(ctx context.Context) (err error) {
-	if err := spec.CheckBuild(j.Spec); err != nil { // what a package may not do, other than through links
+	if err := spec.CheckBuild(j.Spec); err != nil { // this confines a package's paths, and locate checks its links
 		return err
 	}
 	switch b := j.Spec; {
@@ -214,7 +214,9 @@ func (j *job) export(ctx context.Context, d docker, id, platform string, sources
 		return nil, err
 	}
 	if known := withPlatform(found[j.Key].GetImages(), platform); known != nil {
-		if image, err := j.store.Tag(ctx, known, sources); !errors.Is(err, push.ErrLayersMissing) {
+		image, err := j.store.Tag(ctx, known, sources)
+		// If the engines have lost layers of the known image, it is pushed like a new one.
+		if !errors.Is(err, push.ErrLayersMissing) {
 			return image, err
 		}
 	}
@@ -234,12 +236,18 @@ func (j *job) push(ctx context.Context, platform string, sources []string) (*api
 		return nil, fmt.Errorf("the archive holds %d images for %s, but must hold one", len(images), platform)
 	case len(images) == 1:
 		if j.inputs != nil {
-			if err := checkPrograms(images[0], architecture(platform) != runtime.GOARCH); err != nil {
+			isCrossBuilt := architecture(platform) != runtime.GOARCH
+			if err := checkPrograms(images[0], isCrossBuilt); err != nil {
 				return nil, err
 			}
 		}
 		return j.store.Push(ctx, j.name, images[0], sources)
 	}
+	return nil, j.wrongPlatformError(platform)
+}
+
+// wrongPlatformError returns the error for an archive that has no image for a platform.
+func (j *job) wrongPlatformError(platform string) error {
 	var has []string
 	for _, image := range j.archive.Images {
 		has = append(has, image.Platform)
@@ -250,7 +258,7 @@ func (j *job) push(ctx context.Context, platform string, sources []string) (*api
 	} else if j.inputs != nil {
 		remedy = fmt.Sprintf("build on such a machine with --builder %s=ssh://HOST", architecture(platform))
 	}
-	return nil, fmt.Errorf("the image is for %s, but %s is needed: %s, or pass platforms = [%q] to build(), which "+
+	return fmt.Errorf("the image is for %s, but %s is needed: %s, or pass platforms = [%q] to build(), which "+
 		"keeps its tasks off other nodes", strings.Join(has, " and "), platform, remedy, has[0])
 }
 

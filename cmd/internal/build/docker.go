@@ -160,7 +160,8 @@ func (d docker) readArchive(ctx context.Context, id string) (*imagearchive.Archi
 	if err != nil {
 		return nil, err
 	}
-	defer context.AfterFunc(ctx, func() { _ = out.Close() })() // a child of Docker may hold the pipe open
+	stop := context.AfterFunc(ctx, func() { _ = out.Close() }) // a child of Docker may hold the pipe open
+	defer stop()
 	archive, readErr := imagearchive.Read(out, dir)
 	_ = out.Close() // ends Docker with SIGPIPE if the archive wasn't read to its end
 	switch err := cmd.Wait(); {

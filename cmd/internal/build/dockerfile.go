@@ -94,13 +94,18 @@ func (f *baseFinder) addIfImage(word string) {
 // expand removes the quotes of a word, and replaces $A, ${A}, ${A:-default} and ${A:+other}.
 func expand(word string, args map[string]string) string {
 	return os.Expand(strings.NewReplacer(`"`, "", "'", "").Replace(word), func(name string) string {
-		switch m := withDefault.FindStringSubmatch(name); {
-		case m == nil:
+		m := withDefault.FindStringSubmatch(name)
+		if m == nil {
 			return args[name]
-		case m[2] == "-":
-			return cmp.Or(args[m[1]], expand(m[3], args))
-		case args[m[1]] != "":
-			return expand(m[3], args)
+		}
+		value := args[m[1]]
+		operator := m[2]
+		alternative := m[3]
+		if operator == "-" {
+			return cmp.Or(value, expand(alternative, args))
+		}
+		if value != "" {
+			return expand(alternative, args)
 		}
 		return ""
 	})

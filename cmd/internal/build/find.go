@@ -86,5 +86,11 @@ func (j *job) hasSourceOf(image *api.Image) bool {
 
 // sourcesWith returns the sources of an image that have a prefix.
 func sourcesWith(prefix string, image *api.Image) []string {
-	return slices.DeleteFunc(slices.Clone(image.Sources), func(s string) bool { return !strings.HasPrefix(s, prefix) })
+	var sources []string
+	for _, source := range image.Sources {
+		if strings.HasPrefix(source, prefix) {
+			sources = append(sources, source)
+		}
+	}
+	return sources
 }

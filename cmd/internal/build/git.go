@@ -1,7 +1,6 @@
 package build
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,20 +29,8 @@ func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle
 		fmt.Fprintf(log, "Note: the commit of %s is not recorded: %v\n", path, err)
 		return &api.Source{}
 	}
-	// The trees are cached by their roots. The one at "" stands for every folder whose commit is unknown.
-	trees := map[string]*workTree{"": {source: &api.Source{}}}
-	treeOf := func(folder, playbook string) *workTree {
-		root := gitRoot(folder)
-		if trees[root] == nil {
-			t, err := readTree(ctx, root, playbook)
-			if err != nil && ctx.Err() == nil {
-				fmt.Fprintf(log, "Note: the commit of %s is not recorded: %v\n", root, err)
-			}
-			trees[root] = cmp.Or(t, trees[""])
-		}
-		return trees[root]
-	}
-	own := treeOf(dir, filepath.Join(dir, filepath.Base(path)))
+	trees := &workTrees{log: log, byRoot: map[string]*workTree{}, unknown: &workTree{source: &api.Source{}}}
+	own := trees.containing(ctx, dir, filepath.Join(dir, filepath.Base(path)))
 	for _, f := range bundle.GetFiles() {
 		if file, err := filepath.Rel(filepath.Dir(bundle.Root), f.Path); err == nil {
 			own.markDirtyIf(func(untracked string) bool { return isWithin(untracked, filepath.Join(dir, file)) })
@@ -52,26 +39,57 @@ func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle
 	services := map[string]*api.Source{}
 	for _, b := range spec.Builds(stack) {
 		if b.Spec.Context == "" || spec.IsLibrary(b.Spec.Context) {
-			own.markDirtyIf(func(string) bool { return len(b.Spec.Command) > 0 }) // a command may read any file
+			if len(b.Spec.Command) > 0 && len(own.untracked) > 0 {
+				own.source.Dirty = true // a command may read any file
+			}
 			continue
 		}
 		in, err := locate(dir, b.Spec)
 		if err != nil { // Run reports it
 			continue
 		}
-		t := treeOf(in.context, "")
+		t := trees.containing(ctx, in.context, "")
 		t.markDirtyIf(func(untracked string) bool {
 			_, isHashed := in.find(untracked)
+			// Git lists an untracked folder without its contents, which may be the whole context or the Dockerfile.
 			return isHashed || isWithin(untracked, in.context) || isWithin(untracked, in.dockerfile)
 		})
 		for _, svc := range b.Services {
-			if t != own && spec.Find(stack.Services, svc.Name) != nil { // not a sidecar
+			isSidecar := spec.Find(stack.Services, svc.Name) == nil
+			if t != own && !isSidecar {
 				services[svc.Name] = t.source
 			}
 		}
 	}
 	own.source.Services = services
 	return own.source
+}
+
+// workTrees reads each repository once.
+type workTrees struct {
+	log     io.Writer
+	byRoot  map[string]*workTree
+	unknown *workTree // shared by all folders whose commit is unknown
+}
+
+// containing returns the tree that a folder is in, which is never nil. playbook is as in readTree.
+func (w *workTrees) containing(ctx context.Context, folder, playbook string) *workTree {
+	root := gitRoot(folder)
+	if root == "" {
+		return w.unknown
+	}
+	if t := w.byRoot[root]; t != nil {
+		return t
+	}
+	t, err := readTree(ctx, root, playbook)
+	if err != nil && ctx.Err() == nil {
+		fmt.Fprintf(w.log, "Note: the commit of %s is not recorded: %v\n", root, err)
+	}
+	if t == nil {
+		t = w.unknown
+	}
+	w.byRoot[root] = t
+	return t
 }
 
 // workTree is the state of a repository's working tree.
@@ -116,16 +134,7 @@ func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &workTree{source: &api.Source{}}
-	for line := range strings.SplitSeq(status, "\x00") {
-		if id, ok := strings.CutPrefix(line, "# branch.oid "); ok {
-			t.source.Commit = id
-		} else if path, ok := strings.CutPrefix(line, "? "); ok {
-			t.untracked = append(t.untracked, filepath.Join(root, path))
-		} else if line != "" && line[0] != '#' {
-			t.source.Dirty = true
-		}
-	}
+	t := parseStatus(status, root)
 	if t.source.Commit == "(initial)" {
 		return nil, nil
 	}
@@ -148,6 +157,21 @@ func readTree(ctx context.Context, root, playbook string) (*workTree, error) {
 		}
 	}
 	return t, nil
+}
+
+// parseStatus parses the output of `git status`. Any line but a header or an untracked path is a changed file.
+func parseStatus(status, root string) *workTree {
+	t := &workTree{source: &api.Source{}}
+	for line := range strings.SplitSeq(status, "\x00") {
+		if id, ok := strings.CutPrefix(line, "# branch.oid "); ok {
+			t.source.Commit = id
+		} else if path, ok := strings.CutPrefix(line, "? "); ok {
+			t.untracked = append(t.untracked, filepath.Join(root, path))
+		} else if line != "" && line[0] != '#' {
+			t.source.Dirty = true
+		}
+	}
+	return t
 }
 
 // submoduleMode is the file mode of a submodule in Git's index.

@@ -22,7 +22,7 @@ type filter struct {
 	parents patternmatcher.MatchInfo
 }
 
-// filters ignore what each of them ignores. Without any, nothing is ignored.
+// filters ignore a path only if all of them do. Without any, nothing is ignored.
 type filters []filter
 
 // ignoreFiles returns the ignore files that any tool may read for a folder, in the order in which Podman prefers them

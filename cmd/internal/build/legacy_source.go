@@ -40,8 +40,9 @@ func (in *inputs) formerSource(ctx context.Context, s *scanner) string {
 			h.add("folder", e.path)
 		case kind == fs.ModeSymlink:
 			h.add("link", e.path, e.content)
-		case kind == 0:
-			h.add("file", e.path, e.content, fmt.Sprint(e.mode&0o100 != 0))
+		case kind.IsRegular():
+			isExecutable := e.mode&0o100 != 0
+			h.add("file", e.path, e.content, fmt.Sprint(isExecutable))
 		default:
 			h.add("special", e.path, kind.String())
 		}

@@ -27,38 +27,60 @@ var machines = map[string][]elf.Machine{
 // platform that was asked for, whatever is in it. Some foreign programs are normal, as in npm packages, so it only
 // objects if all are, or if the image starts one. Finding that one may take all layers, so it needs isCrossBuilt.
 func checkPrograms(image *imagearchive.Image, isCrossBuilt bool) error {
-	runs := machines[architecture(image.Platform)]
-	var starts []string
+	search := &programSearch{platform: image.Platform}
 	if isCrossBuilt {
-		starts = startPaths(image.JSON)
+		search.entrypoints = startPaths(image.JSON)
 	}
-	var foreign error
-	hasNative := false
-	err := eachFile(image, func(name string, machine elf.Machine) bool {
-		isStarted := slices.Contains(starts, name)
-		if isStarted {
-			starts = nil // this file hides those of the same name in lower layers
-		}
-		if runs == nil || slices.Contains(runs, machine) {
-			hasNative = true
-		} else if arch := architectureOf(machine); arch != "" && (foreign == nil || isStarted) {
-			foreign = fmt.Errorf("the image is labelled %s, but its program %s is for %s: use a base image and "+
-				"programs for %[1]s in the Dockerfile's last stage, or pass platforms = [%[3]q] to build(), which "+
-				"keeps its tasks off other nodes", image.Platform, name, arch)
-			if isStarted {
-				hasNative = false // other programs don't help if the container can't start
-				return false
-			}
-		}
-		// The search goes on until it has seen both a native program and the one that the image starts.
-		return !hasNative || starts != nil
-	})
-	if err != nil || hasNative {
+	if err := eachFile(image, search.visit); err != nil {
 		return err
 	}
-	return foreign
+	if search.foreignEntrypoint != nil {
+		return search.foreignEntrypoint // other programs don't help if the container can't start
+	}
+	if search.hasNative {
+		return nil
+	}
+	return search.firstForeign // nil for an image without programs
 }
 
+// A programSearch looks through an image until it has seen both a native program and the one that the image starts.
+type programSearch struct {
+	platform    string
+	entrypoints []string // where the program that the image starts may be; emptied once it is found
+
+	hasNative         bool
+	firstForeign      error
+	foreignEntrypoint error
+}
+
+// visit records a file, and reports whether the search has to go on.
+func (s *programSearch) visit(name string, machine elf.Machine) bool {
+	isEntrypoint := slices.Contains(s.entrypoints, name)
+	if isEntrypoint {
+		s.entrypoints = nil // this file hides those of the same name in lower layers
+	}
+	native, isKnownPlatform := machines[architecture(s.platform)]
+	if !isKnownPlatform || slices.Contains(native, machine) {
+		s.hasNative = true
+	} else if arch := architectureOf(machine); arch != "" {
+		if isEntrypoint {
+			s.foreignEntrypoint = s.mismatch(name, arch)
+			return false
+		}
+		if s.firstForeign == nil {
+			s.firstForeign = s.mismatch(name, arch)
+		}
+	}
+	return !s.hasNative || len(s.entrypoints) > 0
+}
+
+func (s *programSearch) mismatch(program, arch string) error {
+	return fmt.Errorf("the image is labelled %s, but its program %s is for %s: use a base image and "+
+		"programs for %[1]s in the Dockerfile's last stage, or pass platforms = [%[3]q] to build(), which "+
+		"keeps its tasks off other nodes", s.platform, program, arch)
+}
+
+// architectureOf returns "" for a file that isn't a program, or is one for an unknown machine.
 func architectureOf(machine elf.Machine) string {
 	for arch, runs := range machines {
 		if runs[0] == machine {
@@ -119,12 +141,13 @@ func machineOf(h *tar.Header, content io.Reader) elf.Machine {
 	if h.Mode&0o111 == 0 {
 		return elf.EM_NONE
 	}
-	var head [20]byte
+	const machineOffset = 18 // the field has two bytes
+	var head [machineOffset + 2]byte
 	switch _, err := io.ReadFull(content, head[:]); {
 	case err != nil || string(head[:4]) != elf.ELFMAG:
 		return elf.EM_NONE
 	case elf.Data(head[elf.EI_DATA]) == elf.ELFDATA2MSB:
-		return elf.Machine(binary.BigEndian.Uint16(head[18:]))
+		return elf.Machine(binary.BigEndian.Uint16(head[machineOffset:]))
 	}
-	return elf.Machine(binary.LittleEndian.Uint16(head[18:]))
+	return elf.Machine(binary.LittleEndian.Uint16(head[machineOffset:]))
 }

@@ -46,7 +46,9 @@ func (s *scanner) list(ctx context.Context, all []entry, root string, folder ent
 		switch {
 		case err != nil:
 			return nil, err
-		case isIgnored && !(child.IsDir() && rules.hasExceptionIn(path)):
+		case isIgnored && !child.IsDir():
+			continue
+		case isIgnored && !rules.hasExceptionIn(path): // a rule such as "!docs/api" would need a look inside
 			continue
 		case child.Type() == fs.ModeSocket: // an archive can't hold it
 			continue

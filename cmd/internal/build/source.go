@@ -53,9 +53,11 @@ func (in *inputs) scan(ctx context.Context) (st stamp, err error) {
 		v, ok := seen[key]
 		if !ok {
 			v.source, v.entries, v.err = in.view(ctx, s, t)
+			seen[key] = v
 		}
-		st.views[t], seen[key] = v, v
+		st.views[t] = v
 	}
+	// One tool may ignore a file that is unreadable for another, so this only fails if no tool could build.
 	if len(st.sources()) == 0 {
 		return stamp{}, st.views[buildKit].err
 	}
@@ -80,29 +82,14 @@ func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry
 	}
 	for _, f := range in.folders {
 		h.add("context", f.name)
-		var own filters
-		// The rules of other tools count too: one of those may have built the image while they shared a view.
-		for i, file := range in.ignoreFiles(f) {
-			rules, err := readFilters(file)
-			if err != nil {
-				return "", nil, err
-			}
-			e, err := s.read(file)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			} else if err != nil {
-				return "", nil, err
-			}
-			isOwn := file == in.ignoreFile(t, f)
-			all = append(all, e)
-			if isOwn {
-				own = rules
-			}
-			h.add("ignore", fmt.Sprint(i, isOwn))
-			h.addRules(rules)
+		own, files, err := in.hashIgnoreFiles(h, s, t, f)
+		if err != nil {
+			return "", nil, err
 		}
+		all = append(all, files...)
 		start := len(all)
-		if all, err = s.list(ctx, all, f.path, entry{}, own); errors.Is(err, fs.ErrPermission) {
+		all, err = s.list(ctx, all, f.path, entry{}, own)
+		if errors.Is(err, fs.ErrPermission) {
 			return "", nil, fmt.Errorf("%w; if the image doesn't need it, add it to %s", err, in.fileToEdit(t, f))
 		} else if err != nil {
 			return "", nil, err
@@ -112,6 +99,32 @@ func (in *inputs) view(ctx context.Context, s *scanner, t tool) (string, []entry
 		}
 	}
 	return sourcePrefix + h.hex(), all, nil
+}
+
+// hashIgnoreFiles adds the ignore files of a folder to a hash. It returns the rules that the tool applies, and the
+// entries of all those files.
+func (in *inputs) hashIgnoreFiles(h records, s *scanner, t tool, f folder) (own filters, files []entry, err error) {
+	// The rules of other tools count too: one of those may have built the image while they shared a view.
+	for i, file := range in.ignoreFiles(f) {
+		rules, err := readFilters(file)
+		if err != nil {
+			return nil, nil, err
+		}
+		e, err := s.read(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return nil, nil, err
+		}
+		isOwn := file == in.ignoreFile(t, f)
+		files = append(files, e)
+		if isOwn {
+			own = rules
+		}
+		h.add("ignore", fmt.Sprint(i, isOwn))
+		h.addRules(rules)
+	}
+	return own, files, nil
 }
 
 // rights returns a mode without what differs between clones: the rights to write, which the umasks 022 and 002 set

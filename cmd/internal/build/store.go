@@ -42,7 +42,7 @@ var errOldEngine = errors.New("the playbook uses build(), which needs a newer or
 func (c Cluster) Find(ctx context.Context, sources map[string]string) (map[string]*api.FoundImages, error) {
 	stack := proto.CloneOf(c.Stack)
 	for _, config := range stack.Configs {
-		config.Content = nil
+		config.Content = nil // it may be large, and the search doesn't need it
 	}
 	request := &api.FindImagesRequest{Spec: stack, Sources: sources, From: c.From}
 	r, err := clients.Call(ctx, c.Client.FindImages, request)

@@ -28,13 +28,18 @@ func cacheTag(in *inputs, platform string) string {
 // images that nothing else uses.
 func (d docker) expireTags(ctx context.Context, except string, before time.Time) error {
 	list, err := d.output(ctx, "image", "ls", "--format", "{{.Repository}}:{{.Tag}}", repository)
-	tags := slices.DeleteFunc(strings.Fields(list), func(tag string) bool {
-		return tag == except || !strings.HasPrefix(tag, repository+":") || strings.HasSuffix(tag, ":<none>")
-	})
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(tags, 50) {
+	var tags []string
+	for _, tag := range strings.Fields(list) {
+		isBuildTag := strings.HasPrefix(tag, repository+":") && !strings.HasSuffix(tag, ":<none>")
+		if isBuildTag && tag != except {
+			tags = append(tags, tag)
+		}
+	}
+	const tagsPerCall = 50 // this bounds the size of Docker's output
+	for some := range slices.Chunk(tags, tagsPerCall) {
 		images, err := d.inspect(ctx, some...)
 		if err != nil {
 			return err
@@ -54,10 +59,8 @@ func expiredTags(tags []string, images []*localImage, before time.Time) (expired
 				continue
 			}
 			isFound = true
-			if at := image.Metadata.LastTagTime; !at.IsZero() {
-				isRecent = isRecent || at.After(before)
-			} else { // Podman, where a running build may have got an old image from the cache
-				isRecent = isRecent || image.createdAt().After(before) || strings.HasPrefix(tag, temporaryTag)
+			if image.isTaggedAfter(tag, before) {
+				isRecent = true
 			}
 		}
 		if isFound && !isRecent {
@@ -65,4 +68,13 @@ func expiredTags(tags []string, images []*localImage, before time.Time) (expired
 		}
 	}
 	return expired
+}
+
+// isTaggedAfter reports whether the image may have got a tag after a time.
+func (l *localImage) isTaggedAfter(tag string, t time.Time) bool {
+	if at := l.Metadata.LastTagTime; !at.IsZero() {
+		return at.After(t)
+	}
+	// Podman doesn't record that. A running build may have got an old image from the cache, so its tag has to stay.
+	return l.createdAt().After(t) || strings.HasPrefix(tag, temporaryTag)
 }
