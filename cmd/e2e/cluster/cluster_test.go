@@ -353,7 +353,7 @@ func TestLeave(t *testing.T) {
 	first := f.leader("n1")
 	at := f.other(first)
 	f.on(first, "cluster", "leave")
-	if clients.DaemonRunning(f.home(first)) {
+	if clients.IsDaemonRunning(f.home(first)) {
 		t.Error("its daemon runs")
 	}
 	f.eventually("two engines go on", func() bool { return len(f.engines(at)) == 2 })

@@ -176,9 +176,9 @@ func (f *fleet) pid(name string) int {
 // signal sends a signal to a host's daemon and waits until it has ended.
 func (f *fleet) signal(name string, s syscall.Signal) {
 	f.Helper()
-	if pid := f.pid(name); pid > 0 && clients.DaemonRunning(f.home(name)) {
+	if pid := f.pid(name); pid > 0 && clients.IsDaemonRunning(f.home(name)) {
 		_ = syscall.Kill(pid, s) // it may have ended
-		f.eventually(name+" ends", func() bool { return !clients.DaemonRunning(f.home(name)) })
+		f.eventually(name+" ends", func() bool { return !clients.IsDaemonRunning(f.home(name)) })
 	}
 }
 
@@ -277,7 +277,7 @@ func (f *fleet) left(name string) {
 	f.Helper()
 	f.eventually(name+" has left by itself", func() bool {
 		_, err := os.Stat(filepath.Join(f.home(name), "membership.json"))
-		return err != nil && !clients.DaemonRunning(f.home(name))
+		return err != nil && !clients.IsDaemonRunning(f.home(name))
 	})
 }
 

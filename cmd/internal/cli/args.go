@@ -16,18 +16,22 @@ func Exactly(names ...string) cobra.PositionalArgs {
 			return Exit(2, fmt.Sprintf("orch: `%s` needs %s\nUsage: %s",
 				cmd.CommandPath(), names[len(args)], cmd.UseLine()))
 		case len(args) > len(names):
-			return Exit(2, fmt.Sprintf("orch: `%s` got an unexpected argument %q\nUsage: %s",
-				cmd.CommandPath(), args[len(names)], cmd.UseLine()))
+			return unexpectedArgument(cmd, args[len(names)])
 		}
 		return nil
 	}
+}
+
+func unexpectedArgument(cmd *cobra.Command, arg string) error {
+	return Exit(2, fmt.Sprintf("orch: `%s` got an unexpected argument %q\nUsage: %s",
+		cmd.CommandPath(), arg, cmd.UseLine()))
 }
 
 // UpTo accepts at most n arguments.
 func UpTo(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return Exactly(args[:n]...)(cmd, args)
+			return unexpectedArgument(cmd, args[n])
 		}
 		return nil
 	}

@@ -105,10 +105,12 @@ func FindDockerCommand(operands, typed []string, flag bool) (best []string) {
 // unless those are placeholders.
 func SplitDockerCommand(text string) (command, flags []string) {
 	for _, w := range strings.Fields(text) {
+		isPlaceholder := strings.ToUpper(w) == w
+		isFlagValue := len(flags) > 0 && strings.ToLower(w) == w // such as "drain" after --availability
 		switch {
-		case strings.HasPrefix(w, "-"), len(flags) > 0 && strings.ToLower(w) == w:
+		case strings.HasPrefix(w, "-"), isFlagValue:
 			flags = append(flags, w)
-		case strings.ToUpper(w) != w:
+		case !isPlaceholder:
 			command = append(command, w)
 		}
 	}

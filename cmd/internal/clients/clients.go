@@ -90,7 +90,7 @@ func whyNoDaemon(dir string) error {
 			return err
 		}
 	}
-	if leftSocket(dir) {
+	if hasStaleSocket(dir) {
 		return ErrDaemonDied
 	}
 	return ErrNoCluster

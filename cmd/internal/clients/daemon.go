@@ -47,8 +47,8 @@ func SocketClients(dir string) (Cluster, Host) {
 		apiconnect.NewHostServiceClient(h, socket.URL, connect.WithGRPC())
 }
 
-// DaemonRunning reports whether a daemon uses the data folder.
-func DaemonRunning(dir string) bool {
+// IsDaemonRunning reports whether a daemon uses the data folder.
+func IsDaemonRunning(dir string) bool {
 	_, used := datadir.InUse(dir)
 	return used
 }
@@ -61,8 +61,8 @@ func DaemonLog(dir string) string {
 	return filepath.Join(dir, "engine.log")
 }
 
-// leftSocket reports whether the last daemon died before it had stopped its tasks: the socket is removed after that.
-func leftSocket(dir string) bool {
+// hasStaleSocket reports whether the last daemon died before it had stopped its tasks. It removes the socket last.
+func hasStaleSocket(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, socket.Name))
 	return err == nil
 }
@@ -74,8 +74,12 @@ func CheckStandalone(f *datadir.Folder) error {
 	if m == nil {
 		return nil
 	}
-	if s, err := f.Settings(); err != nil || s.Advertise == "" {
+	s, err := f.Settings()
+	if err != nil {
 		return err
+	}
+	if s.Advertise == "" {
+		return nil // without an address, no other host can have joined
 	}
 	return fmt.Errorf("this host is node %q of cluster %q, and its orch isn't running: start its unit, or `orch agent`",
 		m.Name, m.ClusterName)

@@ -38,7 +38,7 @@ func Dial(ctx context.Context, name string) (Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.halfExpired() {
+	if r.isHalfExpired() {
 		_ = r.renew(ctx) // if the cluster is unreachable, the command's own request reports it
 	}
 	return client, nil

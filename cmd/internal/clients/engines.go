@@ -111,9 +111,9 @@ func engineIDs(engines []*api.Peer) (ids []string) {
 	return ids
 }
 
-// TellEngines gives a saved context the engines of its cluster, as it may reach none that could name them. It does
+// UpdateEngines gives a saved context the engines of its cluster, as it may reach none that could name them. It does
 // nothing, and returns false, if the context knows none of them, as it then belongs to another cluster or to a fork.
-func TellEngines(name string, engines []*api.Peer) bool {
+func UpdateEngines(name string, engines []*api.Peer) bool {
 	c, err := ReadContext(name)
 	if err != nil {
 		return false
@@ -130,8 +130,11 @@ func TellEngines(name string, engines []*api.Peer) bool {
 // save writes the engines to the context's file; k.mu is held.
 func (k *knownEngines) save() error {
 	c, err := ReadContext(k.context)
-	if err != nil || c.Key != k.key {
+	if err != nil {
 		return err
+	}
+	if c.Key != k.key {
+		return nil // another command has replaced the context, which may be for another cluster
 	}
 	creds, err := c.ParseCredentials()
 	if err != nil {
@@ -167,10 +170,15 @@ func Unreached(ctx context.Context, name string) (names []string, total int) {
 	names = make([]string, len(ids))
 	var work sync.WaitGroup
 	for i, id := range ids {
-		one := slices.DeleteFunc(slices.Clone(creds.Engines), func(e *api.Peer) bool { return e.NodeId != id })
+		engine := &knownEngines{} // with all addresses of this one
+		for _, e := range creds.Engines {
+			if e.NodeId == id {
+				engine.all = append(engine.all, e)
+			}
+		}
 		work.Go(func() {
-			if enginepool.Try(ctx, (&knownEngines{all: one}).addresses, wallet.Client(ca.ProtoHTTP)) != nil {
-				names[i] = one[0].Name
+			if enginepool.Try(ctx, engine.addresses, wallet.Client(ca.ProtoHTTP)) != nil {
+				names[i] = engine.all[0].Name
 			}
 		})
 	}

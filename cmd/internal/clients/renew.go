@@ -29,8 +29,8 @@ type renewer struct {
 	accepted bool // the cluster accepted the certificate
 }
 
-// halfExpired reports whether the certificate is past half of its lifetime.
-func (r *renewer) halfExpired() bool { return ca.IsDue(r.wallet.Leaf(), 0.5, time.Now()) }
+// isHalfExpired reports whether the certificate is past half of its lifetime.
+func (r *renewer) isHalfExpired() bool { return ca.IsDue(r.wallet.Leaf(), 0.5, time.Now()) }
 
 // renew gets a new certificate and saves it in the context, unless that is only given.
 func (r *renewer) renew(ctx context.Context) error {

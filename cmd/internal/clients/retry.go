@@ -32,7 +32,7 @@ func retry(next connect.UnaryFunc) connect.UnaryFunc {
 		backoff := firstBackoff
 		for attempt := 1; ; attempt++ {
 			out, err := next(ctx, r)
-			if err == nil || attempt == maxAttempts || !retryable(err, r.Spec().Procedure) {
+			if err == nil || attempt == maxAttempts || !isRetryable(err, r.Spec().Procedure) {
 				return out, err
 			}
 			if !wake.Sleep(ctx, backoff/2+rand.N(backoff/2)) { // random, for scripts that run on many hosts
@@ -43,8 +43,8 @@ func retry(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// retryable reports whether a request that failed with err may be repeated.
-func retryable(err error, procedure string) bool {
+// isRetryable reports whether a request that failed with err may be repeated.
+func isRetryable(err error, procedure string) bool {
 	var c *connect.Error
 	switch {
 	case !errors.As(err, &c):

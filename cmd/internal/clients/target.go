@@ -43,7 +43,7 @@ func ContextTarget(name string) (Target, error) {
 	switch {
 	case err != nil:
 		return Target{}, err
-	case c.SSH == name:
+	case c.SSH == name: // the name is an address, and no context is saved
 		return Target{Address: c.SSH}, nil
 	case c.SSH != "":
 		return Target{Context: name, Address: c.SSH}, nil

@@ -36,7 +36,7 @@ func AdvertiseAddress(peer string) (address string, others []Link, err error) {
 		}
 		return address, nil, nil
 	}
-	links, err := hostLinks(false)
+	links, err := hostLinks(netlink.FAMILY_V4)
 	if err != nil {
 		return "", nil, fmt.Errorf("cannot find this host's address: %w; use --advertise", err)
 	}
@@ -91,12 +91,8 @@ func FormatLinks(links []Link) string {
 	return strings.Join(cli.Texts(links, Link.String), ", ")
 }
 
-// hostLinks returns this host's links that have a global address of IPv4, or of IPv6.
-func hostLinks(v6 bool) ([]Link, error) {
-	family := netlink.FAMILY_V4
-	if v6 {
-		family = netlink.FAMILY_V6
-	}
+// hostLinks returns this host's links that have a global address of a family, such as netlink.FAMILY_V4.
+func hostLinks(family int) ([]Link, error) {
 	addresses, err := netlink.AddrList(nil, family)
 	if err != nil {
 		return nil, err
@@ -114,11 +110,18 @@ func hostLinks(v6 bool) ([]Link, error) {
 			}
 		}
 		if len(l.addresses) > 0 {
-			l.inner = inner(filepath.Join("/sys/class/net", i.Name))
+			l.inner = isInner(filepath.Join("/sys/class/net", i.Name))
 			links = append(links, l)
 		}
 	}
 	return links, nil
+}
+
+func familyOf(ip netip.Addr) int {
+	if ip.Is6() {
+		return netlink.FAMILY_V6
+	}
+	return netlink.FAMILY_V4
 }
 
 // linkHas reports whether a link exists and has an address. It is much cheaper than hostLinks.
@@ -134,9 +137,9 @@ func linkHas(name string, ip netip.Addr) bool {
 // innerNames are prefixes of links that container networks create and that sysfs doesn't tell from physical ones.
 var innerNames = []string{"cali", "cilium", "kube-", "nodelocaldns"}
 
-// inner reports whether the link of a folder in sysfs leads to containers, virtual machines or a VPN. A bridge with a
+// isInner reports whether the link of a folder in sysfs leads to containers, virtual machines or a VPN. A bridge with a
 // physical port leads to other hosts.
-func inner(dir string) bool {
+func isInner(dir string) bool {
 	if slices.ContainsFunc(innerNames, func(p string) bool { return strings.HasPrefix(filepath.Base(dir), p) }) {
 		return true
 	}
@@ -148,12 +151,20 @@ func inner(dir string) bool {
 	case "DEVTYPE=wireguard", "DEVTYPE=vxlan", "DEVTYPE=geneve":
 		return true
 	case "DEVTYPE=bridge":
-		ports, _ := filepath.Glob(filepath.Join(dir, "brif", "*"))
-		return !slices.ContainsFunc(ports, func(port string) bool {
-			name := filepath.Base(port)
-			_, err := os.Stat(filepath.Join(filepath.Dir(dir), name, "device"))
-			return err == nil || strings.HasPrefix(name, "bond")
-		})
+		return !hasPhysicalPort(dir)
+	}
+	return false
+}
+
+// hasPhysicalPort reports whether the bridge of a folder in sysfs includes a network card, or a bond of some.
+func hasPhysicalPort(bridge string) bool {
+	ports, _ := filepath.Glob(filepath.Join(bridge, "brif", "*"))
+	for _, port := range ports {
+		name := filepath.Base(port)
+		_, err := os.Stat(filepath.Join(filepath.Dir(bridge), name, "device"))
+		if err == nil || strings.HasPrefix(name, "bond") {
+			return true
+		}
 	}
 	return false
 }

@@ -67,7 +67,7 @@ func TestInnerLinks(t *testing.T) {
 		"eth0": false, "wlan0": false, "br0": false,
 		"docker0": true, "wg0": true, "tun0": true, "flannel.1": true, "cali12": true,
 	} {
-		if got := inner(filepath.Join(sys, name)); got != want {
+		if got := isInner(filepath.Join(sys, name)); got != want {
 			t.Errorf("%s leads inward: %t", name, got)
 		}
 	}

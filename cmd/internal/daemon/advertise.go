@@ -18,7 +18,8 @@ func refreshAddress(f *datadir.Folder) (s datadir.Settings, state dataplane.Addr
 	if err != nil {
 		return s, state, err
 	}
-	if s, state, err = inspectAddress(f, stored); err != nil || s == stored {
+	s, state, err = inspectAddress(f, stored)
+	if err != nil || s == stored {
 		return s, state, err
 	}
 	outdated := false
@@ -46,7 +47,7 @@ func inspectAddress(f *datadir.Folder, s datadir.Settings) (datadir.Settings, da
 	if !s.StandIn && linkHas(s.Link, ip) {
 		return s, dataplane.Address{Host: host}, nil
 	}
-	links, err := hostLinks(ip.Is6())
+	links, err := hostLinks(familyOf(ip))
 	if err != nil {
 		return s, dataplane.Address{}, fmt.Errorf("cannot list this host's addresses: %w", err)
 	}

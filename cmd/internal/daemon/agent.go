@@ -37,7 +37,8 @@ func (d *Daemon) keepAgent(ctx context.Context) error {
 		address = h
 		n, _ := strconv.Atoi(port) // it was validated when it was set
 		peers = &dataplane.Peers{
-			Port: n + 1, Admission: d.admission, Client: d.wallet.PeerClient, Moved: d.engineMoved,
+			Port:      n + 1, // the relay listens on the port after the engine's
+			Admission: d.admission, Client: d.wallet.PeerClient, Moved: d.engineMoved,
 		}
 	}
 	d.claim(ctx)
@@ -54,7 +55,9 @@ func (d *Daemon) keepAgent(ctx context.Context) error {
 	d.mu.Lock()
 	d.agent = a
 	d.mu.Unlock()
-	d.checkAddress()
+	d.checkAddress() // the new agent has missed the earlier checks
+
+	// An engine's host is only ready once its engine is: see serveEngine.
 	if !d.hasRole(ca.Engine) {
 		d.setReady()
 	}

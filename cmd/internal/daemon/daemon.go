@@ -118,8 +118,8 @@ func (d *Daemon) Folder() *datadir.Folder { return d.folder }
 // Ready returns a channel that is closed when the daemon serves requests.
 func (d *Daemon) Ready() <-chan struct{} { return d.ready }
 
-// Bare reports whether nothing of any task is left on this host.
-func (d *Daemon) Bare() bool {
+// HasNoTasks reports whether nothing of any task is left on this host.
+func (d *Daemon) HasNoTasks() bool {
 	a := d.currentAgent()
 	return a != nil && a.Bare()
 }

@@ -48,8 +48,9 @@ func (d *Daemon) rejoin(ctx context.Context, cfg engine.Config, damage error) er
 			break
 		}
 	}
+	// Leaving and demotion both delete the log, but a damaged one may still be needed to rescue data.
 	if cause := context.Cause(ctx); errors.Is(cause, errLeft) || errors.Is(cause, errDemoted) {
-		if _, err := store.SetAside(d.folder.Dir); err != nil { // or it would be deleted
+		if _, err := store.SetAside(d.folder.Dir); err != nil {
 			d.log.Error("cannot keep the damaged log", "error", err)
 		}
 	}

@@ -133,7 +133,7 @@ func (d *Daemon) nodeService() (apiconnect.NodeServiceClient, func()) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.engine != nil && !d.engine.Leads() && len(all) > 1 {
-			return all[1:]
+			return all[1:] // this host's engine comes first
 		}
 		return all
 	}

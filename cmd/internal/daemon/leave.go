@@ -14,14 +14,17 @@ import (
 	"orch/internal/wake"
 )
 
-// Left removes what is left of the cluster on this host if err, the result of
+// CleanUpIfLeft removes what is left of the cluster on this host if err, the result of
 // Run, means that the host has left it. Otherwise it returns err.
-func (d *Daemon) Left(err error) error {
+func (d *Daemon) CleanUpIfLeft(err error) error {
 	if !errors.Is(err, errLeft) {
 		return err
 	}
-	if err := Forget(d.folder, d.log); err != nil || d.leftTasks.Load() {
+	if err := Forget(d.folder, d.log); err != nil {
 		return err
+	}
+	if d.leftTasks.Load() {
+		return nil // the socket stays, so that commands notice that tasks may still run
 	}
 	return socket.Remove(d.folder.Dir)
 }

@@ -97,7 +97,8 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 		Evaluator: d.cfg.Evaluator, Strategy: d.cfg.Strategy, Connected: d.connected, Membership: d.setMembership,
 		Policies: d.cfg.Policies, SuspectPolicies: d.cfg.SuspectPolicies, Version: d.cfg.Version, Logger: d.log,
 	}
-	if err = d.serveEngine(within, cfg); store.IsDamage(err) {
+	err = d.serveEngine(within, cfg)
+	if store.IsDamage(err) {
 		err = d.rejoin(within, cfg, err)
 	}
 	wasDemoted := ctx.Err() == nil && within.Err() != nil
@@ -161,6 +162,7 @@ func (d *Daemon) serveEngine(ctx context.Context, cfg engine.Config) error {
 // which may need its vote to remove it.
 const retireTimeout = 30 * time.Second
 
+// retire waits until the other engines can do without this host's, if it has one.
 func (d *Daemon) retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()

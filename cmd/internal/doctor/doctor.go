@@ -153,10 +153,17 @@ func ownAddress(info *api.InfoResponse) []problem.Finding {
 	if err != nil || info.Leader != "" {
 		return nil
 	}
-	if f, err := datadir.Read(dir); err == nil && (f.ID == info.NodeId || info.NodeId == "") {
-		if why := local.LostAddress(f); why != "" {
-			return []problem.Finding{problem.EngineAddressLost(f.Membership().GetName(), why)}
-		}
+	f, err := datadir.Read(dir)
+	if err != nil {
+		return nil
+	}
+	// The id is empty if the engine has refused the request for lack of a quorum. Then it may be this host's.
+	isOtherEngine := info.NodeId != "" && info.NodeId != f.ID
+	if isOtherEngine {
+		return nil
+	}
+	if why := local.LostAddress(f); why != "" {
+		return []problem.Finding{problem.EngineAddressLost(f.Membership().GetName(), why)}
 	}
 	return nil
 }

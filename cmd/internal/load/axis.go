@@ -38,7 +38,7 @@ func newAxis(spans []span) axis {
 	}
 	var starts, ends []time.Time
 	for _, s := range spans {
-		if s.interval == a.interval {
+		if s.interval == a.interval { // histories with another interval can't be added up, so they are left out
 			end := s.until.Round(a.interval)
 			starts = append(starts, end.Add(-time.Duration(s.length-1)*a.interval))
 			ends = append(ends, end)

@@ -64,7 +64,7 @@ func (u *usageMean) samples() (cpus, memory []Sample) {
 	}
 	for i, n := range counts {
 		if n == 0 {
-			n = math.NaN()
+			n = math.NaN() // an interval without data is a gap, not a load of zero
 		}
 		cpus[i].Value /= n
 		memory[i].Value /= n

@@ -52,7 +52,7 @@ func means(h *api.LoadHistory, list []float32) (all []Sample) {
 func ProbeValues(h *api.ValueHistory, from, to time.Time) (all []Sample) {
 	for i, t := range h.Times[:min(len(h.Times), len(h.Values))] {
 		switch at := t.AsTime(); {
-		case !at.After(from):
+		case !at.After(from): // of the earlier values, only the last one is still valid at the start
 			all = []Sample{{from, h.Values[i]}}
 		case !at.After(to):
 			all = append(all, Sample{at, h.Values[i]})

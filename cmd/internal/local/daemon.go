@@ -28,8 +28,8 @@ type Daemon interface {
 	Folder() *datadir.Folder
 	Ready() <-chan struct{}
 	Damaged() <-chan error
-	Bare() bool
-	Left(error) error
+	HasNoTasks() bool
+	CleanUpIfLeft(error) error
 }
 
 // NewLogger returns a logger with the level of $ORCH_LOG.
@@ -132,7 +132,7 @@ func StopDaemon(ctx context.Context, pid int) error {
 			return err
 		}
 	}
-	if clients.DaemonRunning(dir) {
+	if clients.IsDaemonRunning(dir) {
 		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("cannot stop orch's process %d: %w", pid, err)
 		}
@@ -144,7 +144,7 @@ func StopDaemon(ctx context.Context, pid int) error {
 func WaitDaemonExit(ctx context.Context, dir string) error {
 	limited, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.DaemonRunning(dir) }) != nil {
+	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.IsDaemonRunning(dir) }) != nil {
 		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s. If it is waiting for "+
 			"Docker, it exits once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
 	}

@@ -75,7 +75,7 @@ func Start(ctx context.Context, o Options) (*Host, error) {
 
 // Launch runs this machine's engine and agent until Close. If the machine is in no cluster, it creates a cluster of
 // one.
-func Launch(ctx context.Context, o Options) (h *Host, err error) {
+func Launch(ctx context.Context, o Options) (*Host, error) {
 	dir, err := clients.DataDir()
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func Launch(ctx context.Context, o Options) (h *Host, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot create the data folder: %w", err)
 	}
-	h = &Host{Failed: make(chan error, 1)}
+	h := &Host{Failed: make(chan error, 1)}
 	if o.Log == nil {
 		f, err := os.OpenFile(filepath.Join(dir, "engine.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 		if err != nil {
@@ -91,24 +91,22 @@ func Launch(ctx context.Context, o Options) (h *Host, err error) {
 		}
 		h.log, o.Log = f, f
 	}
-	opened := h // `return nil, err` sets h
-	defer func() {
-		if err != nil {
-			opened.Close()
-		}
-	}()
-	if h.Daemon, err = OpenDaemon(dir, o.Log, false); err != nil {
+	const noAgent = false
+	if h.Daemon, err = OpenDaemon(dir, o.Log, noAgent); err != nil {
+		h.Close()
 		return nil, err
 	}
 	if err := h.prepare(o); err != nil {
+		h.Close()
 		return nil, err
 	}
+	// The daemon outlives an interrupt of the command, which still needs it to stop the tasks.
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	h.stop = stop
 	h.Client, _ = clients.SocketClients(dir)
 	h.work.Go(func() {
-		if err := opened.Run(running); err != nil && running.Err() == nil {
-			opened.Failed <- err
+		if err := h.Run(running); err != nil && running.Err() == nil {
+			h.Failed <- err
 		}
 	})
 	return h, nil
@@ -177,7 +175,7 @@ func (h *Host) StopAll(cmd *cobra.Command) error {
 	if err := clients.StopStacks(ctx, h.Client); err != nil {
 		return err
 	}
-	err := h.waitBare(ctx)
+	err := h.awaitCleanup(ctx)
 	if ctx.Err() != nil {
 		return fmt.Errorf("some tasks aren't stopped and cleaned up after %s; `orch down` tries again", stopTimeout)
 	}
@@ -189,14 +187,14 @@ func (h *Host) CleanUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 	defer cancel()
 	if allStopped(ctx, h.Client) {
-		_ = h.waitBare(ctx) // `orch down` cleans up what is left
+		_ = h.awaitCleanup(ctx) // `orch down` cleans up what is left
 	}
 }
 
-// waitBare waits until no task has left anything on this host. Then `orch down` has nothing to stop, so the socket
+// awaitCleanup waits until no task has left anything on this host. Then `orch down` has nothing to stop, so the socket
 // goes.
-func (h *Host) waitBare(ctx context.Context) error {
-	if err := cli.WaitUntil(ctx, 20*time.Millisecond, h.Bare); err != nil {
+func (h *Host) awaitCleanup(ctx context.Context) error {
+	if err := cli.WaitUntil(ctx, 20*time.Millisecond, h.HasNoTasks); err != nil {
 		return err
 	}
 	return socket.Remove(h.Folder().Dir)

@@ -44,10 +44,13 @@ func newDisplay(r Request) *display {
 	return d
 }
 
+func (d *display) isTerminal() bool { return d.painter.Width > 0 }
+
 // sending records a chunk of the nth of some layers. done is the share of all of them that the engine has.
 func (d *display) sending(nth, of int, done float64, sent int64) {
 	d.sent += sent
-	if d.trouble != "" || done >= 1 || time.Since(d.painted) >= paintEvery {
+	hasRecovered := d.trouble != ""
+	if hasRecovered || done >= 1 || time.Since(d.painted) >= paintEvery {
 		d.trouble = ""
 		d.paint(fmt.Sprintf("%s  layer %d of %d, %s sent", bar(done), nth, of, bytesize.Format(d.sent)))
 	}
@@ -68,7 +71,7 @@ func (d *display) copying(synced, needed uint32) {
 func (d *display) retrying(why string) {
 	first := d.trouble == ""
 	d.trouble = term.Line(why)
-	if d.painter.Width == 0 && first {
+	if !d.isTerminal() && first {
 		fmt.Fprintf(d.out, "Retrying the push of %s: %s\n", d.what, d.trouble)
 	}
 	d.paint(d.status)
@@ -76,7 +79,7 @@ func (d *display) retrying(why string) {
 
 func (d *display) paint(status string) {
 	d.status, d.painted = status, time.Now()
-	if d.painter.Width == 0 {
+	if !d.isTerminal() {
 		if d.trouble == "" && d.painted.Sub(d.logged) >= logEvery {
 			d.logged = d.painted
 			fmt.Fprintf(d.out, "Pushing %s: %s\n", d.what, status)
@@ -95,7 +98,7 @@ func (d *display) paint(status string) {
 
 // clear removes the block from the terminal.
 func (d *display) clear() {
-	if d.painter.Width > 0 {
+	if d.isTerminal() {
 		d.painter.Block("")
 	}
 }

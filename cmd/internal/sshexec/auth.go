@@ -97,7 +97,7 @@ func (c *credentials) signers(t *target, agentKeys []ssh.Signer, a *attempt) []s
 		switch {
 		case contains(wanted, s.PublicKey()):
 			first = append(first, s)
-		case !t.only:
+		case !t.identitiesOnly:
 			others = append(others, s)
 		}
 	}

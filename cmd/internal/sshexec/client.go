@@ -159,7 +159,7 @@ func (c *client) run(ctx context.Context, command string, stdin io.Reader, stdou
 	case err == nil:
 		return 0, nil
 	case errors.As(err, &exit):
-		return max(exit.ExitStatus(), 1), nil
+		return max(exit.ExitStatus(), 1), nil // a failure must never look like success
 	}
 	return 0, fmt.Errorf("the SSH connection broke: %w", err)
 }

@@ -21,22 +21,22 @@ import (
 
 // target is a destination with its settings from ssh's configuration.
 type target struct {
-	alias      string // its name in the configuration
-	user       string
-	host       string
-	port       int
-	keyAlias   string // HostKeyAlias: its name in known_hosts
-	identities []string
-	only       bool     // IdentitiesOnly: no other keys of the agent
-	agent      string   // ssh-agent's socket; empty: none
-	known      []string // known_hosts files; new keys go to the first
-	acceptNew  bool
-	hashKnown  bool     // HashKnownHosts: hash the names of new entries
-	jumps      []string // [user@]host[:port]
-	timeout    time.Duration
-	alive      time.Duration // between keepalives
-	hostKey    string        // the only one to accept; empty: known_hosts decides
-	system     string        // why only the system's ssh can reach it; empty: Go's client can
+	alias          string // its name in the configuration
+	user           string
+	host           string
+	port           int
+	keyAlias       string // HostKeyAlias: its name in known_hosts
+	identities     []string
+	identitiesOnly bool     // IdentitiesOnly: no other keys of the agent
+	agent          string   // ssh-agent's socket; empty: none
+	known          []string // known_hosts files; new keys go to the first
+	acceptNew      bool
+	hashKnown      bool     // HashKnownHosts: hash the names of new entries
+	jumps          []string // [user@]host[:port]
+	timeout        time.Duration
+	alive          time.Duration // between keepalives
+	hostKey        string        // the only one to accept; empty: known_hosts decides
+	unsupported    string        // why only the system's ssh can reach it; empty: Go's client can
 }
 
 func (t *target) address() string { return net.JoinHostPort(t.host, strconv.Itoa(t.port)) }
@@ -44,10 +44,10 @@ func (t *target) address() string { return net.JoinHostPort(t.host, strconv.Itoa
 const defaultPort = 22
 
 // configuration is the user's file and the system's; the values of the first
-// win.
+// win. It doesn't change once it is read, so parallel dials can share it.
 type configuration struct {
-	files []*ssh_config.Config
-	fails string // why Go's parser can't read a file; empty: it can
+	files        []*ssh_config.Config
+	parseFailure string // why Go's parser can't read a file; empty: it can
 	// keychain is set on macOS, whose ssh can take the passphrases of keys from the keychain.
 	keychain bool
 }
@@ -70,7 +70,7 @@ func readConfiguration(file string) (*configuration, error) {
 		}
 		parsed, err := ssh_config.DecodeBytes(text)
 		if err != nil {
-			c.fails = fmt.Sprintf("Go's client can't read %s: %v", path, err)
+			c.parseFailure = fmt.Sprintf("Go's client can't read %s: %v", path, err)
 			continue
 		}
 		c.files = append(c.files, parsed)
@@ -90,10 +90,7 @@ func (c *configuration) get(alias, key string) string {
 func (c *configuration) all(alias, key string) []string {
 	var all []string
 	for _, f := range c.files {
-		values, err := f.GetAll(alias, key)
-		if err != nil && c.fails == "" {
-			c.fails = err.Error()
-		}
+		values, _ := f.GetAll(alias, key) // it only fails for a kind of node that its parser never creates
 		all = append(all, values...)
 	}
 	return all
@@ -104,7 +101,8 @@ func (c *configuration) resolve(h Destination) *target {
 	t := c.lookup(h.User, h.Address, h.Port)
 	t.hostKey = h.HostKey
 	if h.Key != "" {
-		t.identities, t.only = []string{expand(h.Key)}, true
+		t.identities = []string{expand(h.Key)}
+		t.identitiesOnly = true
 	}
 	if h.Jump != "" {
 		t.jumps = strings.Split(h.Jump, ",")
@@ -179,7 +177,7 @@ func (c *configuration) lookup(name, alias string, port int) *target {
 	if j := get("ProxyJump"); j != "" && j != "none" {
 		t.jumps = strings.Split(j, ",")
 	}
-	t.system = c.whyUnsupported(alias, t)
+	t.unsupported = c.whyUnsupported(alias, t)
 	return t
 }
 
@@ -193,7 +191,7 @@ func (c *configuration) setIdentities(t *target) {
 			t.identities = append(t.identities, expand("~/.ssh/"+f))
 		}
 	}
-	t.only = yes(c.get(t.alias, "IdentitiesOnly"))
+	t.identitiesOnly = isYes(c.get(t.alias, "IdentitiesOnly"))
 	switch agent := c.get(t.alias, "IdentityAgent"); {
 	case agent == "" || agent == "SSH_AUTH_SOCK":
 		t.agent = os.Getenv("SSH_AUTH_SOCK")
@@ -211,16 +209,16 @@ func (c *configuration) setHostKeyPolicy(t *target) {
 		t.knownHosts(c.get(t.alias, "GlobalKnownHostsFile"), "/etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2"))
 	strict := strings.ToLower(c.get(t.alias, "StrictHostKeyChecking"))
 	t.acceptNew = slices.Contains([]string{"accept-new", "no", "off", "false"}, strict) // never a changed key
-	t.hashKnown = yes(c.get(t.alias, "HashKnownHosts"))
+	t.hashKnown = isYes(c.get(t.alias, "HashKnownHosts"))
 }
 
 // whyUnsupported returns the part of a host's configuration that Go's client can't do,
 // or "".
 func (c *configuration) whyUnsupported(alias string, t *target) string {
-	if c.fails != "" {
-		return c.fails
+	if c.parseFailure != "" {
+		return c.parseFailure
 	}
-	if c.keychain && yes(c.get(alias, "UseKeychain")) {
+	if c.keychain && isYes(c.get(alias, "UseKeychain")) {
 		return "ssh's configuration has UseKeychain yes"
 	}
 	for _, key := range []string{
@@ -275,4 +273,4 @@ func localUser() string {
 	return os.Getenv("USER")
 }
 
-func yes(v string) bool { return strings.EqualFold(v, "yes") || strings.EqualFold(v, "true") }
+func isYes(v string) bool { return strings.EqualFold(v, "yes") || strings.EqualFold(v, "true") }

@@ -55,11 +55,11 @@ func (d *Dialer) Dial(ctx context.Context, h Destination) (_ Transport, user str
 		return nil, "", err
 	}
 	t := d.config.resolve(h)
-	if d.System || t.system != "" {
+	if d.System || t.unsupported != "" {
 		s, err := d.system(ctx, h, t)
 		if err != nil {
-			if t.system != "" {
-				err = fmt.Errorf("%w (through the system's ssh, because %s)", err, t.system)
+			if t.unsupported != "" {
+				err = fmt.Errorf("%w (through the system's ssh, because %s)", err, t.unsupported)
 			}
 			return nil, "", d.advise(h, t, err)
 		}
@@ -75,6 +75,7 @@ func (d *Dialer) Dial(ctx context.Context, h Destination) (_ Transport, user str
 		if second == nil {
 			return s, t.user, nil
 		}
+		// If the server has refused the login, the two clients may have different reasons, so both are shown.
 		if _, isRefused := errors.AsType[*refused](err); isRefused {
 			err = fmt.Errorf("%w; the system's %w", err, second)
 		}
@@ -94,7 +95,8 @@ func deservesSecondTry(err error) bool {
 	return !isPinned && !isTimeout
 }
 
-// refused is the error of an SSH server that answers and doesn't let us in.
+// refused is the error of an SSH server that answers and doesn't let us in. It also marks a jump host whose
+// configuration Go's client can't follow.
 type refused struct{ err error }
 
 func (r *refused) Error() string { return r.err.Error() }
@@ -136,8 +138,8 @@ func (d *Dialer) dialGo(ctx context.Context, t *target) (*client, error) {
 	c := &client{}
 	for _, text := range route {
 		hop, err := d.config.hop(text)
-		if err == nil && hop.system != "" {
-			err = &refused{errors.New(hop.system)}
+		if err == nil && hop.unsupported != "" {
+			err = &refused{errors.New(hop.unsupported)}
 		}
 		if err == nil {
 			err = d.connect(ctx, c, hop, nil)
@@ -204,7 +206,7 @@ func (d *Dialer) connect(ctx context.Context, c *client, t *target, algorithms [
 			return key
 		case errors.As(err, &pin):
 			return pin
-		case t.hostKey != "" && algorithms != nil && errors.As(err, &negotiation):
+		case t.hostKey != "" && algorithms != nil && errors.As(err, &negotiation): // in a retry of tryKeyTypes
 			return errNoKeyType
 		case ctx.Err() != nil && !isClosed(greeted):
 			return fmt.Errorf("%s accepts a connection and sends nothing for %s (%w): is that an SSH server?",

@@ -47,7 +47,7 @@ func (k *hostKeys) verifier(t *target) (*verifier, error) {
 		return v, nil
 	}
 	var err error
-	if v.db, err = readKnownHosts(t.existing(), v.name); err != nil {
+	if v.db, err = readKnownHosts(t.existingKnownHosts(), v.name); err != nil {
 		return nil, fmt.Errorf("cannot read known_hosts: %w", err)
 	}
 	return v, nil
@@ -96,7 +96,7 @@ func (v *verifier) check(_ string, remote net.Addr, key ssh.PublicKey) error {
 		return &keyError{text: fmt.Sprintf("the host key of %s has CHANGED: it is now %s, but %s has a different one: "+
 			"someone may be intercepting the connection; if the host was reinstalled, `ssh-keygen -R %s` "+
 			"removes the old key",
-			v.t.address(), fingerprint, strings.Join(v.t.existing(), ", "), name)}
+			v.t.address(), fingerprint, strings.Join(v.t.existingKnownHosts(), ", "), name)}
 	case knownhosts.IsHostUnknown(err) && (v.keys.acceptNew || v.t.acceptNew):
 		if err := v.add(key); err != nil {
 			return err
@@ -119,7 +119,7 @@ func (v *verifier) add(key ssh.PublicKey) error {
 	if len(v.t.known) == 0 {
 		return &keyError{text: "there is no known_hosts file to add the key to: UserKnownHostsFile is none"}
 	}
-	if db, err := readKnownHosts(v.t.existing(), v.name); err == nil {
+	if db, err := readKnownHosts(v.t.existingKnownHosts(), v.name); err == nil {
 		if known := db.HostKeys(v.name); len(known) > 0 {
 			same := func(k knownhosts.PublicKey) bool { return bytes.Equal(k.Marshal(), key.Marshal()) }
 			if slices.ContainsFunc(known, same) {
@@ -154,8 +154,8 @@ func (v *verifier) add(key ssh.PublicKey) error {
 	return nil
 }
 
-// existing returns those of the known_hosts files that exist.
-func (t *target) existing() []string {
+// existingKnownHosts returns those of the known_hosts files that exist.
+func (t *target) existingKnownHosts() []string {
 	var there []string
 	for _, f := range t.known {
 		if _, err := os.Stat(f); err == nil {

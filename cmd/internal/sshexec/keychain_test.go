@@ -14,8 +14,8 @@ func TestTheKeychainNeedsTheSystemsSSH(t *testing.T) {
 	c, err := readConfiguration(file)
 	require.NoError(t, err)
 	c.keychain = true
-	require.Contains(t, c.resolve(Destination{Address: "far"}).system, "UseKeychain")
-	require.Empty(t, c.resolve(Destination{Address: "near"}).system)
+	require.Contains(t, c.resolve(Destination{Address: "far"}).unsupported, "UseKeychain")
+	require.Empty(t, c.resolve(Destination{Address: "near"}).unsupported)
 	c.keychain = false // the same file on Linux
-	require.Empty(t, c.resolve(Destination{Address: "far"}).system)
+	require.Empty(t, c.resolve(Destination{Address: "far"}).unsupported)
 }

@@ -39,8 +39,10 @@ func (w *afterMark) Write(p []byte) (int, error) {
 	if w.isPast {
 		return w.to.Write(p)
 	}
+	// The Mark may be split between two writes, so the search includes the end of the earlier ones.
 	before, rest, found := bytes.Cut(append(w.before, p...), []byte(Mark+"\n"))
-	w.before, w.isPast = before[max(0, len(before)-bannerTail):], found
+	w.before = before[max(0, len(before)-bannerTail):]
+	w.isPast = found
 	if len(rest) == 0 {
 		return len(p), nil
 	}

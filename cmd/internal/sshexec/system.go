@@ -95,27 +95,11 @@ func (d *Dialer) startMaster(
 	s.flags = append(s.flags, options(strict, "ControlPath="+filepath.Join(dir, control),
 		fmt.Sprintf("ServerAliveInterval=%d", int(t.alive.Seconds())),
 		fmt.Sprintf("ConnectTimeout=%d", int(t.timeout.Seconds())))...)
-	batch := "BatchMode=yes"
-	if d.Ask != nil {
-		batch = "BatchMode=no"
-	}
 	if d.Ask != nil && d.Pause != nil {
 		resume := d.Pause()
 		defer resume()
 	}
-	args := append(s.flags, options(batch, "ControlMaster=yes", "ControlPersist=no")...)
-	s.master = exec.Command("ssh", append(args, "-N", "-T", "--", s.alias)...)
-	s.master.Stderr, s.master.WaitDelay = s.stderr, time.Second // a ProxyCommand may outlive it
-	if err := s.master.Start(); err != nil {
-		os.RemoveAll(dir)
-		return nil, err
-	}
-	go func() {
-		defer close(s.ended)
-		s.master.Wait()
-	}()
-	if err := s.wait(ctx); err != nil {
-		s.Close()
+	if err := d.logIn(ctx, s); err != nil {
 		if algorithms != nil && strings.Contains(err.Error(), "no matching host key type") {
 			return nil, errNoKeyType
 		}
@@ -128,6 +112,30 @@ func (d *Dialer) startMaster(
 		}
 	}
 	return s, nil
+}
+
+// logIn runs the master process, and waits until it has logged in. After an error, nothing is left of s.
+func (d *Dialer) logIn(ctx context.Context, s *system) error {
+	batch := "BatchMode=yes"
+	if d.Ask != nil {
+		batch = "BatchMode=no"
+	}
+	args := append(s.flags, options(batch, "ControlMaster=yes", "ControlPersist=no")...)
+	s.master = exec.Command("ssh", append(args, "-N", "-T", "--", s.alias)...)
+	s.master.Stderr, s.master.WaitDelay = s.stderr, time.Second // a ProxyCommand may outlive it
+	if err := s.master.Start(); err != nil {
+		os.RemoveAll(s.dir)
+		return err
+	}
+	go func() {
+		defer close(s.ended)
+		s.master.Wait()
+	}()
+	if err := s.wait(ctx); err != nil {
+		s.Close()
+		return err
+	}
+	return nil
 }
 
 // options returns settings of ssh_config(5) as arguments.
@@ -215,7 +223,7 @@ func (s *system) Run(ctx context.Context, command string, stdin io.Reader, stdou
 		return 0, ctx.Err()
 	case err == nil:
 		return 0, nil
-	case errors.As(err, &exit) && exit.ExitCode() != sshFailureCode && exit.ExitCode() >= 0:
+	case errors.As(err, &exit) && exit.ExitCode() != sshFailureCode && exit.Exited(): // not by a signal
 		return exit.ExitCode(), nil
 	}
 	return 0, fmt.Errorf("the SSH connection broke%s", because(errs.String()))

@@ -77,7 +77,8 @@ func (f Flags) readS3(a *restic.Access) (err error) {
 	if f.ca == "" {
 		return nil
 	}
-	if a.CA, err = readCredential(f.ca); err == nil && !x509.NewCertPool().AppendCertsFromPEM(a.CA) {
+	a.CA, err = readCredential(f.ca)
+	if err == nil && !x509.NewCertPool().AppendCertsFromPEM(a.CA) {
 		return fmt.Errorf("%s has no certificate in the PEM format", f.ca)
 	}
 	return err
@@ -93,7 +94,9 @@ func (f Flags) readSFTP(ctx context.Context, l restic.Location, a *restic.Access
 				f.sshKey, err)
 		}
 	}
-	if len(a.SSHKey) > 0 && (f.knownHosts != "" || a.HostKeys == "") {
+	// The host keys of an earlier key file stay, unless the user names others. Read reports a missing private key.
+	needsHostKeys := f.knownHosts != "" || a.HostKeys == ""
+	if len(a.SSHKey) > 0 && needsHostKeys {
 		a.HostKeys, err = knownHostKeys(ctx, l, f.knownHosts)
 	}
 	return err

@@ -7,6 +7,9 @@ import (
 	"text/tabwriter"
 )
 
+// columnGap is the number of spaces between two columns.
+const columnGap = 2
+
 // Columns prints rows with aligned cells. Tabs and line breaks in a cell can't start another column or row.
 type Columns struct {
 	out   io.Writer
@@ -17,7 +20,7 @@ type Columns struct {
 // NewColumns returns Columns that print to out when they are flushed.
 func NewColumns(out io.Writer) *Columns {
 	c := &Columns{out: out}
-	c.table = tabwriter.NewWriter(&c.text, 0, 0, 2, ' ', 0)
+	c.table = tabwriter.NewWriter(&c.text, 0, 0, columnGap, ' ', 0)
 	return c
 }
 

@@ -18,7 +18,7 @@ func Fit(rows [][]string, flexible []int, width int) (shortened bool) {
 			widths[i] = max(widths[i], columns(row[i]))
 		}
 	}
-	total := 2 * (len(widths) - 1)
+	total := columnGap * (len(widths) - 1)
 	for _, w := range widths {
 		total += w
 	}
@@ -44,7 +44,8 @@ func cutMiddle(line string, width int) string {
 		return line
 	}
 	head, rest := split(line, (width-1)/2)
-	room, tail := width-1-columns(head), rest
+	room := width - 1 - columns(head) // the ellipsis takes one column
+	tail := rest
 	for skip := columns(rest) - room; columns(tail) > room; skip++ { // again if the cut was inside a wide character
 		_, tail = split(rest, skip)
 	}

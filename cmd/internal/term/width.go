@@ -38,13 +38,7 @@ func wrap(line string, width int) []string {
 	if columns(line) < width {
 		return []string{line}
 	}
-	indent := len(line) - len(strings.TrimLeft(line, " ")) + 2
-	if at := strings.LastIndex(line, "  "); at >= 0 && columns(line[:at+2]) <= width/2 {
-		indent = max(indent, columns(line[:at+2]))
-	}
-	if width < 20 || indent > width/2 {
-		indent = 0
-	}
+	indent := hangingIndent(line, width)
 	var all []string
 	for before := ""; ; before = strings.Repeat(" ", indent) {
 		room := max(width-1-len(before), 1)
@@ -62,4 +56,22 @@ func wrap(line string, width int) []string {
 		all = append(all, before+strings.TrimRight(head, " "))
 		line = strings.TrimLeft(rest, " ")
 	}
+}
+
+// minIndentedWidth is the width of the narrowest terminal that has room for indentation.
+const minIndentedWidth = 20
+
+// hangingIndent returns the indentation of a wrapped line's continuations. It never takes more than half of the width.
+func hangingIndent(line string, width int) int {
+	leadingSpaces := len(line) - len(strings.TrimLeft(line, " "))
+	indent := leadingSpaces + 2
+	if gap := strings.LastIndex(line, strings.Repeat(" ", columnGap)); gap >= 0 {
+		if lastColumn := columns(line[:gap+columnGap]); lastColumn <= width/2 {
+			indent = max(indent, lastColumn)
+		}
+	}
+	if width < minIndentedWidth || indent > width/2 {
+		return 0
+	}
+	return indent
 }

@@ -29,7 +29,7 @@ type Link struct {
 // Open opens a tunnel. The caller must close it.
 func Open(ctx context.Context, client clients.Cluster, start *api.TunnelStart) (*Link, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	late := time.AfterFunc(openTimeout, cancel)
+	timeout := time.AfterFunc(openTimeout, cancel)
 	stream := client.Tunnel(ctx)
 	tunnel.CloseWith(ctx, stream)
 	err := stream.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Start{Start: start}})
@@ -37,7 +37,8 @@ func Open(ctx context.Context, client clients.Cluster, start *api.TunnelStart) (
 	if receiveErr != nil {
 		err = receiveErr
 	}
-	if !late.Stop() {
+	hasTimedOut := !timeout.Stop()
+	if hasTimedOut {
 		err = fmt.Errorf("cannot reach %s: no answer within %s; the engine may be too old for this",
 			start.Target, openTimeout)
 	}

@@ -28,7 +28,7 @@ func (f *bootstrapFlags) saveAndTestContext(
 	ctx context.Context, cluster *api.Cluster, engines []*api.Peer, sign bootstrap.Sign,
 ) error {
 	known, _ := contextsOf(cluster.Id) // saving one reports what is wrong with their folder
-	known = slices.DeleteFunc(known, func(name string) bool { return !clients.TellEngines(name, engines) })
+	known = slices.DeleteFunc(known, func(name string) bool { return !clients.UpdateEngines(name, engines) })
 	if err := f.saveOperator(ctx, cluster, known, sign); err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func onHost(running func(clients.Host) error, stopped func(*datadir.Folder) erro
 	if membership(dir) == nil {
 		return errors.New("this host is in no cluster: run the command on the node's host")
 	}
-	if clients.DaemonRunning(dir) {
+	if clients.IsDaemonRunning(dir) {
 		_, host := clients.SocketClients(dir)
 		if err = running(host); connect.CodeOf(err) == connect.CodeUnimplemented {
 			return errors.New("the orch that runs on this host is too old for this: upgrade it first")

@@ -95,7 +95,7 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 				lost, problem.AdvertiseHint)
 		}
 	}
-	running := clients.DaemonRunning(dir)
+	running := clients.IsDaemonRunning(dir)
 	if running {
 		if err := stopForRecovery(cmd, yes); err != nil {
 			return err

@@ -68,7 +68,7 @@ func abandonVolumesFlag(cmd *cobra.Command, abandon *bool) {
 
 // leave removes this host from its cluster and waits until its daemon has exited.
 func (o *leaveOptions) leave(cmd *cobra.Command, dir string) error {
-	if !clients.DaemonRunning(dir) {
+	if !clients.IsDaemonRunning(dir) {
 		m := membership(dir)
 		if m == nil {
 			return errors.New("this host is in no cluster")
@@ -101,7 +101,7 @@ func isLastEngine(ctx context.Context, dir string, m *api.Membership) bool {
 	if m.GetRole() != string(ca.Engine) {
 		return false
 	}
-	if clients.DaemonRunning(dir) {
+	if clients.IsDaemonRunning(dir) {
 		if client, _, err := clients.ConnectLocal(ctx); err == nil {
 			if r, err := clients.Call(ctx, client.Info, &api.InfoRequest{}); err == nil {
 				return len(r.Engines) <= 1

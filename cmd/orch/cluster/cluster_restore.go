@@ -83,7 +83,7 @@ func restoreFromTarget(cmd *cobra.Command, o *hostOptions, from *backupSource) e
 	switch {
 	case earlier == nil || earlier.Restored.Source != from.source || o.foreground:
 		err = o.start(cmd, from.restorer(cmd, o))
-	case !clients.DaemonRunning(dir):
+	case !clients.IsDaemonRunning(dir):
 		err = o.startInBackground(cmd, dir)
 	}
 	if err != nil || o.foreground {

@@ -40,7 +40,7 @@ func runStandalone(ctx context.Context, listen string) error {
 		host.CleanUp(context.WithoutCancel(ctx))
 		return nil
 	case err := <-host.Failed:
-		return host.Left(err)
+		return host.CleanUpIfLeft(err)
 	}
 }
 
@@ -90,7 +90,7 @@ func runDaemon(ctx context.Context, dir string, noAgent bool) error {
 	}
 	defer d.Close()
 	if err := d.Run(ctx); ctx.Err() == nil {
-		return d.Left(err)
+		return d.CleanUpIfLeft(err)
 	}
 	return nil
 }
