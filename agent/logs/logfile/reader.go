@@ -124,6 +124,9 @@ func openAll(path string) ([]*os.File, error) {
 			continue
 		}
 		if err != nil {
+			for _, opened := range all {
+				opened.Close()
+			}
 			return nil, err
 		}
 		if len(all) > 0 && isSameFile(all[0], f) {
