@@ -178,7 +178,7 @@ func (s *streams) end(ctx context.Context) {
 	}
 	stop := context.AfterFunc(ctx, func() {
 		for _, o := range s.outputs {
-			o.end(0)
+			o.cancel()
 		}
 	})
 	s.copies.Wait()
@@ -197,8 +197,9 @@ func (s *streams) end(ctx context.Context) {
 type output struct {
 	f       *os.File
 	ended   atomic.Bool
-	failure error // of its copy
-	lingers bool  // it was given up while a process had it open
+	cutoff  atomic.Pointer[time.Time] // when reading stops in any case; nil: the command wasn't canceled
+	failure error                     // of its copy
+	lingers bool                      // it was given up while a process had it open
 }
 
 // end limits the pause until more output once the command has ended. A slow reader of the output still gets all of it.
@@ -207,8 +208,19 @@ func (o *output) end(pause time.Duration) {
 	_ = o.f.SetReadDeadline(time.Now().Add(pause)) // fails if it was closed
 }
 
+// cancel stops waiting for output. What is still arriving is copied for lingerTimeout at most, because a background
+// process may never stop writing.
+func (o *output) cancel() {
+	o.cutoff.Store(new(time.Now().Add(lingerTimeout)))
+	o.end(0)
+}
+
 // Read implements io.Reader.
 func (o *output) Read(p []byte) (int, error) {
+	if cutoff := o.cutoff.Load(); cutoff != nil && time.Now().After(*cutoff) {
+		o.lingers = true
+		return 0, io.EOF
+	}
 	if o.ended.Load() {
 		_ = o.f.SetReadDeadline(time.Now().Add(lingerTimeout))
 	}
