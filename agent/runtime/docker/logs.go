@@ -106,16 +106,21 @@ func readFrames(body io.Reader, maxLine int, emit func(task.Line) error) error {
 // readRaw reads the log of a task with a terminal: one stream, no headers.
 func readRaw(body io.Reader, maxLine int, emit func(task.Line) error) error {
 	line := task.Line{Stream: "stdout"}
-	isContinued := false // the next piece continues a line, so it doesn't start with a time
+	isContinued := false // the next piece continues a line
+	var stamp []byte     // the time with which that line started, as Docker has sent it
 	in := bufio.NewReader(body)
 	for {
 		piece, err := in.ReadSlice('\n')
 		isPartial := err == bufio.ErrBufferFull
 		hasLine := len(piece)+len(line.Text) > 0
-		if !isContinued {
-			line.Time, piece = cutTime(piece)
+		if isContinued {
+			line.Text = appendWithoutStamp(line.Text, piece, stamp)
+		} else {
+			var text []byte
+			line.Time, text = cutTime(piece)
+			stamp = append(stamp[:0], piece[:len(piece)-len(text)]...)
+			line.Text = append(line.Text, text...)
 		}
-		line.Text = append(line.Text, piece...)
 		isContinued = isPartial
 		if hasLine && (!isPartial || isLineFull(line.Text, maxLine)) {
 			line.Text = bytes.TrimRight(line.Text, "\r\n")
@@ -134,6 +139,14 @@ func readRaw(body io.Reader, maxLine int, emit func(task.Line) error) error {
 			return fmt.Errorf("the log ended unexpectedly: %w", err)
 		}
 	}
+}
+
+// appendWithoutStamp appends a piece of a long line to its text. Docker repeats the line's time after every 16 KiB, and
+// without headers, only its exact value tells it from the task's output.
+func appendWithoutStamp(text, piece, stamp []byte) []byte {
+	from := max(0, len(text)-len(stamp)) // the stamp may have begun in the previous piece
+	text = append(text, piece...)
+	return append(text[:from], bytes.ReplaceAll(text[from:], stamp, nil)...)
 }
 
 // isLineFull reports whether a line must be emitted before its end. A maxLine of 0 means no limit.
