@@ -68,19 +68,7 @@ func (n *Node) Run(ctx context.Context) {
 // Join joins a tunnel at an engine, and returns once that has answered.
 func (n *Node) Join(ctx context.Context, r *api.TunnelRequest) error {
 	joined := make(chan error, 1)
-	n.mu.Lock()
-	own := n.ctx
-	if own != nil {
-		n.open[r] = true
-		n.work.Go(func() {
-			n.serve(own, r, joined)
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			delete(n.open, r)
-		})
-	}
-	n.mu.Unlock()
-	if own == nil {
+	if !n.startServing(r, joined) {
 		return errors.New("the node's agent is stopping")
 	}
 	select {
@@ -89,6 +77,25 @@ func (n *Node) Join(ctx context.Context, r *api.TunnelRequest) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// startServing serves a tunnel in the background, unless Run has ended. The tunnel gets the context of Run, because it
+// outlives the leader's request.
+func (n *Node) startServing(r *api.TunnelRequest, joined chan<- error) (started bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ctx := n.ctx
+	if ctx == nil {
+		return false
+	}
+	n.open[r] = true
+	n.work.Go(func() {
+		n.serve(ctx, r, joined)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.open, r)
+	})
+	return true
 }
 
 // IsEntered reports whether a tunnel is open to a task of a service, given by id.
@@ -184,7 +191,8 @@ func (n *Node) do(
 	case *api.TunnelStart_Console:
 		m := cmp.Or(k.Console.Command, &api.TunnelCommand{})
 		command := c.command(conn, m)
-		command.SkipEntrypoint = k.Console.SkipEntrypoint || len(m.Argv) == 0
+		isDefaultShell := len(m.Argv) == 0 // which must not become the arguments of an entrypoint
+		command.SkipEntrypoint = k.Console.SkipEntrypoint || isDefaultShell
 		exit, err = n.Tasks.Console(ctx, id, command)
 	case *api.TunnelStart_Attach:
 		exit, err = n.Tasks.Attach(ctx, id, c.command(conn, &api.TunnelCommand{Stdin: true}))
@@ -246,7 +254,8 @@ func (c *controls) command(conn *Conn, m *api.TunnelCommand) *task.Command {
 		out.Stdin = conn.Reader()
 	}
 	if m.Terminal != nil {
-		out.Terminal, out.Stderr = new(sizeOf(m.Terminal)), nil
+		out.Terminal = new(sizeOf(m.Terminal))
+		out.Stderr = nil // a terminal has only one output
 	}
 	return out
 }

@@ -22,7 +22,8 @@ type Volumes interface {
 func (n *Node) archive(ctx context.Context, conn *Conn, v *api.TunnelVolume) *api.TunnelResult {
 	result, stream := &api.TunnelResult{}, &archiveStream{reader: reader{c: conn}}
 	var err error
-	if v.Operation == "" {
+	isExport := v.Operation == "" // only an import belongs to an operation on the volume
+	if isExport {
 		result.Live, err = n.Volumes.Export(ctx, v, stream)
 	} else {
 		err = n.Volumes.Import(ctx, v, stream)

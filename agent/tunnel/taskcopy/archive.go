@@ -23,6 +23,7 @@ func each(r io.Reader, do func(h *tar.Header, content io.Reader) error) error {
 		h, err := t.Next()
 		switch {
 		case errors.Is(err, io.EOF):
+			// The sender may still report a failure after the end marker, so the input is read to its end.
 			_, err = io.Copy(io.Discard, buffer)
 			return err
 		case errors.Is(err, tar.ErrHeader):
@@ -32,16 +33,26 @@ func each(r io.Reader, do func(h *tar.Header, content io.Reader) error) error {
 		case h.Typeflag == tar.TypeXGlobalHeader:
 			continue
 		}
-		if h.Name, err = clean(h.Name); err == nil && h.Typeflag == tar.TypeLink {
-			h.Linkname, err = clean(h.Linkname)
+		if err := rename(h, clean); err != nil {
+			return err
 		}
-		if err == nil {
-			err = do(h, t)
-		}
-		if err != nil {
+		if err := do(h, t); err != nil {
 			return err
 		}
 	}
+}
+
+// rename applies change to an entry's name and to the target of a hard link, which names another entry. The target of
+// a symbolic link is content, and stays as it is.
+func rename(h *tar.Header, change func(name string) (string, error)) (err error) {
+	h.Name, err = change(h.Name)
+	if err != nil {
+		return err
+	}
+	if h.Typeflag == tar.TypeLink {
+		h.Linkname, err = change(h.Linkname)
+	}
+	return err
 }
 
 // endless turns the end of its input into an error. Package tar accepts an archive that is cut off between two entries.
@@ -70,18 +81,14 @@ func errOutside(name string) error {
 
 // Rebase renames an entry of an archive whose top file or folder is renamed: from "a" to "b", "a/x" becomes "b/x".
 // It fails for an entry outside of from.
-func Rebase(h *tar.Header, from, to string) (err error) {
-	rebase := func(name string) (string, error) {
-		rest, ok := strings.CutPrefix(name+"/", from+"/")
-		if !ok && from != "." {
+func Rebase(h *tar.Header, from, to string) error {
+	return rename(h, func(name string) (string, error) {
+		rest, hasPrefix := strings.CutPrefix(name+"/", from+"/")
+		if !hasPrefix && from != "." { // all entries are inside ".", but their clean names don't start with it
 			return "", errOutside(name)
 		}
 		return path.Join(to, rest), nil
-	}
-	if h.Name, err = rebase(h.Name); err == nil && h.Typeflag == tar.TypeLink {
-		h.Linkname, err = rebase(h.Linkname)
-	}
-	return err
+	})
 }
 
 // Rewrite copies an archive and lets change modify each entry. It fails unless the archive is complete.

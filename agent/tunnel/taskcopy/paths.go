@@ -77,10 +77,11 @@ func (t Target) Place(name string, isFolder bool) (dir, as string, err error) {
 		return "", "", fmt.Errorf("%s is a file, and a folder can't replace it", t.Path)
 	}
 	dir, as = Split(t.Path)
-	if !isFolder && (as == "." || strings.HasSuffix(t.Path, "/")) {
+	namesFolder := as == "." || strings.HasSuffix(t.Path, "/")
+	if namesFolder && !isFolder {
 		return "", "", fmt.Errorf("there is no folder %s: create it first", t.Path)
 	}
-	if as == "." {
+	if as == "." { // a folder that is copied to the missing "a/b/." becomes "b" in "a"
 		dir, as = Split(strings.TrimSuffix(dir, "/."))
 	}
 	return dir, as, nil
@@ -91,15 +92,18 @@ func (t Target) Place(name string, isFolder bool) (dir, as string, err error) {
 func Split(path string) (dir, name string) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndex(path, "/")
-	switch name = path[i+1:]; {
+	name = path[i+1:]
+	switch {
 	case path == "":
 		return "/", "."
 	case name == "." || name == "..":
 		return path, "."
 	case i < 0:
 		return ".", name
+	case i == 0:
+		return "/", name
 	}
-	return path[:max(i, 1)], name
+	return path[:i], name
 }
 
 // Join returns a path as seen from the folder dir. It keeps a trailing "/" or "/.".

@@ -77,8 +77,10 @@ func (s *stage) enter(name string) (*stagedFolder, error) {
 		info, err = os.Stat(f.path)
 		f.suffix = "/."
 	}
-	switch _, isFile := s.staged[name]; {
-	case isFile, err == nil && !info.IsDir():
+	_, isFileInArchive := s.staged[name]
+	isFileOnDisk := err == nil && !info.IsDir()
+	switch {
+	case isFileInArchive, isFileOnDisk:
 		return nil, fmt.Errorf("%s is a file or a link, and a folder can't replace it", f.path)
 	case errors.Is(err, fs.ErrNotExist):
 		err = os.Mkdir(f.path, 0o700)
@@ -206,8 +208,8 @@ func (s *stage) end(failed error) error {
 			failed = plain(f.path, s.finish(f))
 		} else if f.before == nil {
 			os.Remove(f.path)
-		} else if isReadOnly(f.before) {
-			_ = os.Chmod(f.path, f.before.Mode())
+		} else {
+			f.restoreMode()
 		}
 	}
 	return failed
@@ -215,18 +217,30 @@ func (s *stage) end(failed error) error {
 
 // finish gives a folder its attributes. One that existed keeps its owner unless owners are to be kept.
 func (s *stage) finish(f *stagedFolder) error {
-	switch {
-	case f.before == nil && f.header == nil:
-		implied := &tar.Header{Mode: 0o755, Uid: os.Geteuid(), Gid: os.Getegid()}
-		return s.setFolder(f, implied, s.owners.Of(implied))
-	case f.header != nil && (f.before == nil || s.owners.Keep):
+	if f.before == nil { // the copy has created it
+		h := f.header
+		if h == nil { // the archive only has entries below it
+			h = &tar.Header{Mode: 0o755, Uid: os.Geteuid(), Gid: os.Getegid()}
+		}
+		return s.setFolder(f, h, s.owners.Of(h))
+	}
+	if f.header == nil {
+		f.restoreMode()
+		return nil
+	}
+	if s.owners.Keep {
 		return s.setFolder(f, f.header, s.owners.Of(f.header))
-	case f.header != nil: // this fails for the folder of another user, in which the copy is complete nevertheless
-		_ = s.setFolder(f, f.header, nil)
-	case isReadOnly(f.before):
+	}
+	// This fails for the folder of another user, in which the copy is complete nevertheless.
+	_ = s.setFolder(f, f.header, nil)
+	return nil
+}
+
+// restoreMode takes back the permissions that enter has added to an existing folder.
+func (f *stagedFolder) restoreMode() {
+	if isReadOnly(f.before) {
 		_ = os.Chmod(f.path, f.before.Mode())
 	}
-	return nil
 }
 
 // setFolder sets the attributes of a folder, unless a link has taken its place.
