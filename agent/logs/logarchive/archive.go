@@ -142,8 +142,10 @@ func (a *Archive) scan() {
 		if !strings.HasSuffix(path, suffix) {
 			continue
 		}
-		switch l, err := readHeader(path); {
-		case errors.Is(err, errDamaged), err == nil && a.path(l.Key) != path:
+		l, err := readHeader(path)
+		isMisnamed := err == nil && a.path(l.Key) != path // Read and evict would never find the file
+		switch {
+		case errors.Is(err, errDamaged), isMisnamed:
 			a.cfg.Logger.Warn("deleting a damaged file from the log archive", "file", path)
 			a.remove(path)
 		case err != nil:

@@ -145,17 +145,14 @@ func (a *Archive) Read(ctx context.Context, l *Log, opt task.LogOptions, emit fu
 		if opt.Tail > 0 && n < l.Lines-opt.Tail {
 			continue
 		}
-		stamp, rest, _ := bytes.Cut(in.Bytes(), []byte(" "))
-		name, text, _ := bytes.Cut(rest, []byte(" "))
-		at, err := strconv.ParseInt(string(stamp), 10, 64)
-		stream := slices.Index(streams, string(name))
-		if err != nil || stream < 0 {
+		line, ok := parseLine(in.Bytes())
+		if !ok {
 			break
 		}
-		if time.Unix(0, at).Before(opt.Since) {
+		if line.Time.Before(opt.Since) {
 			continue
 		}
-		if err := emit(task.Line{Stream: streams[stream], Time: time.Unix(0, at), Text: text}); err != nil {
+		if err := emit(line); err != nil {
 			return err
 		}
 	}
@@ -166,6 +163,18 @@ func (a *Archive) Read(ctx context.Context, l *Log, opt task.LogOptions, emit fu
 }
 
 var streams = []string{api.StreamStdout, api.StreamStderr}
+
+// parseLine is the inverse of appendLine. Taking the stream's name from a list saves an allocation for each line.
+func parseLine(b []byte) (line task.Line, ok bool) {
+	stamp, rest, _ := bytes.Cut(b, []byte(" "))
+	name, text, _ := bytes.Cut(rest, []byte(" "))
+	at, err := strconv.ParseInt(string(stamp), 10, 64)
+	stream := slices.Index(streams, string(name))
+	if err != nil || stream < 0 {
+		return task.Line{}, false
+	}
+	return task.Line{Stream: streams[stream], Time: time.Unix(0, at), Text: text}, true
+}
 
 // wholeLines is bufio.ScanLines, except that it keeps carriage returns and drops an incomplete line.
 func wholeLines(data []byte, _ bool) (advance int, line []byte, err error) {

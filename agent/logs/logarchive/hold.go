@@ -1,7 +1,6 @@
 package logarchive
 
 import (
-	"cmp"
 	"context"
 	"os"
 )
@@ -25,12 +24,18 @@ func (a *Archive) Hold(ctx context.Context, t Task, from Source) error {
 	if err != nil {
 		return err
 	}
-	return a.write(ctx, &Log{Task: t, IsHeld: true}, from, -1, func(size uint64) error {
-		if size > max(d.Free/2, 1<<20) { // root can write to a disk that has nothing free for others
+	// The runtime's copy is about to be deleted, so the log may use the disk's reserve. Root can write a little even
+	// to a disk that has nothing free for others.
+	const minRoom = 1 << 20
+	room := max(d.Free/2, minRoom)
+	checkRoom := func(size uint64) error {
+		if size > room {
 			return errDiskFull
 		}
 		return nil
-	})
+	}
+	const allLines = -1
+	return a.write(ctx, &Log{Task: t, IsHeld: true}, from, allLines, checkRoom)
 }
 
 // markHeld rewrites the header of a saved log in place, which needs no space; a.mu is held.
@@ -40,7 +45,11 @@ func (a *Archive) markHeld(l *Log) error {
 		return err
 	}
 	l.IsHeld = true
-	return cmp.Or(writeHeader(f, l), f.Close())
+	if err := writeHeader(f, l); err != nil {
+		f.Close()
+		return err
+	}
+	return f.Close()
 }
 
 // isHeld reports whether a log stands in for its runtime's; a.mu is held.
@@ -48,6 +57,7 @@ func (a *Archive) isHeld(l *Log) bool {
 	if !l.IsHeld {
 		return false
 	}
+	// Forget doesn't rewrite the header, so a hold only lasts as long as the task's note.
 	t, _ := a.Expected(l.ID)
 	return t.Key == l.Key
 }

@@ -102,8 +102,11 @@ func (a *Archive) commit(path string, l *Log) error {
 	if saved != nil && l.IsHeld { // Save has finished while Hold was copying the same log
 		return a.markHeld(saved)
 	}
-	if t, _ := a.Expected(l.ID); t.Key != l.Key || saved != nil {
-		return nil
+	if saved != nil {
+		return nil // another call was faster
+	}
+	if t, _ := a.Expected(l.ID); t.Key != l.Key {
+		return nil // the lines may be those of a later task with the same id
 	}
 	if err := os.Rename(path, a.path(l.Key)); err != nil {
 		return err

@@ -46,8 +46,8 @@ func (f *Filter) Selects(at time.Time, text []byte) bool {
 			return false
 		}
 	}
-	return !f.Over(at) && (f.grep == nil || f.grep.Match(text))
+	return !f.IsPastEnd(at) && (f.grep == nil || f.grep.Match(text))
 }
 
-// Over reports whether neither a line of this time nor any later one is selected.
-func (f *Filter) Over(at time.Time) bool { return !f.until.IsZero() && !at.Before(f.until) }
+// IsPastEnd reports whether neither a line of this time nor any later one is selected.
+func (f *Filter) IsPastEnd(at time.Time) bool { return !f.until.IsZero() && !at.Before(f.until) }

@@ -16,8 +16,8 @@ type (
 	Emit func(task.Line) error
 )
 
-// errOver ends a Source before the end of its log.
-var errOver = errors.New("no later line is selected")
+// errPastEnd ends a Source before the end of its log.
+var errPastEnd = errors.New("no later line is selected")
 
 // Read passes the lines of a log that f selects to emit. opt.Tail counts only these.
 func Read(f *api.LogFilter, opt task.LogOptions, read Source, emit Emit) error {
@@ -87,19 +87,19 @@ func (f *Filter) newest(opt task.LogOptions, read Source, emit Emit) (end, error
 // each reads a log as long as lines may be selected.
 func each(opt task.LogOptions, read Source, do Emit) error {
 	err := read(opt, do)
-	if errors.Is(err, errOver) {
+	if errors.Is(err, errPastEnd) {
 		return nil
 	}
 	return err
 }
 
-// pass passes a line if it is selected, and returns errOver if no later one is.
+// pass passes a line if it is selected, and returns errPastEnd if no later one is.
 func (f *Filter) pass(l task.Line, emit Emit) error {
 	switch {
 	case f.Selects(l.Time, l.Text):
 		return emit(l)
-	case f.Over(l.Time):
-		return errOver
+	case f.IsPastEnd(l.Time):
+		return errPastEnd
 	}
 	return nil
 }
