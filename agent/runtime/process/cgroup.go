@@ -105,30 +105,38 @@ func createCgroupDir(dir string) (err error) {
 
 // set writes the limits to the cgroup's files.
 func (l limits) set() error {
-	if isUnified() {
-		if l.hasAny() {
-			parents := []string{cgroupRoot, filepath.Dir(l.dir(""))}
-			if l.Scope != "" {
-				parents = parents[1:] // systemd has enabled the controllers above the scope
-			}
-			for _, dir := range parents {
-				if err := put(dir, "cgroup.subtree_control", "+cpu +memory +pids"); err != nil {
-					return err
-				}
-			}
-		}
+	quota := l.CPU * cpuPeriod / 1000 // microseconds of CPU time in each period
+	if !isUnified() {
 		return errors.Join(
-			l.put(l.CPU, "", "cpu.max", fmt.Sprintf("%d %d", l.CPU*cpuPeriod/1000, cpuPeriod)),
-			l.put(l.Memory, "", "memory.max", strconv.FormatInt(l.Memory, 10)),
-			l.put(l.Pids, "", "pids.max", strconv.FormatInt(l.Pids, 10)))
+			l.setLimit(l.CPU, "cpu", "cpu.cfs_quota_us", strconv.FormatInt(quota, 10)),
+			l.setLimit(l.Memory, "memory", "memory.limit_in_bytes", strconv.FormatInt(l.Memory, 10)),
+			l.setLimit(l.Pids, "pids", "pids.max", strconv.FormatInt(l.Pids, 10)))
+	}
+	if !l.hasAny() {
+		return nil
+	}
+	if err := l.enableControllers(); err != nil {
+		return err
 	}
 	return errors.Join(
-		l.put(l.CPU, "cpu", "cpu.cfs_quota_us", strconv.FormatInt(l.CPU*cpuPeriod/1000, 10)),
-		l.put(l.Memory, "memory", "memory.limit_in_bytes", strconv.FormatInt(l.Memory, 10)),
-		l.put(l.Pids, "pids", "pids.max", strconv.FormatInt(l.Pids, 10)))
+		l.setLimit(l.CPU, "", "cpu.max", fmt.Sprintf("%d %d", quota, cpuPeriod)),
+		l.setLimit(l.Memory, "", "memory.max", strconv.FormatInt(l.Memory, 10)),
+		l.setLimit(l.Pids, "", "pids.max", strconv.FormatInt(l.Pids, 10)))
 }
 
-func (l limits) put(limit int64, controller, file, value string) error {
+// enableControllers makes the files for the limits appear. With version 2, each parent must pass the controllers on.
+func (l limits) enableControllers() error {
+	const controllers = "+cpu +memory +pids"
+	if l.Scope == "" { // above a scope, systemd has done it
+		if err := put(cgroupRoot, "cgroup.subtree_control", controllers); err != nil {
+			return err
+		}
+	}
+	return put(filepath.Dir(l.dir("")), "cgroup.subtree_control", controllers)
+}
+
+// setLimit writes value, which is limit in the file's format, unless there is no limit.
+func (l limits) setLimit(limit int64, controller, file, value string) error {
 	if limit <= 0 {
 		return nil
 	}

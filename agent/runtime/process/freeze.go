@@ -84,23 +84,33 @@ func (r *Runtime) freeze(ctx context.Context, id string) error {
 
 // Thaw lets a frozen task continue.
 func (r *Runtime) Thaw(_ context.Context, id string) (wasFrozen bool, err error) {
-	dir := r.dir(id)
+	wasFrozen, err = r.thaw(r.dir(id))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil // the task isn't frozen, or has been removed
+	}
+	if err != nil {
+		return false, fmt.Errorf("cannot thaw task %q: %w", id, err)
+	}
+	return wasFrozen, nil
+}
+
+func (r *Runtime) thaw(dir string) (wasFrozen bool, err error) {
+	method, err := os.Readlink(filepath.Join(dir, frozenFile))
+	if err != nil {
+		return false, err
+	}
 	var l launch
 	var st state
-	method, err := os.Readlink(filepath.Join(dir, frozenFile))
-	if err == nil {
-		err = errors.Join(load(dir, launchFile, &l), load(dir, stateFile, &st))
+	if err := errors.Join(load(dir, launchFile, &l), load(dir, stateFile, &st)); err != nil {
+		return false, err
 	}
-	if err == nil {
-		if wasFrozen, err = r.freezerOf(&l, st, method).thaw(); errors.Is(err, os.ErrNotExist) {
-			err = nil // the task has ended, and its cgroup is gone
-		}
+	wasFrozen, err = r.freezerOf(&l, st, method).thaw()
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // the cgroup is gone if the task has ended
+		return false, err
 	}
-	if err == nil {
-		err = os.Remove(filepath.Join(dir, frozenFile))
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return false, fmt.Errorf("cannot thaw task %q: %w", id, err)
+	// The file is removed last, so that an agent that is killed meanwhile still finds the task frozen.
+	if err := os.Remove(filepath.Join(dir, frozenFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return false, err
 	}
 	return wasFrozen && st.Child.isAlive(), nil
 }
@@ -110,16 +120,19 @@ func (r *Runtime) Thaw(_ context.Context, id string) (wasFrozen bool, err error)
 // the next garbage collection would wait for that.
 func lockThawed(ctx context.Context, dir string) (unlock func(), err error) {
 	ctxErr := pollUntil(ctx, func() bool {
-		if unlock, err = lockFolder(ctx, dir, unix.LOCK_SH); err != nil {
-			return true
-		}
-		if _, missing := os.Lstat(filepath.Join(dir, frozenFile)); missing != nil {
+		unlock, err = lockFolder(ctx, dir, unix.LOCK_SH)
+		if err != nil || !isMarkedFrozen(dir) {
 			return true
 		}
 		unlock()
 		return false
 	})
 	return unlock, errors.Join(ctxErr, err)
+}
+
+func isMarkedFrozen(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, frozenFile))
+	return err == nil
 }
 
 // lockFolder locks a task's folder against other processes, too.

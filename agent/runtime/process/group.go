@@ -25,6 +25,10 @@ func (l *launch) stopGroup(ctx context.Context, command int) {
 	}
 	_ = pollUntil(ctx, func() bool {
 		pid := proctree.Find(isStopping)
-		return pid == 0 || processOf(pid).await(ctx) != nil
+		if pid == 0 {
+			return true
+		}
+		// Waiting for one process at a time saves scanning /proc over and over. It fails after the grace period.
+		return processOf(pid).await(ctx) != nil
 	})
 }

@@ -49,6 +49,7 @@ func newIsolation(t *task.Task, own, paths []string) *isolation {
 
 // enter isolates the calling thread, which must have a mount namespace of its own.
 func (i *isolation) enter(m *mounter) error {
+	// The kernel lists sockets by network namespace, so this must happen before the thread leaves the host's.
 	folders, err := socketFolders()
 	if err != nil {
 		return err
@@ -112,7 +113,11 @@ func socketFolders() (all []string, err error) {
 	slices.Sort(found)
 	for _, folder := range slices.Compact(found) {
 		real, err := filepath.EvalSymlinks(folder)
-		if err == nil && !strings.HasPrefix(real, "/proc/") && unix.Access(real+"/.", unix.R_OK) == nil {
+		if err != nil || strings.HasPrefix(real, "/proc/") {
+			continue
+		}
+		isReadableFolder := unix.Access(real+"/.", unix.R_OK) == nil // with "/.", this fails for a file
+		if isReadableFolder {
 			all = append(all, real)
 		}
 	}

@@ -67,14 +67,19 @@ func (p *parser) entry(entry []byte, add func(task.Line) error) error {
 	if len(fields) < 4 {
 		return nil // incomplete because of a crash
 	}
+	stamp := fields[0]
 	stream := string(fields[1])
-	line, partial := p.open[stream]
-	if !partial {
+	mark := fields[2]
+	text := fields[3]
+	line, isContinued := p.open[stream]
+	if !isContinued {
 		line.Stream = stream
-		line.Time, _ = time.Parse(time.RFC3339Nano, string(fields[0]))
+		line.Time, _ = time.Parse(time.RFC3339Nano, string(stamp))
 	}
-	line.Text = append(line.Text, fields[3]...)
-	if fields[2][0] == 'P' && (p.maxLine == 0 || len(line.Text) < p.maxLine) {
+	line.Text = append(line.Text, text...)
+	isPartial := mark[0] == 'P'
+	hasRoom := p.maxLine == 0 || len(line.Text) < p.maxLine
+	if isPartial && hasRoom {
 		if p.open == nil {
 			p.open = map[string]task.Line{}
 		}

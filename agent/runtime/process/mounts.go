@@ -120,18 +120,7 @@ func (e *mounter) ensureTarget(target string, dir bool) error {
 	if _, err := os.Stat(target); err == nil {
 		return nil
 	}
-	base := filepath.Dir(target)
-	for {
-		info, err := os.Stat(base)
-		if err == nil && !info.IsDir() {
-			return fmt.Errorf("%q is not a folder", base)
-		}
-		if err == nil {
-			break
-		}
-		base = filepath.Dir(base)
-	}
-	real, err := filepath.EvalSymlinks(base)
+	real, err := deepestExistingParent(target)
 	if err != nil {
 		return err
 	}
@@ -153,6 +142,19 @@ func (e *mounter) ensureTarget(target string, dir bool) error {
 	return f.Close()
 }
 
+// deepestExistingParent returns the nearest folder above a path that exists, with its links resolved.
+func deepestExistingParent(path string) (string, error) {
+	parent := filepath.Dir(path)
+	info, err := os.Stat(parent)
+	if err != nil {
+		return deepestExistingParent(parent)
+	}
+	if !info.IsDir() {
+		return "", fmt.Errorf("%q is not a folder", parent)
+	}
+	return filepath.EvalSymlinks(parent)
+}
+
 // isPrivate reports whether a folder only exists in this namespace.
 func (e *mounter) isPrivate(dir string) bool {
 	for _, tmpfs := range e.own {
@@ -169,11 +171,17 @@ func (e *mounter) isPrivate(dir string) bool {
 // isFromHost reports whether path is not on one of the namespace's own tmpfs, but an entry
 // of the host that mirror has mounted there.
 func (e *mounter) isFromHost(path string) bool {
-	var at, here unix.Stat_t
-	if unix.Stat(path, &at) != nil {
+	var entry unix.Stat_t
+	if unix.Stat(path, &entry) != nil {
 		return false
 	}
-	return !slices.ContainsFunc(e.own, func(o string) bool { return unix.Stat(o, &here) == nil && here.Dev == at.Dev })
+	for _, folder := range e.own {
+		var tmpfs unix.Stat_t
+		if unix.Stat(folder, &tmpfs) == nil && tmpfs.Dev == entry.Dev {
+			return false
+		}
+	}
+	return true
 }
 
 // mirror replaces dir, in this namespace, by a tmpfs with the same entries, but those that hide returns true for.
@@ -207,8 +215,12 @@ func (e *mounter) mirror(dir string, hide func(os.DirEntry) bool) error {
 	if dir != "/" {
 		return unix.Mount(e.staging, dir, "", unix.MS_MOVE, "")
 	}
-	// A mount on top of the root folder wouldn't change the root of this thread.
-	if err := unix.Chdir(e.staging); err != nil {
+	return replaceRoot(e.staging)
+}
+
+// replaceRoot makes a mount the root folder of the calling thread, which mounting it on top of "/" wouldn't do.
+func replaceRoot(mount string) error {
+	if err := unix.Chdir(mount); err != nil {
 		return err
 	}
 	if err := unix.PivotRoot(".", "."); err != nil { // see pivot_root(2), "pivot_root(".", ".")"

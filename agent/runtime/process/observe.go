@@ -72,15 +72,16 @@ func (r *Runtime) Wait(ctx context.Context, id string) (task.Observed, error) {
 		var st state
 		err := load(r.dir(id), stateFile, &st)
 		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		for _, p := range []process{st.Shim, st.Child} { // the shim goes last, unless it was killed
-			if err == nil {
-				err = p.await(ctx)
-			}
+			continue // the task has just been removed
 		}
 		if err != nil {
 			return task.Observed{}, err
+		}
+		// The shim normally outlives the command. But if it was killed, the command may still run.
+		for _, p := range []process{st.Shim, st.Child} {
+			if err := p.await(ctx); err != nil {
+				return task.Observed{}, err
+			}
 		}
 	}
 }

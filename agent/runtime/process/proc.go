@@ -68,7 +68,8 @@ func (p process) await(ctx context.Context) error {
 	f := os.NewFile(uintptr(fd), "pidfd")
 	defer f.Close()
 	raw, err := f.SyscallConn()
-	if err != nil || f.SetReadDeadline(time.Time{}) != nil {
+	isPollable := err == nil && f.SetReadDeadline(time.Time{}) == nil // only files in Go's poller have deadlines
+	if !isPollable {
 		return pollUntil(ctx, func() bool { return !p.isAlive() })
 	}
 	// A deadline in the past interrupts the read.

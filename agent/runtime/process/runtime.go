@@ -127,21 +127,29 @@ func (r *Runtime) Start(ctx context.Context, t *task.Task) (task.Observed, error
 	defer unlock()
 	dir := r.dir(t.ID)
 	if o := r.observe(t.ID); o.Phase == task.Running || o.Phase == task.Exited {
-		return o, nil
+		return o, nil // a task is only started once
 	}
-	if err = r.prepare(t); err == nil {
-		err = r.ensureVolumes(t)
-	}
-	if err == nil {
-		err = launchShim(ctx, dir)
-	}
-	if errors.Is(err, errSupervised) {
-		err = pollUntil(ctx, func() bool { return r.observe(t.ID).Phase != task.Created })
-	}
-	if o := r.observe(t.ID); err != nil && o.Phase != task.Running {
+	err = r.start(ctx, t, dir)
+	o := r.observe(t.ID)
+	// The shim is detached, so it may have started the command although the wait for it has failed.
+	if err != nil && o.Phase != task.Running {
 		return o, fmt.Errorf("cannot start task %q: %w", t.ID, err)
 	}
-	return r.observe(t.ID), nil
+	return o, nil
+}
+
+func (r *Runtime) start(ctx context.Context, t *task.Task, dir string) error {
+	if err := r.prepare(t); err != nil {
+		return err
+	}
+	if err := r.ensureVolumes(t); err != nil {
+		return err
+	}
+	err := launchShim(ctx, dir)
+	if errors.Is(err, errSupervised) { // the other shim is about to start the command
+		return pollUntil(ctx, func() bool { return r.observe(t.ID).Phase != task.Created })
+	}
+	return err
 }
 
 // shimExitTimeout is how long a shim may take after the grace period to kill its task and record the result.
@@ -162,7 +170,7 @@ func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
 		return nil
 	}
 	fail := func(err error) error { return fmt.Errorf("cannot stop task %q: %w", t.ID, err) }
-	if _, err := r.Thaw(ctx, t.ID); err != nil {
+	if _, err := r.Thaw(ctx, t.ID); err != nil { // a frozen task couldn't handle its stop signal
 		return fail(err)
 	}
 	stopping, cancel := context.WithTimeout(ctx, l.Grace+shimExitTimeout)
