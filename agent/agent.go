@@ -99,7 +99,7 @@ func New(cfg Config) (*Agent, error) {
 	a := &Agent{cfg: cfg, engines: engines.New(cfg.TLS, cfg.Engines), detached: make(chan struct{})}
 	a.plane = dataplane.New(dataplane.Config{
 		NodeID: cfg.NodeID, Name: cfg.Name, Cluster: cfg.Cluster, Dir: cfg.Dir, Address: cfg.Address, Peers: cfg.Peers,
-		RemoteDocker: !docker.Local(), Changed: a.factsChanged.Set, Logger: cfg.Logger,
+		RemoteDocker: !docker.IsLocal(), Changed: a.factsChanged.Set, Logger: cfg.Logger,
 	})
 	dockerConfig := docker.Config{
 		Cluster: cfg.Cluster, Node: cfg.Name, DataDir: cfg.Dir, Engines: a.engines, Logger: cfg.Logger,

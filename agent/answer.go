@@ -32,7 +32,7 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 		}
 		return &api.Answer{}
 	case *api.Ask_Images:
-		images, err := a.cleaner.Answer(ctx, k.Images)
+		images, err := a.cleaner.ListAndRemove(ctx, k.Images)
 		if err != nil {
 			return &api.Answer{Error: err.Error()}
 		}

@@ -71,7 +71,7 @@ func (f *fetcher) fetch(ctx context.Context, diffID string, size int64, w io.Wri
 		f.rotate()
 	}
 	if fmt.Sprintf("sha256:%x", hash.Sum(nil)) != diffID {
-		f.rotate()
+		f.rotate() // so that the next attempt starts at another engine
 		return fmt.Errorf("layer %s is damaged: %w", imagearchive.ShortID(diffID), errMismatch)
 	}
 	return nil
@@ -90,9 +90,9 @@ func (f *fetcher) fetchFrom(ctx context.Context, engine string, t *transfer) err
 	defer cancel(nil)
 	stall := time.AfterFunc(f.cfg.Stall, func() { cancel(fmt.Errorf("it sent nothing for %s", f.cfg.Stall)) })
 	defer stall.Stop()
-	heard := func() { stall.Reset(f.cfg.Stall) }
+	resetStall := func() { stall.Reset(f.cfg.Stall) }
 	request := &api.FetchLayerRequest{DiffId: t.diffID, Offset: uint64(t.offset)}
-	chunks, err := f.cfg.Engines.Watched(engine, heard).FetchLayer(ctx, connect.NewRequest(request))
+	chunks, err := f.cfg.Engines.Watched(engine, resetStall).FetchLayer(ctx, connect.NewRequest(request))
 	if err == nil {
 		defer func() {
 			cancel(nil) // or Close would read the rest
@@ -101,7 +101,7 @@ func (f *fetcher) fetchFrom(ctx context.Context, engine string, t *transfer) err
 		for err == nil && chunks.Receive() {
 			stall.Stop() // a slow Docker isn't the engine's fault
 			err = f.write(t, chunks.Msg().Frame)
-			heard()
+			resetStall()
 		}
 		if err == nil {
 			err = chunks.Err()

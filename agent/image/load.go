@@ -34,10 +34,10 @@ type Config struct {
 	Docker  Docker
 	// Stall is how long an engine may send nothing before the next one is asked; 0: 30 seconds.
 	Stall time.Duration
-	// Patience is how long a load waits while no engine can provide what it needs, which covers the restart of an
+	// RetryTimeout is how long a load waits while no engine can provide what it needs, which covers the restart of an
 	// engine and the supply of a lost layer; 0: 2 minutes.
-	Patience time.Duration
-	Logger   *slog.Logger // nil: slog.Default()
+	RetryTimeout time.Duration
+	Logger       *slog.Logger // nil: slog.Default()
 }
 
 const (
@@ -58,7 +58,7 @@ type Loader struct {
 // NewLoader returns a Loader.
 func NewLoader(cfg Config) *Loader {
 	cfg.Stall = cmp.Or(cfg.Stall, 30*time.Second)
-	cfg.Patience = cmp.Or(cfg.Patience, 2*time.Minute)
+	cfg.RetryTimeout = cmp.Or(cfg.RetryTimeout, 2*time.Minute)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	return &Loader{cfg: cfg, slots: make(chan struct{}, maxLoads)}
 }
@@ -117,7 +117,7 @@ func (l *Loader) describe(ctx context.Context, ref *api.ImageRef) (c imagearchiv
 	}
 }
 
-// contentsOf checks a row against the id of its image.
+// contentsOf checks an engine's description of an image against the image's id, and returns what its archive holds.
 func contentsOf(row *api.Image, id string) (imagearchive.Contents, error) {
 	config, err := imagearchive.ParseConfig(row.GetConfig())
 	if err != nil {
@@ -140,7 +140,7 @@ func (l *Loader) await(ctx context.Context, id string, since time.Time, failure 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if time.Since(since) >= l.cfg.Patience {
+	if time.Since(since) >= l.cfg.RetryTimeout {
 		return task.OfHost(failure)
 	}
 	l.watchers.report(id, "waiting, as "+failure.Error())

@@ -91,8 +91,8 @@ func (c *Cleaner) Run(ctx context.Context) {
 	}
 }
 
-// Answer lists the images, and removes those that the query names unless they are kept.
-func (c *Cleaner) Answer(ctx context.Context, q *api.NodeImagesQuery) ([]*api.NodeImage, error) {
+// ListAndRemove lists the images, and removes those that the query names unless they are kept.
+func (c *Cleaner) ListAndRemove(ctx context.Context, q *api.NodeImagesQuery) ([]*api.NodeImage, error) {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
 	defer c.Ledger.save()

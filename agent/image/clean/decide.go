@@ -73,7 +73,7 @@ func Name(ref string) string {
 type candidate struct {
 	Entry
 	image Image
-	kept  bool
+	kept  bool // it must not be removed; see mustKeep
 }
 
 // match finds the images of entries, and returns the entries that have none. needed has the names of the images that
@@ -133,8 +133,13 @@ func next(all []candidate, now time.Time, diskUse float64) int {
 			oldest = i
 		}
 	}
-	if oldest >= 0 && diskUse < fullAt && now.Sub(all[oldest].UsedAt) < unusedFor {
+	if oldest < 0 {
 		return -1
 	}
-	return oldest
+	isDiskFull := diskUse >= fullAt
+	hasExpired := now.Sub(all[oldest].UsedAt) >= unusedFor
+	if isDiskFull || hasExpired {
+		return oldest
+	}
+	return -1
 }

@@ -58,11 +58,12 @@ func (c *Cleaner) pass(ctx context.Context, diskUse func(context.Context) (float
 	}
 	var failed []error
 	for ctx.Err() == nil {
-		use, err := diskUse(ctx) // if it fails, the age still counts
+		use, diskErr := diskUse(ctx) // if that fails, images are still removed for their age
 		i := next(all, time.Now(), use)
 		if i < 0 {
-			return errors.Join(append(failed, err)...)
+			return errors.Join(append(failed, diskErr)...)
 		}
+		// This is only checked once an image is due, so that a shared Docker doesn't cause a warning in every pass.
 		if neighbor != "" {
 			return fmt.Errorf("cluster %s also runs containers in this Docker, and its releases may need the images; "+
 				"`orch image prune` removes them anyway", neighbor)

@@ -14,11 +14,11 @@ import (
 
 // login is how this node authenticates at a registry, for one pull or lookup.
 type login struct {
-	auth       registry.AuthConfig // the zero value: it doesn't
-	host       string
-	stack      string
-	isClusters bool  // otherwise it is from the node's own Docker configuration
-	unused     error // why a login that the cluster may have isn't used
+	auth           registry.AuthConfig // the zero value: it doesn't
+	host           string
+	stack          string
+	isFromCluster  bool  // otherwise it is from the node's own Docker configuration
+	fallbackReason error // why a login that the cluster may have isn't used
 }
 
 var errMirrored = errors.New("the cluster's login is not used, because Docker would send it to this node's " +
@@ -33,8 +33,8 @@ func (r *Runtime) pullLogin(ctx context.Context, host, stack string) (login, err
 	}
 	l, err := r.login(ctx, host, stack, shared)
 	if failed != nil {
-		l.unused = fmt.Errorf("the node used its own Docker configuration, because it could not get the cluster's "+
-			"login: %w", failed)
+		l.fallbackReason = fmt.Errorf("the node used its own Docker configuration, because it could not get "+
+			"the cluster's login: %w", failed)
 	}
 	return l, err
 }
@@ -44,33 +44,26 @@ const loginTimeout = time.Minute
 
 // login returns the cluster's login if there is one, and otherwise the node's own.
 func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.RegistryCredential) (login, error) {
-	l := login{host: host, stack: stack, isClusters: shared != nil}
-	if l.isClusters && host == hubDomain {
+	l := login{host: host, stack: stack, isFromCluster: shared != nil}
+	if l.isFromCluster && host == hubDomain {
 		// The daemon gives a pull's credentials to each endpoint that it tries (moby, distribution/pull_v2.go).
 		info, err := r.docker().Info(ctx)
 		if err != nil {
 			return l, r.plain(err)
 		}
 		if info.RegistryConfig != nil && len(info.RegistryConfig.Mirrors) > 0 {
-			l.isClusters, l.unused = false, errMirrored
+			l.isFromCluster = false
+			l.fallbackReason = errMirrored
 		}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("no response within %s", loginTimeout))
 	defer cancel()
 	var c dockerlogin.Credential
 	var err error
-	switch {
-	case !l.isClusters:
+	if l.isFromCluster {
+		c, err = clusterCredential(ctx, host, shared)
+	} else {
 		c, err = dockerlogin.Read(ctx, host)
-	case shared.Helper != "":
-		if c, err = askHelper(ctx, shared.Helper, host); err != nil {
-			err = fmt.Errorf("cannot use the cluster's login for %s: %w; repair the helper on this node, or run "+
-				"`orch registry login %[1]s` again", host, err)
-		}
-	default:
-		c.Username = shared.Username
-		c.Password = shared.Password
-		c.IdentityToken = shared.IdentityToken
 	}
 	if c != (dockerlogin.Credential{}) {
 		l.auth = registry.AuthConfig{
@@ -79,6 +72,23 @@ func (r *Runtime) login(ctx context.Context, host, stack string, shared *api.Reg
 		}
 	}
 	return l, err
+}
+
+// clusterCredential returns the credential that the cluster stores, or gets it from the helper that the cluster names.
+func clusterCredential(
+	ctx context.Context, host string, shared *api.RegistryCredential,
+) (dockerlogin.Credential, error) {
+	if shared.Helper == "" {
+		return dockerlogin.Credential{
+			Username: shared.Username, Password: shared.Password, IdentityToken: shared.IdentityToken,
+		}, nil
+	}
+	c, err := askHelper(ctx, shared.Helper, host)
+	if err != nil {
+		return c, fmt.Errorf("cannot use the cluster's login for %s: %w; repair the helper on this node, or run "+
+			"`orch registry login %[1]s` again", host, err)
+	}
+	return c, nil
 }
 
 // askHelper runs the helper of a cluster's login.
@@ -106,11 +116,11 @@ func (l login) header() (string, error) {
 // access, what to do.
 func (l login) explain(err error, isRefused bool) error {
 	// With mirrors, logging the cluster in wouldn't help, and errMirrored says what does.
-	if isRefused && l.unused != errMirrored {
+	if isRefused && l.fallbackReason != errMirrored {
 		err = l.suggestLogin(err)
 	}
-	if l.unused != nil {
-		err = fmt.Errorf("%w; %v", err, l.unused)
+	if l.fallbackReason != nil {
+		err = fmt.Errorf("%w; %v", err, l.fallbackReason)
 	}
 	return err
 }
@@ -118,7 +128,7 @@ func (l login) explain(err error, isRefused bool) error {
 // suggestLogin adds to a registry's refusal how to log in.
 func (l login) suggestLogin(err error) error {
 	command := "`orch registry login " + l.host + "`"
-	if l.isClusters {
+	if l.isFromCluster {
 		return fmt.Errorf("%w; the registry refused the cluster's login for stack %s: check the image's name, or run "+
 			"%s again, with the --stack that `orch registry ls` shows", err, l.stack, command)
 	}

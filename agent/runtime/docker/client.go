@@ -35,11 +35,13 @@ var (
 // timeoutOf returns how long Docker may be silent during a request.
 func timeoutOf(q *http.Request) time.Duration {
 	if m := containerCall.FindStringSubmatch(q.URL.Path); m != nil {
-		switch call, query := m[1], q.URL.Query(); {
-		case call == "logs" && query.Has("follow"),
-			call == "wait" && query.Get("condition") != string(container.WaitConditionRemoved):
+		call, query := m[1], q.URL.Query()
+		followsLog := call == "logs" && query.Has("follow")
+		waitsForExit := call == "wait" && query.Get("condition") != string(container.WaitConditionRemoved)
+		if followsLog || waitsForExit {
 			return noTimeout // it lasts as long as the task
-		case call == "stop":
+		}
+		if call == "stop" { // Docker only responds once the container has ended
 			grace, _ := strconv.ParseInt(query.Get("t"), 10, 32)
 			return time.Duration(grace)*time.Second + callTimeout
 		}
@@ -93,12 +95,15 @@ func (r *Runtime) negotiate(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case err != nil && ctx.Err() != nil:
+	case err != nil && ctx.Err() != nil: // the caller has given up, which doesn't mean that the daemon has restarted
 		return err
 	case client.IsErrConnectionFailed(err): // it may come back with another version or other settings
-		r.apiVersion, r.traitsAt = "", time.Time{}
+		r.apiVersion = ""
+		r.traitsAt = time.Time{}
 		return err
-	case ping.APIVersion == "", ping.APIVersion == r.apiVersion: // a proxy in front of the socket may forbid pings
+	case ping.APIVersion == "": // a proxy in front of the socket may forbid pings, but allow the other calls
+		return nil
+	case ping.APIVersion == r.apiVersion:
 		return nil
 	}
 	c, err := r.dial()
@@ -106,9 +111,11 @@ func (r *Runtime) negotiate(ctx context.Context) error {
 		return err
 	}
 	c.NegotiateAPIVersionPing(ping)
-	r.apiVersion, r.traitsAt = ping.APIVersion, time.Time{}
-	r.hidden.Store(false)
-	return r.client.Swap(&c).Close() // only its idle connections
+	r.apiVersion = ping.APIVersion
+	r.traitsAt = time.Time{}
+	r.processesHidden.Store(false)
+	previous := r.client.Swap(&c)
+	return previous.Close() // this only closes idle connections, so running calls continue
 }
 
 // ContainerAttach limits the wait for the stream, but not the stream itself.
@@ -154,7 +161,7 @@ func (c limitedClient) hijack(call func() (types.HijackedResponse, error)) (type
 type limitedTransport struct {
 	next http.RoundTripper
 	host string
-	work *atomic.Uint64
+	work *atomic.Uint64 // counts completed work, by which Facts tells a busy daemon from one that hangs
 }
 
 // RoundTrip implements http.RoundTripper.

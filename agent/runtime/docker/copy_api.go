@@ -36,14 +36,22 @@ func (a archiveAPI) isHidden(ctx context.Context, name string) bool {
 			hidden = append(hidden, m.Destination)
 		}
 	}
-	at := "/"
+	resolved := a.resolveLinks(ctx, name)
+	return slices.ContainsFunc(hidden, func(dir string) bool { return isAtOrBelow(resolved, dir) })
+}
+
+// resolveLinks follows the links in each part of a path, such as the one from /var/run to /run. Parts that don't exist
+// stay as they are.
+func (a archiveAPI) resolveLinks(ctx context.Context, name string) string {
+	resolved := "/"
 	for part := range strings.SplitSeq(strings.Trim(name, "/"), "/") {
-		at = path.Join(at, part)
-		if stat, err := a.docker().ContainerStatPath(ctx, a.info.ID, at); err == nil && stat.Mode&fs.ModeSymlink != 0 {
-			at = stat.LinkTarget
+		resolved = path.Join(resolved, part)
+		stat, err := a.docker().ContainerStatPath(ctx, a.info.ID, resolved)
+		if err == nil && stat.Mode&fs.ModeSymlink != 0 {
+			resolved = stat.LinkTarget
 		}
 	}
-	return slices.ContainsFunc(hidden, func(dir string) bool { return strings.HasPrefix(at+"/", path.Clean(dir)+"/") })
+	return resolved
 }
 
 // do carries out c.Copy in the task with this id. Where Docker can't see the files, it runs c.Argv instead.
@@ -57,11 +65,12 @@ func (a archiveAPI) do(ctx context.Context, id string, c task.Command, in *taskc
 			return -1, err
 		}
 		defer archive.Close()
-		ctx, c.Stdin = context.WithoutCancel(ctx), archive
+		ctx = context.WithoutCancel(ctx)
+		c.Stdin = archive
 	}
 	switch {
 	case a.isHidden(ctx, path):
-		c.Copy = nil
+		c.Copy = nil // c.Argv does the same with the image's own programs
 		return a.Exec(ctx, id, &c)
 	case step.Step == api.TunnelCopy_STEP_STAT:
 		target, err := a.stat(ctx, path)

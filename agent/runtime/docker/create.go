@@ -69,18 +69,11 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 		GroupAdd: s.GroupAdd, PidMode: container.PidMode(s.Pid), IpcMode: container.IpcMode(s.Ipc),
 		Sysctls: s.Sysctls, ShmSize: s.ShmSize, ReadonlyRootfs: s.ReadOnly,
 		DNS: s.Dns, DNSSearch: s.DnsSearch, // for networks without the cluster's DNS; see withResolver
-		LogConfig: container.LogConfig{
-			Type: "json-file", Config: map[string]string{"max-size": "10m", "max-file": "3"},
-		},
+		LogConfig: logConfig(s.GetLog()),
 	}
 	if t.Terminal != nil {
 		size := t.Terminal.OrDefault()
 		q.host.ConsoleSize = [2]uint{uint(size.Rows), uint(size.Columns)}
-	}
-	if driver := s.GetLog().GetDriver(); driver != "" && driver != "json-file" {
-		q.host.LogConfig = container.LogConfig{Type: driver, Config: s.Log.Options}
-	} else {
-		maps.Copy(q.host.LogConfig.Config, s.GetLog().GetOptions())
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.ExtraHosts)) {
 		q.host.ExtraHosts = append(q.host.ExtraHosts, name+":"+s.ExtraHosts[name])
@@ -88,8 +81,18 @@ func (r *Runtime) build(t *task.Task, networks []attached, volumes map[string]st
 	err := errors.Join(addResources(q, t), addDevices(q, t), addSecurity(q, t), addPorts(q, t),
 		addMounts(q, t, volumes))
 	r.addNetworks(q, t, networks)
-	r.joinHolder(q, t)
+	r.joinHolder(q, t) // this comes last, because it removes the settings that belong to the holder
 	return q, err
+}
+
+// logConfig returns the settings of a container's log. Docker's json-file has no size limit unless it is given one.
+func logConfig(policy *api.LogPolicy) container.LogConfig {
+	if driver := policy.GetDriver(); driver != "" && driver != "json-file" {
+		return container.LogConfig{Type: driver, Config: policy.Options}
+	}
+	options := map[string]string{"max-size": "10m", "max-file": "3"}
+	maps.Copy(options, policy.GetOptions())
+	return container.LogConfig{Type: "json-file", Config: options}
 }
 
 func addResources(q *request, t *task.Task) error {
@@ -102,7 +105,7 @@ func addResources(q *request, t *task.Task) error {
 		q.host.Memory = res.MemoryLimit
 		q.host.MemorySwap = res.MemoryLimit // no swap on top
 		q.host.MemoryReservation = res.Memory
-		if res.MemoryLimit > 0 {
+		if res.MemoryLimit > 0 { // Docker refuses a reservation above the limit
 			q.host.MemoryReservation = min(res.Memory, res.MemoryLimit)
 		}
 		if res.Pids > 0 {

@@ -94,17 +94,29 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 	if isFresh { // another caller has fetched them while this one waited for the lock
 		return t, nil
 	}
-	// After a failure, the caller gets the last known traits with the error.
+	current, err := r.queryTraits(ctx)
+	if err != nil {
+		return t, err // callers that only log the error continue with the last known traits
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.knownTraits = current
+	r.traitsAt = time.Now()
+	return current, nil
+}
+
+// queryTraits gets the traits from the daemon, and from a look at this host.
+func (r *Runtime) queryTraits(ctx context.Context) (traits, error) {
 	v, err := r.docker().ServerVersion(ctx)
 	if err != nil {
-		return t, err
+		return traits{}, err
 	}
 	info, err := r.docker().Info(ctx)
 	isInfoForbidden := cerrdefs.IsPermissionDenied(err) // by a proxy in front of the socket
 	if err != nil && !isInfoForbidden {
-		return t, fmt.Errorf("cannot read Docker's settings: %w", r.plain(err))
+		return traits{}, fmt.Errorf("cannot read Docker's settings: %w", r.plain(err))
 	}
-	t = traitsOf(v, info)
+	t := traitsOf(v, info)
 	if !isInfoForbidden {
 		t.registries = new(newRegistries(info))
 	}
@@ -123,9 +135,6 @@ func (r *Runtime) traits(ctx context.Context, maxAge time.Duration) (traits, err
 			t.natBridge = bridge.Options[bridgeOption]
 		}
 	}
-	r.mu.Lock()
-	r.knownTraits, r.traitsAt = t, time.Now()
-	r.mu.Unlock()
 	return t, nil
 }
 

@@ -14,13 +14,17 @@ import (
 // default network anew at each such start (configureNetworking in moby's daemon/daemon_unix.go). Without that network,
 // Started returns when the host booted.
 func (r *Runtime) Started(ctx context.Context) (time.Time, error) {
-	_ = r.docker().Close() // only idle connections, on which a daemon that is shutting down still answers
+	// A daemon that is shutting down still answers on idle connections, so those are closed first.
+	_ = r.docker().Close()
 	n, err := r.docker().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
-	switch {
-	case isNotFound(err), err == nil && n.Created.After(time.Now()): // the clock was set back
+	if isNotFound(err) {
 		return proctree.Booted(), nil
-	case err != nil:
+	}
+	if err != nil {
 		return time.Time{}, fmt.Errorf("cannot inspect Docker's default network: %w", r.plain(err))
+	}
+	if n.Created.After(time.Now()) { // the clock was set back, so the network's time says nothing
+		return proctree.Booted(), nil
 	}
 	return n.Created, nil
 }

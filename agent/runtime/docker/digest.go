@@ -74,7 +74,11 @@ func (r *Runtime) resolveInRegistry(
 	if err != nil {
 		return own.asFallback(err.Error())
 	}
-	found, err := r.registryDigest(ctx, image, login, q.Unmetered || q.LocalOnly)
+	cost := mayBeMetered
+	if q.Unmetered || q.LocalOnly {
+		cost = unmetered
+	}
+	found, err := r.registryDigest(ctx, image, login, cost)
 	if err != nil {
 		if isOnlyLocal(q, own, err) {
 			return own.asLocalBuild()
@@ -109,17 +113,25 @@ func isOnlyLocal(q *api.ImageQuery, own localImage, err error) bool {
 	return own.origin == originUnknown && isDenied(err) // Docker Hub denies access to what doesn't exist
 }
 
-// registryDigest returns the digest of an image in its registry. If a HEAD request is inconclusive, Docker is asked
-// unless unmetered is set: it may have a route or a certificate that the agent lacks, but it downloads the manifest,
-// which counts as a pull.
+// lookupCost says whether a lookup may use up one of the pulls that a registry allows.
+type lookupCost int
+
+const (
+	unmetered lookupCost = iota
+	mayBeMetered
+)
+
+// registryDigest returns the digest of an image in its registry. If a HEAD request is inconclusive, Docker is queried
+// as well, if cost allows that: it may have a route or a certificate that the agent lacks, but it downloads the
+// manifest, which counts as a pull.
 func (r *Runtime) registryDigest(
-	ctx context.Context, image reference.Named, login login, unmetered bool,
+	ctx context.Context, image reference.Named, login login, cost lookupCost,
 ) (*api.ImageDigest, error) {
-	var err error
-	found := &api.ImageDigest{}
-	found.Digest, err = r.head(ctx, image, login.auth)
-	isFinal := isNotFound(err) || cerrdefs.IsResourceExhausted(err) || ctx.Err() != nil
-	if err != nil && !isFinal && !unmetered {
+	digest, err := r.head(ctx, image, login.auth)
+	found := &api.ImageDigest{Digest: digest}
+	isRateLimited := cerrdefs.IsResourceExhausted(err)
+	wouldDockerFail := isNotFound(err) || isRateLimited || ctx.Err() != nil
+	if err != nil && !wouldDockerFail && cost == mayBeMetered {
 		found.Metered = err.Error()
 		var daemonErr error
 		found.Digest, daemonErr = r.daemonDigest(ctx, image, login)
@@ -166,7 +178,8 @@ func (r *Runtime) isPublished(ctx context.Context, image reference.Named, login 
 	if err != nil {
 		return false, err
 	}
-	if _, err = r.registryDigest(ctx, exact, login, false); isNotFound(err) {
+	_, err = r.registryDigest(ctx, exact, login, mayBeMetered)
+	if isNotFound(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -30,7 +30,7 @@ func (r *Runtime) head(ctx context.Context, image reference.Named, login registr
 		return "", err
 	}
 	digest, err := rs.head(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login)
-	r.unreached.Store(err != nil && !isRegistryResponse(err))
+	r.registryUnreachable.Store(err != nil && !isRegistryResponse(err))
 	return digest, err
 }
 
@@ -39,7 +39,7 @@ func (r *Runtime) registries(ctx context.Context) (registries, error) {
 		return registries{}, fmt.Errorf("the daemon at %s may reach other registries than the agent", host)
 	}
 	maxAge := 2 * traitsMaxAge // Facts keeps them fresh
-	if r.unreached.Load() {
+	if r.registryUnreachable.Load() {
 		maxAge = 0 // the operator may just have corrected them
 	}
 	daemon, err := r.traits(ctx, maxAge)

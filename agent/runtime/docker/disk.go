@@ -80,20 +80,27 @@ func (r *Runtime) withRoom(ctx context.Context, fetch func() error) error {
 	if !isOutOfSpace(err) || r.cfg.MakeRoom == nil {
 		return err
 	}
+	// This waits until the failed download is gone, because the cleaner needs some room to save logs.
 	disks := r.settledDisks(ctx)
-	hasRemoved, failed := r.cfg.MakeRoom(ctx, began)
+	hasRemoved, cleanErr := r.cfg.MakeRoom(ctx, began)
 	if hasRemoved {
-		if err = fetch(); !isOutOfSpace(err) {
+		err = fetch()
+		if !isOutOfSpace(err) {
 			return err
 		}
 		disks = r.settledDisks(ctx)
 	}
+	return explainFullDisk(err, disks, cleanErr)
+}
+
+// explainFullDisk adds to the error of a pull or a load how much space is left, and why orch can't free more.
+func explainFullDisk(err error, disks []disk, cleanErr error) error {
 	state := "the disk is too full"
 	for _, d := range disks {
 		state += fmt.Sprintf(", %s free in %s", bytesize.Format(int64(d.Free)), d.folder)
 	}
-	if failed != nil {
-		return fmt.Errorf("%w; %s; cannot remove unused images: %v", err, state, failed)
+	if cleanErr != nil {
+		return fmt.Errorf("%w; %s; cannot remove unused images: %v", err, state, cleanErr)
 	}
 	return fmt.Errorf("%w; %s; orch has no unused images left there, so delete other data or enlarge the disk",
 		err, state)
@@ -102,7 +109,7 @@ func (r *Runtime) withRoom(ctx context.Context, fetch func() error) error {
 // settleTimeout is how long containerd's garbage collector may take to delete a failed download.
 const settleTimeout = 5 * time.Second
 
-// settledDisks returns the disks once a failed download no longer fills them. Cleaning needs a little room for logs.
+// settledDisks returns the disks once a failed download has stopped filling them.
 func (r *Runtime) settledDisks(ctx context.Context) []disk {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()

@@ -13,6 +13,9 @@
 //   - A guest is a container on a stack's network that doesn't belong to the cluster (network_guests.go).
 //   - A mark is an environment variable by which the processes of a command are found (kill.go).
 //   - A marker is an empty volume that records how far another volume has been filled (volume_files.go).
+//   - A former volume is one that a stack has taken over under its old name, as from Docker Compose (writers.go).
+//   - A scratch task is a temporary copy of a service that works on restored data (agent/backup/scratch).
+//   - A lookup is metered if the registry counts it as a pull, which Docker Hub limits (digest.go).
 //   - A task borrows a volume that orch manages if it declares that volume as external (writers.go).
 package docker
 

@@ -68,7 +68,8 @@ func (r *Runtime) exec(
 	if err != nil {
 		return made.ID, -1, err
 	}
-	defer context.AfterFunc(ctx, conn.Close)()
+	stopWatching := context.AfterFunc(ctx, conn.Close)
+	defer stopWatching()
 	var work sync.WaitGroup
 	running, cancel := context.WithCancel(ctx)
 	defer work.Wait() // this runs after the deferred calls below, which make the goroutines end
@@ -148,11 +149,14 @@ func (r *Runtime) outlasts(ctx context.Context, exec string, limit time.Duration
 		if err != nil || info.Pid <= 0 {
 			continue // the time that Docker takes to start the process doesn't count
 		}
-		if !wake.Sleep(ctx, limit-interval) {
+		if !wake.Sleep(ctx, limit-interval) { // it may have started right after the previous poll
 			return false
 		}
-		// A slow Docker also reports the end late, so /proc decides if it has the processes of containers.
-		return !r.seesProcesses(ctx) || isVisible(info.Pid, info.ContainerID)
+		if !r.seesProcesses(ctx) {
+			return true
+		}
+		// A slow Docker also reports the end late, so /proc decides.
+		return isVisible(info.Pid, info.ContainerID)
 	}
 	return false
 }

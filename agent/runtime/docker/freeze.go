@@ -23,14 +23,26 @@ func (r *Runtime) Freeze(ctx context.Context, id string) error {
 	if err == nil {
 		return nil
 	}
-	// The errors' codes and texts differ between the versions of Docker and Podman.
-	switch info, failed := r.docker().ContainerInspect(ctx, name); {
-	case isNotFound(failed), failed == nil && !info.State.Running && !info.State.Paused:
-		err = task.ErrEnded
-	case failed == nil && info.State.Paused && cerrdefs.IsConflict(err):
-		err = fmt.Errorf("%w: resume it with `docker unpause %s`", task.ErrPaused, name)
+	return fmt.Errorf("cannot freeze task %q: %w", id, r.plain(r.explainPause(ctx, name, err)))
+}
+
+// explainPause returns why a container couldn't be paused. It goes by the container's state, because the codes and
+// texts of the errors differ between the versions of Docker and Podman.
+func (r *Runtime) explainPause(ctx context.Context, name string, pauseErr error) error {
+	info, err := r.docker().ContainerInspect(ctx, name)
+	if isNotFound(err) {
+		return task.ErrEnded
 	}
-	return fmt.Errorf("cannot freeze task %q: %w", id, r.plain(err))
+	if err != nil {
+		return pauseErr
+	}
+	if !info.State.Running && !info.State.Paused {
+		return task.ErrEnded
+	}
+	if info.State.Paused && cerrdefs.IsConflict(pauseErr) { // it was paused before this request
+		return fmt.Errorf("%w: resume it with `docker unpause %s`", task.ErrPaused, name)
+	}
+	return pauseErr
 }
 
 // Thaw unpauses the task's container.

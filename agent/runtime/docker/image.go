@@ -20,19 +20,28 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 	}
 	defer unlock()
 	r.cfg.Ledger.Use(ref)
-	if pull != api.PullAlways || hasDigest(ref) {
-		_, wasSeen := r.cachedImage(ref)
-		_, found, err := r.image(ctx, ref)
-		if found && !wasSeen {
+	if pull == api.PullAlways && !hasDigest(ref) {
+		return r.pullAndRecord(ctx, stack, ref, progress)
+	}
+	_, wasSeen := r.cachedImage(ref)
+	_, found, err := r.image(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if found {
+		if !wasSeen { // it may have been pulled by its digest alone; checking that once is enough
 			r.tag(ctx, ref, nil)
 		}
-		if found || err != nil {
-			return err
-		}
-		if pull == api.PullNever {
-			return fmt.Errorf("image %q is not on this node, and its pull policy is never", ref)
-		}
+		return nil
 	}
+	if pull == api.PullNever {
+		return fmt.Errorf("image %q is not on this node, and its pull policy is never", ref)
+	}
+	return r.pullAndRecord(ctx, stack, ref, progress)
+}
+
+// pullAndRecord pulls and tags an image, and updates the ledger and the cache. The caller holds the image's lock.
+func (r *Runtime) pullAndRecord(ctx context.Context, stack, ref string, progress func(string)) error {
 	r.forgetImage(ref)
 	pulled := r.recordPull(ctx, ref)
 	login, err := r.pull(ctx, stack, ref, progress)
@@ -41,7 +50,7 @@ func (r *Runtime) ensureImage(ctx context.Context, stack, ref, pull string, prog
 	}
 	pulled()
 	r.tag(ctx, ref, &login)
-	_, _, err = r.image(ctx, ref)
+	_, _, err = r.image(ctx, ref) // Runtime.user only looks in the cache
 	return err
 }
 

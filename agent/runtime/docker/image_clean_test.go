@@ -49,7 +49,7 @@ func TestATagThatMovesKeepsItsOwner(t *testing.T) {
 	cleaner := n.cleaner()
 	for _, name := range []string{"user", "user-pinned", "orch", "orch-pinned"} {
 		query := &api.NodeImagesQuery{Remove: []string{pull(name, "new"), pull(name, "newer")}}
-		_, err := cleaner.Answer(t.Context(), query)
+		_, err := cleaner.ListAndRemove(t.Context(), query)
 		require.NoError(t, err)
 		_, err = n.docker.ImageInspect(t.Context(), n.Host+"/"+name+":1")
 		assert.Equal(t, strings.HasPrefix(name, "user"), err == nil, name)
@@ -84,7 +84,7 @@ func TestCleaningRemovesOnlyWhatOrchPulled(t *testing.T) {
 		require.NoError(t, err)
 		ids[name] = info.ID
 	}
-	listed, err := cleaner.Answer(ctx, query)
+	listed, err := cleaner.ListAndRemove(ctx, query)
 	require.NoError(t, err)
 	require.Len(t, listed, 5)
 	for _, name := range all {

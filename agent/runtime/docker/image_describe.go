@@ -50,7 +50,8 @@ func (r *Runtime) describe(ctx context.Context, image reference.Named, q *api.Im
 		return &api.ImageDigest{Problem: login.explain(err, isDenied(err)).Error()}
 	}
 	volumes := slices.Sorted(maps.Keys(config.Config.Volumes))
-	r.described.Store(q.Image, volumes) // a plan and its release cost one pull together
+	// Reading a manifest counts as a pull, and the release that follows a plan sends the same query.
+	r.described.Store(q.Image, volumes)
 	return &api.ImageDigest{Volumes: volumes, Described: true}
 }
 
@@ -64,20 +65,33 @@ func (repo repository) readConfig(ctx context.Context, id digest.Digest, config 
 		return err
 	}
 	if len(manifest.Manifests) > 0 {
-		all := slices.DeleteFunc(manifest.Manifests, func(m ocispec.Descriptor) bool {
-			return m.Platform != nil && m.Platform.OS != "linux" // such as attestations
-		})
-		if len(all) == 0 {
+		chosen, found := choosePlatform(manifest.Manifests)
+		if !found {
 			return errors.New("the image isn't available for Linux")
 		}
-		own := slices.IndexFunc(all, func(m ocispec.Descriptor) bool {
-			return m.Platform != nil && m.Platform.Architecture == runtime.GOARCH
-		})
-		if err := repo.read(ctx, "manifests", all[max(own, 0)].Digest, &manifest); err != nil {
+		if err := repo.read(ctx, "manifests", chosen, &manifest); err != nil {
 			return err
 		}
 	}
 	return repo.read(ctx, "blobs", manifest.Config.Digest, config)
+}
+
+// choosePlatform returns the manifest of an index for this node's architecture, or else the first one for Linux.
+func choosePlatform(index []ocispec.Descriptor) (manifest digest.Digest, found bool) {
+	var others []digest.Digest
+	for _, m := range index {
+		if m.Platform != nil && m.Platform.OS != "linux" {
+			continue // it is for Windows, or an attestation
+		}
+		if m.Platform != nil && m.Platform.Architecture == runtime.GOARCH {
+			return m.Digest, true
+		}
+		others = append(others, m.Digest)
+	}
+	if len(others) == 0 {
+		return "", false
+	}
+	return others[0], true
 }
 
 // read decodes one of a repository's manifests or blobs.

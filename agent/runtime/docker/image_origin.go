@@ -96,7 +96,9 @@ func newLocalImage(info image.InspectResponse, tag reference.Named) localImage {
 		}
 		l.digests = append(l.digests, digest)
 		l.origin = originRegistry
-		if digest == info.ID && !slices.Contains(info.RepoTags, known) {
+		isListedForAnyImage := digest == info.ID
+		wasPulledByDigest := slices.Contains(info.RepoTags, known)
+		if isListedForAnyImage && !wasPulledByDigest {
 			l.origin = originUnknown
 		}
 	}

@@ -13,7 +13,13 @@ import (
 
 // isRestricted reports whether an operator who is limited to stacks has chosen the name of a task's image.
 func isRestricted(t *task.Task) bool {
-	return t.ImageRights != nil && len(t.Spec.Images) == 0 && !slices.Contains(t.ImageRights.Names, t.Spec.Image)
+	if t.ImageRights == nil {
+		return false
+	}
+	if len(t.Spec.Images) > 0 {
+		return false // it runs a stored image, whose name orch has chosen
+	}
+	return !slices.Contains(t.ImageRights.Names, t.Spec.Image)
 }
 
 // isBuiltName reports whether a name is one that orch gives to built images, on a node or where it builds them.
@@ -44,11 +50,19 @@ func (r *Runtime) checkImage(ctx context.Context, t *task.Task) error {
 // mayRun reports whether a restricted task may run the image that Docker finds by ref. names are all the names of
 // that image, and own are the ids of the stored images that the task has a right to.
 func mayRun(ref string, names, own []string) bool {
-	switch {
-	case slices.ContainsFunc(own, func(id string) bool { return slices.Contains(names, image.Tag(id)) }):
-		return true
-	case !isBuiltName(ref) && slices.Contains(names, clean.Name(ref)):
-		return true // otherwise a stack could take redis:8 from all others, by pushing it as its own
+	for _, id := range own {
+		if slices.Contains(names, image.Tag(id)) {
+			return true
+		}
 	}
-	return len(names) > 0 && !slices.ContainsFunc(names, isBuiltName) // an image without a name may have lost orch's
+	// An image from a registry stays usable under its own name, even if it is also a stored image. Otherwise a stack
+	// could take redis:8 from all others, by pushing it as its own.
+	if !isBuiltName(ref) && slices.Contains(names, clean.Name(ref)) {
+		return true
+	}
+	// ref is an id, or one of orch's names. An image without a name may be another stack's that has lost its tag.
+	if len(names) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(names, isBuiltName)
 }

@@ -16,17 +16,26 @@ func (r *Runtime) tag(ctx context.Context, ref string, pulledWith *login) {
 	if !isPinned {
 		return
 	}
-	ok, err := r.shouldTag(ctx, name, digest, pulledWith)
-	if ok {
-		isForeign := r.isForeign(ctx, name)
-		if err = r.docker().ImageTag(ctx, ref, name); err == nil && !isForeign {
-			r.recordTag(ctx, ref, name)
-		}
-		r.forgetImage(name)
+	shouldTag, err := r.shouldTag(ctx, name, digest, pulledWith)
+	if shouldTag {
+		err = r.setTag(ctx, ref, name)
 	}
 	if err != nil {
 		r.log.Warn("cannot tag image", "image", ref, "error", r.plain(err))
 	}
+}
+
+// setTag points a tag at the image ref. A tag that someone else has created stays theirs, so it is never cleaned up.
+func (r *Runtime) setTag(ctx context.Context, ref, tag string) error {
+	defer r.forgetImage(tag)
+	isForeign := r.isForeign(ctx, tag) // this goes by the image that has the tag, so it must come first
+	if err := r.docker().ImageTag(ctx, ref, tag); err != nil {
+		return err
+	}
+	if !isForeign {
+		r.recordTag(ctx, ref, tag)
+	}
+	return nil
 }
 
 // shouldTag reports whether name should point to digest on this node. A local build is never replaced. An existing tag
@@ -40,18 +49,26 @@ func (r *Runtime) shouldTag(ctx context.Context, name, digest string, pulledWith
 		return false, err
 	}
 	own, err := r.localImage(ctx, tag)
-	switch {
-	case err != nil:
+	if err != nil {
 		return false, err
-	case own.origin == originNone && !reference.IsNameOnly(tag):
-		return true, nil
-	case pulledWith == nil, own.origin == originBuilt, slices.Contains(own.digests, digest):
+	}
+	hasExplicitTag := !reference.IsNameOnly(tag)
+	if own.origin == originNone && hasExplicitTag {
+		return true, nil // the tag replaces nothing
+	}
+	if pulledWith == nil {
+		return false, nil // all other cases need the registry
+	}
+	isTaggedAlready := slices.Contains(own.digests, digest)
+	if isTaggedAlready || own.origin == originBuilt {
 		return false, nil
-	case own.origin == originUnknown:
-		if found, err := r.isPublished(ctx, tag, *pulledWith, own.digest()); !found {
-			return false, err
+	}
+	if own.origin == originUnknown {
+		isOlderPull, err := r.isPublished(ctx, tag, *pulledWith, own.digest())
+		if !isOlderPull {
+			return false, err // it may be a local build
 		}
 	}
-	current, err := r.registryDigest(ctx, tag, *pulledWith, true)
+	current, err := r.registryDigest(ctx, tag, *pulledWith, unmetered)
 	return current.GetDigest() == digest, err
 }

@@ -32,13 +32,14 @@ func (r *Runtime) isInTheWay(other network.Summary, n *api.TaskNetwork) bool {
 // removeOutdated removes a network that is in the way of a new one. If only tasks still use it, the error is a
 // host fault: they are about to be removed.
 func (r *Runtime) removeOutdated(ctx context.Context, old network.Summary) error {
-	switch err := r.docker().NetworkRemove(ctx, old.ID); {
-	case err == nil, isNotFound(err):
+	err := r.docker().NetworkRemove(ctx, old.ID)
+	if err == nil || isNotFound(err) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.networks, old.Labels[labelNetwork])
 		return nil
-	case !isInUse(err):
+	}
+	if !isInUse(err) {
 		return r.plain(err)
 	}
 	if guests := r.guestsOn(ctx, old.Name); guests != "" {

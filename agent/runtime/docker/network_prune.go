@@ -42,7 +42,7 @@ func (r *Runtime) removeNetwork(ctx context.Context, n network.Summary) error {
 	}
 	defer unlock()
 	r.mu.Lock()
-	wanted := r.using[n.Labels[labelStack]] > 0
+	wanted := r.networkReservations[n.Labels[labelStack]] > 0
 	if !wanted {
 		delete(r.networks, key)
 	}
@@ -67,15 +67,15 @@ func (r *Runtime) reserveNetworks(stacks []string) (done func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, stack := range stacks {
-		r.using[stack]++
+		r.networkReservations[stack]++
 	}
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for _, stack := range stacks {
-			r.using[stack]--
-			if r.using[stack] == 0 {
-				delete(r.using, stack)
+			r.networkReservations[stack]--
+			if r.networkReservations[stack] == 0 {
+				delete(r.networkReservations, stack)
 			}
 		}
 	}

@@ -78,7 +78,7 @@ func (r *Runtime) waitForProgram(ctx context.Context, o task.Observed) task.Obse
 		return ended
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		r.hidden.Store(true) // it runs after all, so the next start shouldn't wait
+		r.processesHidden.Store(true) // it runs after all, so the next start shouldn't wait
 	}
 	return o
 }
@@ -106,5 +106,5 @@ func (r *Runtime) seesProcesses(ctx context.Context) bool {
 		return false
 	}
 	_, seesOtherUsers := proctree.Read(1) // the mount option hidepid hides their processes
-	return seesOtherUsers && !r.hidden.Load() && r.sharesHost(daemon)
+	return seesOtherUsers && !r.processesHidden.Load() && r.sharesHost(daemon)
 }

@@ -68,13 +68,20 @@ func (r *Runtime) pullOnce(ctx context.Context, stack, ref string, progress func
 		return readPull(body, note, progress)
 	})
 	if err != nil {
-		denied := isDenied(err) || deniedPull.MatchString(err.Error())
-		err = login.explain(r.plain(err), denied)
-		if _, isOutage := errors.AsType[engines.Failures](login.unused); denied && isOutage {
-			err = task.OfHost(err) // with the cluster's login, the pull may succeed
-		}
+		return login, r.explainPull(err, login)
 	}
-	return login, err
+	return login, nil
+}
+
+// explainPull adds advice to the error of a pull, and marks it if it isn't the task's fault.
+func (r *Runtime) explainPull(err error, login login) error {
+	isRefused := isDenied(err) || deniedPull.MatchString(err.Error())
+	err = login.explain(r.plain(err), isRefused)
+	_, wereEnginesDown := errors.AsType[engines.Failures](login.fallbackReason)
+	if isRefused && wereEnginesDown {
+		return task.OfHost(err) // once the node gets the cluster's login, the pull may succeed
+	}
+	return err
 }
 
 // deniedPull matches the refusals that Docker reports as a missing image or as its own failure.

@@ -60,20 +60,20 @@ type Runtime struct {
 	busy  locks.Set
 	pulls pulls
 
-	interrupted wake.Signal   // see Interrupted
-	cgroups     cgroups       // see Find
-	work        atomic.Uint64 // counts the daemon's progress; see workCall
-	pingTook    atomic.Int64  // the duration of the last ping of Facts
-	hidden      atomic.Bool   // a container has run without a process in /proc
-	unreached   atomic.Bool   // the last HEAD request got no response from its registry
+	interrupted         wake.Signal   // see Interrupted
+	cgroups             cgroups       // see Find
+	work                atomic.Uint64 // counts the daemon's progress; see workCall
+	pingTook            atomic.Int64  // the duration of the last ping of Facts
+	processesHidden     atomic.Bool   // a container has run without a process in /proc
+	registryUnreachable atomic.Bool   // the last HEAD request got no response from its registry
 
 	guessedFolders sync.Once // logs that findImageFolders has to guess
 	described      sync.Map  // VOLUMEs that describe has read from registries, by image
 
-	mu       sync.Mutex
-	images   map[string]declared     // seen on this node, by name and by id
-	networks map[string]knownNetwork // by "stack/name"
-	using    map[string]int          // number of containers being created, by stack
+	mu                  sync.Mutex
+	images              map[string]declared     // seen on this node, by name and by id
+	networks            map[string]knownNetwork // by "stack/name"
+	networkReservations map[string]int          // number of containers being created, by stack
 
 	lastFacts   *api.RuntimeFacts // of a daemon that has answered all of Facts' queries
 	apiVersion  string            // the daemon's newest, for which the client was made; empty: unknown
@@ -93,7 +93,8 @@ func New(cfg Config) (*Runtime, error) {
 	}
 	r := &Runtime{
 		cfg: cfg, files: files, log: cfg.Logger,
-		images: map[string]declared{}, networks: map[string]knownNetwork{}, using: map[string]int{},
+		images: map[string]declared{}, networks: map[string]knownNetwork{},
+		networkReservations: map[string]int{},
 	}
 	c, err := r.dial()
 	if err != nil {
@@ -104,8 +105,8 @@ func New(cfg Config) (*Runtime, error) {
 	return r, nil
 }
 
-// Local reports whether a Runtime's default daemon is on this host.
-func Local() bool {
+// IsLocal reports whether a Runtime's default daemon is on this host.
+func IsLocal() bool {
 	host := os.Getenv("DOCKER_HOST")
 	return host == "" || strings.HasPrefix(host, "unix://")
 }

@@ -9,6 +9,6 @@ import (
 // SetLoadTimeouts replaces the timeouts of loads, see image.Config.
 func (r *Runtime) SetLoadTimeouts(stall, patience time.Duration) {
 	r.loader = image.NewLoader(image.Config{
-		Engines: r.cfg.Engines, Docker: &imageStore{r: r}, Stall: stall, Patience: patience,
+		Engines: r.cfg.Engines, Docker: &imageStore{r: r}, Stall: stall, RetryTimeout: patience,
 	})
 }

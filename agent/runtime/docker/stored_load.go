@@ -53,11 +53,7 @@ func (s *imageStore) CountLayers(ctx context.Context, diffIDs []string) (int, er
 			layers = info.RootFS.Layers
 		}
 		current[listed.ID] = layers
-		n := 0
-		for n < min(len(layers), len(diffIDs)) && layers[n] == diffIDs[n] {
-			n++
-		}
-		longest = max(longest, n)
+		longest = max(longest, commonPrefixLength(layers, diffIDs))
 	}
 	s.mu.Lock()
 	s.layers = current
@@ -65,20 +61,31 @@ func (s *imageStore) CountLayers(ctx context.Context, diffIDs []string) (int, er
 	return longest, ctx.Err()
 }
 
+func commonPrefixLength(a, b []string) int {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
 // Load loads an archive. After a failure, Docker doesn't have the tag.
 func (s *imageStore) Load(ctx context.Context, tag string, archive io.Reader) error {
 	response, err := s.r.docker().ImageLoad(ctx, archive, client.ImageLoadWithQuiet(true))
 	if err != nil {
-		if !strings.HasPrefix(err.Error(), "Error response from daemon") {
+		isRejected := strings.HasPrefix(err.Error(), "Error response from daemon")
+		if !isRejected { // the connection has failed, which says nothing about the image
 			return task.OfHost(s.r.plain(err))
 		}
 		return s.r.plain(err)
 	}
 	defer response.Body.Close()
-	if err = readLoad(response.Body); err != nil && ctx.Err() == nil {
-		// The containerd store keeps an image that it couldn't unpack.
-		if _, left := s.r.docker().ImageRemove(ctx, tag, image.RemoveOptions{}); left != nil && !isNotFound(left) {
-			s.r.log.Warn("cannot remove an image that failed to load", "image", tag, "error", s.r.plain(left))
+	err = readLoad(response.Body)
+	if err != nil && ctx.Err() == nil {
+		// The containerd store keeps an image that it couldn't unpack, and the next task would take it for loaded.
+		_, removeErr := s.r.docker().ImageRemove(ctx, tag, image.RemoveOptions{})
+		if removeErr != nil && !isNotFound(removeErr) {
+			s.r.log.Warn("cannot remove an image that failed to load", "image", tag, "error", s.r.plain(removeErr))
 		}
 	}
 	return err

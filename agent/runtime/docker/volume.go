@@ -63,8 +63,10 @@ func (r *Runtime) locate(v *volume.Volume) (folder, opaque string) {
 	case v.Driver != "local":
 		return "", "it has the driver " + v.Driver
 	}
-	// The folder of all volumes tells a volume whose files are gone from a daemon that has other files than orch.
-	if _, err := os.Stat(filepath.Dir(filepath.Dir(v.Mountpoint))); errors.Is(err, fs.ErrNotExist) {
+	// The mount point is VOLUMES/NAME/_data. If only that is missing, the volume has lost its files. If VOLUMES is
+	// missing too, the daemon sees another file system than orch.
+	allVolumes := filepath.Dir(filepath.Dir(v.Mountpoint))
+	if _, err := os.Stat(allVolumes); errors.Is(err, fs.ErrNotExist) {
 		return "", "Docker runs in a virtual machine, or orch in a container"
 	}
 	if len(v.Options) == 0 {
@@ -135,6 +137,7 @@ func (r *Runtime) RemoveVolume(ctx context.Context, v task.Volume) error {
 
 // removeVolume deletes a volume that no task's container has.
 func (r *Runtime) removeVolume(ctx context.Context, name string) error {
+	// An agent that was killed may have left its temporary container, which would keep the volume in use.
 	if err := r.removeContainer(ctx, chownerName(name)); err != nil {
 		return err
 	}

@@ -65,18 +65,22 @@ func (r *Runtime) ensureVolume(
 		return "", err
 	}
 	defer unlock()
-	if claim.Former != "" {
-		if _, err = r.docker().VolumeInspect(ctx, claim.Former); isNotFound(err) {
+	if claim.Former != "" { // it keeps its old name, and orch never creates it
+		_, err := r.docker().VolumeInspect(ctx, claim.Former)
+		if isNotFound(err) {
 			err = volumeorders.Gone(id)
 		}
 		return claim.Former, err
 	}
-	name := api.VolumeName(id, generation)
+	// An adopted volume was created outside of orch. Docker can't add labels to it, so it is found by its name.
 	if claim.Adopted {
-		if existing, err := r.docker().VolumeInspect(ctx, name); err == nil && r.identify(&existing).Unowned {
-			return name, nil
-		} else if err != nil && !isNotFound(err) {
+		name := api.VolumeName(id, generation)
+		existing, err := r.docker().VolumeInspect(ctx, name)
+		if err != nil && !isNotFound(err) {
 			return "", err
+		}
+		if err == nil && r.identify(&existing).Unowned {
+			return name, nil
 		}
 	}
 	found, err := r.docker().VolumeList(ctx, volume.ListOptions{Filters: r.clusterFilter(labelVolume + "=" + id)})

@@ -35,6 +35,9 @@ func markerName(volume string) string { return "orch-unfilled-" + taskfiles.Fold
 // digestName returns the name of the volume whose labelDigest says what a reader has filled another one with.
 func digestName(volume string) string { return "orch-unwritten-" + taskfiles.FolderName(volume) }
 
+// mayBeMissing is the force flag of VolumeRemove, with which Docker ignores a volume that doesn't exist.
+const mayBeMissing = true
+
 // createMarker creates an empty volume, unless it exists. digest may be empty.
 func (r *Runtime) createMarker(ctx context.Context, name, digest string) error {
 	_, err := r.docker().VolumeCreate(ctx, volume.CreateOptions{
@@ -43,13 +46,13 @@ func (r *Runtime) createMarker(ctx context.Context, name, digest string) error {
 	return err
 }
 
-// removeMarkers removes the markers of a volume. With force, they may be missing.
+// removeMarkers removes the markers and records of a volume, if it has any.
 func (r *Runtime) removeMarkers(ctx context.Context, name string) error {
 	r.forgetSource(name)
-	if err := r.docker().VolumeRemove(ctx, digestName(name), true); err != nil {
+	if err := r.docker().VolumeRemove(ctx, digestName(name), mayBeMissing); err != nil {
 		return err
 	}
-	return r.docker().VolumeRemove(ctx, markerName(name), true)
+	return r.docker().VolumeRemove(ctx, markerName(name), mayBeMissing)
 }
 
 // createVolume creates a volume that doesn't exist.
@@ -101,10 +104,11 @@ func (r *Runtime) fillVolume(ctx context.Context, t *task.Task, v *api.VolumeSpe
 // recordDigest records what a reader has filled a volume with.
 func (r *Runtime) recordDigest(ctx context.Context, t *task.Task, name string) error {
 	digest, err := r.digestFiles(ctx, t, name)
-	if err == nil {
-		err = r.docker().VolumeRemove(ctx, digestName(name), true) // of an attempt that was interrupted
-	}
 	if err != nil {
+		return err
+	}
+	// An interrupted attempt may have left a marker with another digest, and Docker can't change a label.
+	if err := r.docker().VolumeRemove(ctx, digestName(name), mayBeMissing); err != nil {
 		return err
 	}
 	return r.createMarker(ctx, digestName(name), digest)

@@ -119,9 +119,12 @@ func (r *Runtime) compareWithImage(
 	}
 	image := declaredBy(info)
 	record, isKnown := r.readRecord(name)
+	if image.content == record.Image {
+		return nil, nil // the volume has all the changes of this image
+	}
 	isTarget := func(p string) bool { return path.Clean(p) == path.Clean(m.Target) }
-	if image.content == record.Image || !slices.ContainsFunc(image.volumes, isTarget) {
-		return nil, nil
+	if !slices.ContainsFunc(image.volumes, isTarget) {
+		return nil, nil // the image has no VOLUME there
 	}
 	source, err := r.imageFiles(ctx, info.ID, m.Target)
 	if err != nil {
@@ -147,22 +150,28 @@ func (r *Runtime) compareWithImage(
 	if names := volumefiles.Compare(root, record.Base, source); len(names) > 0 {
 		// The volume lacks changes of this image, so it is compared again next time.
 		record.Image = 0
-		volumefiles.Yield(root, record.Base, source, names) // nobody would replace a database with the image's
+		// A file that tasks have changed too, such as a database, is only reported once: nobody would replace it.
+		volumefiles.AcceptTaskChanges(root, record.Base, source, names)
 		stale = append(stale, describeStale(names))
 	}
 	return stale, r.writeRecord(name, record)
 }
 
-// assumeBase returns the files of an image that a volume without a record counts as having got. Docker is about to
-// fill an empty one, and a file that is newer than the image was written by a task. In a volume that only root can
-// read, just the changes of later images show.
+// assumeBase returns the files of an image that a volume without a record counts as having received.
 func assumeBase(root *os.Root, image volumefiles.Files, built time.Time) volumefiles.Files {
-	base := maps.Clone(image)
-	if root != nil && !isEmpty(root) {
-		maps.DeleteFunc(base, func(name string, _ volumefiles.File) bool {
-			info, err := root.Lstat(name)
-			return err != nil || !info.ModTime().After(built)
-		})
+	if root == nil {
+		return maps.Clone(image) // the agent can't read the volume, so it only reports the changes of later images
+	}
+	if isEmpty(root) {
+		return maps.Clone(image) // Docker is about to fill it
+	}
+	// A file that is newer than the image was written by a task, so it isn't outdated. All others are left out, which
+	// makes volumefiles.Compare check their content.
+	base := volumefiles.Files{}
+	for name, file := range image {
+		if info, err := root.Lstat(name); err == nil && info.ModTime().After(built) {
+			base[name] = file
+		}
 	}
 	return base
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -25,7 +24,8 @@ func (r *Runtime) IsUnwritten(ctx context.Context, q *api.WrittenQuery) (bool, e
 	if err != nil {
 		return false, r.plain(err)
 	}
-	if len(q.FileVersions) > 0 && mayWriteAtExit(c.Config, q.Path) {
+	isProjectFolder := len(q.FileVersions) > 0 // otherwise the folder is a VOLUME that the image has filled
+	if isProjectFolder && mayWriteAtExit(c.Config, q.Path) {
 		return false, nil
 	}
 	given, err := r.givenDigests(ctx, c, q)
@@ -86,12 +86,24 @@ func isOnInnerMount(mounts []container.MountPoint, folder, name string) bool {
 }
 
 // mayWriteAtExit reports whether a folder is where a container's program would save its data: at a VOLUME or its
-// working folder.
+// working folder. A program that keeps its data in memory may write nothing there until it stops.
 func mayWriteAtExit(c *container.Config, folder string) bool {
-	isIn := func(inner, outer string) bool { return strings.HasPrefix(inner+"/", path.Clean(outer)+"/") }
-	overlaps := func(volume string) bool { return isIn(volume, folder) || isIn(folder, volume) }
-	return !isIn(folder, "/etc") &&
-		(isIn(c.WorkingDir, folder) || slices.ContainsFunc(slices.Collect(maps.Keys(c.Volumes)), overlaps))
+	if isAtOrBelow(folder, "/etc") {
+		return false // it has settings, even if the image makes it a VOLUME or the working folder
+	}
+	if isAtOrBelow(c.WorkingDir, folder) {
+		return true
+	}
+	for volume := range c.Volumes {
+		if isAtOrBelow(volume, folder) || isAtOrBelow(folder, volume) {
+			return true
+		}
+	}
+	return false
+}
+
+func isAtOrBelow(name, folder string) bool {
+	return strings.HasPrefix(name+"/", path.Clean(folder)+"/")
 }
 
 // imageFiles returns the files that an image has below one of its VOLUMEs.
@@ -104,12 +116,13 @@ func (r *Runtime) imageFiles(ctx context.Context, image, folder string) (volumef
 	defer unlock()
 	all := volumefiles.Files{}
 	anonymous := mount.Mount{Type: mount.TypeVolume, Target: folder} // Docker fills it from the image
-	return all, r.withMount(ctx, name, image, anonymous, func(id string) error {
+	err = r.withMount(ctx, name, image, anonymous, func(id string) error {
 		return r.eachFile(ctx, id, folder, func(name string, digest func() string) error {
 			all[name] = volumefiles.File{Digest: digest()}
 			return nil
 		})
 	})
+	return all, err
 }
 
 // eachFile calls visit for the files and links below a folder of a container. Only digest reads a file.

@@ -9,12 +9,12 @@ import (
 
 // isChangedByTask reports whether a task has added, changed or deleted a path that the project has or had.
 func (c *comparison) isChangedByTask(name string) bool {
-	was := c.record.Base[name].Digest
+	base := c.record.Base[name].Digest
 	has := c.actual[name].Digest
-	if was == missing && has == blocked {
+	if base == missing && has == blocked {
 		return false // what is in the way is judged by its own path
 	}
-	return has != was || has == unreadable
+	return has != base || has == unreadable
 }
 
 // isInData reports whether a path is in a directory that holds data.

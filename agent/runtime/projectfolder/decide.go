@@ -66,13 +66,13 @@ func (c *comparison) decide() Plan {
 
 // isOutdated reports whether the project has a change to a path that the volume lacks.
 func (c *comparison) isOutdated(name string) bool {
-	was := c.record.Base[name]
+	base := c.record.Base[name]
 	want := c.wanted[name]
-	if was.Digest != want.Digest {
+	if base.Digest != want.Digest {
 		return c.actual[name].Digest != want.Digest
 	}
 	// New permissions are for the project's content. A task's version keeps its own.
-	return want.Digest != missing && was.Mode != want.Mode && !c.isChangedByTask(name)
+	return want.Digest != missing && base.Mode != want.Mode && !c.isChangedByTask(name)
 }
 
 // hasBecomeData reports whether a file that the project has left behind is the tasks' own by now, like a database that

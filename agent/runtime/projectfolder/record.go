@@ -196,9 +196,9 @@ func (c *comparison) noteOffer() {
 
 // noteAgreement makes a file the project's again if it has got the wanted content without a delivery.
 func (c *comparison) noteAgreement(name string, released []string) {
-	was := c.record.Base[name]
+	base := c.record.Base[name]
 	want := c.wanted[name]
-	if was.Digest == want.Digest || c.actual[name].Digest != want.Digest {
+	if base.Digest == want.Digest || c.actual[name].Digest != want.Digest {
 		return
 	}
 	// A developer may have downloaded production's database. It stays data, or the next test on the laptop would
@@ -210,7 +210,7 @@ func (c *comparison) noteAgreement(name string, released []string) {
 	// task has written it, and earlier releases have served it, so a rollback must leave it alone.
 	if want.Digest != missing && c.record.Lacked[name] != want.Digest {
 		c.record.Adopted[name] = adoption{Digest: want.Digest, Supersedes: released}
-		if was.Digest == missing {
+		if base.Digest == missing {
 			c.record.Kept[name] = true
 		}
 	}

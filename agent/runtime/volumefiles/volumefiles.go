@@ -66,8 +66,9 @@ func Compare(root *os.Root, base, source Files) (stale []string) {
 	removed := slices.DeleteFunc(slices.Sorted(maps.Keys(base)), isInSource)
 	for _, name := range append(removed, slices.Sorted(maps.Keys(source))...) {
 		want := source[name]
+		isChangedInSource := base[name].Digest != want.Digest // only then is the volume's file read
 		switch {
-		case base[name].Digest != want.Digest && digestAt(root, name) != want.Digest:
+		case isChangedInSource && digestAt(root, name) != want.Digest:
 			stale = append(stale, name)
 		case isInSource(name):
 			base[name] = want
@@ -78,8 +79,9 @@ func Compare(root *os.Root, base, source Files) (stale []string) {
 	return stale
 }
 
-// Yield updates base for those of the stale files that a task has changed too, so that Compare returns them only once.
-func Yield(root *os.Root, base, source Files, stale []string) {
+// AcceptTaskChanges updates base for the stale files that a task has changed too, so that Compare returns them only
+// once.
+func AcceptTaskChanges(root *os.Root, base, source Files, stale []string) {
 	for _, name := range stale {
 		original := base[name].Digest
 		current := digestAt(root, name)
