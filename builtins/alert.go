@@ -37,19 +37,24 @@ var alertFunc = &Func{
 		if f := get[*starlark.Function](c, "when"); f != nil {
 			a.When = f.Position().Filename() + ":" + f.Name()
 		}
-		switch {
-		case c.bad: // an invalid argument would look like a missing one below
-		case (a.Check == nil) == (a.When == ""):
-			c.errorf("", "give exactly one of check and when")
-		case !isServiceName(a.Name):
-			c.errorf("name", wantName, a.Name)
-		case a.Every.AsDuration() <= 0:
-			c.errorf("every", "every must be more than 0s")
-		case a.Check.GetType() == api.ProbeCompare:
-			c.errorf("check", "probe.compare compares the two versions of a rollout: use probe.traffic")
+		if !c.bad { // an invalid argument would look like a missing one
+			c.checkAlert(a)
 		}
-		return c.made("alert", a.Name, a, nil), nil
+		return c.newValue("alert", a.Name, a, nil), nil
 	},
+}
+
+func (c *call) checkAlert(a *api.AlertSpec) {
+	switch {
+	case (a.Check == nil) == (a.When == ""):
+		c.errorf("", "give exactly one of check and when")
+	case !isServiceName(a.Name):
+		c.errorf("name", wantName, a.Name)
+	case a.Every.AsDuration() <= 0:
+		c.errorf("every", "every must be more than 0s")
+	case a.Check.GetType() == api.ProbeCompare:
+		c.errorf("check", "probe.compare compares the two versions of a rollout: use probe.traffic")
+	}
 }
 
 // alerts returns the alerts of a service.

@@ -65,15 +65,7 @@ func (a arguments) beginWith(t *starlark.Thread, args starlark.Tuple, kwargs []s
 }
 
 // values returns the values given for a list parameter.
-func (a arguments) values(name string) []*Value {
-	i, ok := a.fn.index[name]
-	for _, k := range a.passed {
-		if ok && k.param == i {
-			return listAs[*Value](k.value)
-		}
-	}
-	return nil
-}
+func (a arguments) values(name string) []*Value { return listAs[*Value](passedAs[any](a, name)) }
 
 // attribute returns an argument, or else its default. It returns nil if there is no such
 // parameter, or if its value can't be read.
@@ -90,8 +82,8 @@ func (a arguments) attribute(name string) starlark.Value {
 	return a.fn.Params[i].written(a.fn.Params[i].value)
 }
 
-// isReadable reports whether a value shows this argument as an attribute. Those of any type
-// may be changed after the call.
+// isReadable reports whether a value shows this argument as an attribute. An argument of anyKind is not
+// copied, so the playbook could change it after the call, and the attribute would show something that was never used.
 func (p *Param) isReadable() bool { return p.Kind.Name != anyKind.Name }
 
 // written returns a value of p as a playbook would write it; lists and dicts are frozen.
@@ -198,4 +190,20 @@ const maxListed = 15
 // writeValues returns a dict of values by name.
 func writeValues(x any) starlark.Value {
 	return Frozen(DictOf(x.(map[string]*Value), func(v *Value) starlark.Value { return v }))
+}
+
+// isPassed reports whether the call has given an argument, rather than leaving it to the default.
+func (a arguments) isPassed(name string) bool { return passedAs[any](a, name) != nil }
+
+// passedAs returns an argument, or the zero value if the call has not given it or it is not a T.
+func passedAs[T any](a arguments, name string) T {
+	var value T
+	i, exists := a.fn.index[name]
+	for _, arg := range a.passed {
+		if exists && arg.param == i {
+			value, _ = arg.value.(T)
+			break
+		}
+	}
+	return value
 }

@@ -11,10 +11,10 @@ import (
 // backoff. So a task can end at most that often, however long the backoff is.
 const backoffResetAfter = 10 * time.Second
 
-// VoidAttempts returns why max_attempts of a restart policy can never be
+// WhyAttemptsUnreachable returns why max_attempts of a restart policy can never be
 // reached, or "" if it can: only restarts within the window count, and the
 // backoff may space them farther apart than that.
-func VoidAttempts(delay, maxDelay, window time.Duration, attempts int) string {
+func WhyAttemptsUnreachable(delay, maxDelay, window time.Duration, attempts int) string {
 	if attempts <= 0 || window <= 0 {
 		return ""
 	}

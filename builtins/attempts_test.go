@@ -23,7 +23,7 @@ func TestVoidAttempts(t *testing.T) {
 		{0, 0, s, 1 << 30, false},
 		{s, time.Minute, 10 * time.Minute, 5, false},
 	} {
-		if why := VoidAttempts(c.delay, c.maxDelay, c.window, c.attempts); (why != "") != c.void {
+		if why := WhyAttemptsUnreachable(c.delay, c.maxDelay, c.window, c.attempts); (why != "") != c.void {
 			t.Errorf("%+v: %q", c, why)
 		}
 	}

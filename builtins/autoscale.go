@@ -105,11 +105,11 @@ func (c *call) autoscale() *Value {
 		}
 	}
 	attrs["max"] = starlark.MakeInt(int(a.Max))
-	return c.made("autoscale", fmt.Sprintf("%d to %d", a.Min, a.Max), a, attrs)
+	return c.newValue("autoscale", fmt.Sprintf("%d to %d", a.Min, a.Max), a, attrs)
 }
 
-// replicas sets the count of a replicated service, or its autoscale.
-func (c *call) replicas(s *api.ServiceSpec) {
+// setReplicas sets the count of a replicated service, or its autoscale.
+func (c *call) setReplicas(s *api.ServiceSpec) {
 	near := get[*Service](c, "near")
 	switch v := get[*Value](c, "replicas"); {
 	case v != nil:

@@ -32,7 +32,7 @@ var (
 			}
 			return nil, wrongHint(`"pause", "stop", "live" or a dump`, v, hint)
 		}}
-	checkKind = Kind{Name: "job", Stub: "job_", read: func(v starlark.Value) (any, error) {
+	verifyJobKind = Kind{Name: "job", Stub: "job_", read: func(v starlark.Value) (any, error) {
 		if v.Type() == "job" {
 			return v, nil
 		}
@@ -73,7 +73,7 @@ var backupFunc = &Func{
 		{Name: "max_pause", Kind: durationKind, Default: `"30s"`,
 			Doc: "With pause or stop: the backup fails, and the tasks continue, if they would be held up for longer."},
 		{Name: "timeout", Kind: durationKind, Default: `"12h"`, Doc: "Time limit for one backup or one verification."},
-		{Name: "verify", Kind: checkKind, Default: "None",
+		{Name: "verify", Kind: verifyJobKind, Default: "None",
 			Doc: "Job that checks a restored backup, and exits with 0 if it is good. It runs without networks, and " +
 				"finds the data at the path where the service mounts it. It runs at no other time."},
 		{Name: "verify_every", Kind: durationKind, Default: "None",
@@ -103,9 +103,9 @@ var backupFunc = &Func{
 		if c.has("max_pause") && (b.Consistency == api.ConsistencyLive || b.Consistency == api.ConsistencyDump) {
 			c.errorf("max_pause", "max_pause doesn't apply, as nothing is paused: leave it out")
 		}
-		v := c.made("backup", b.Target, b, nil)
+		v := c.newValue("backup", b.Target, b, nil)
 		if job := get[*Service](c, "verify"); job != nil {
-			b.Verify, v.of = job.spec.Name, job
+			b.Verify = job.spec.Name
 			b.VerifyEvery = cmp.Or(b.VerifyEvery, spec.DefaultVerifyEvery())
 		}
 		return v, nil
@@ -150,35 +150,33 @@ var dumpFunc = &Func{
 		if len(commands.Dump) > 0 {
 			program = commands.Dump[0]
 		}
-		return c.made("dump", program, commands, nil), nil
+		return c.newValue("dump", program, commands, nil), nil
 	},
 }
 
 // withVerifyJobs returns services and jobs, followed by the jobs that verify their backups, without repeating one.
 func withVerifyJobs(listed []any) []any {
-	checks := map[string]any{}
+	// The key includes the origin, so that two different jobs of one name both stay, and the stack reports the clash.
+	verifyJobs := map[string]any{}
 	for _, s := range listed {
 		for _, mount := range s.(*Service).values("mounts") {
 			if job := verifyJobOf(mount); job != nil && !slices.Contains(listed, any(job)) {
-				checks[declaredAt(job)+" "+job.spec.Name] = job
+				verifyJobs[declaredAt(job)+" "+job.spec.Name] = job
 			}
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(checks)) {
-		listed = append(listed, checks[key])
+	for _, key := range slices.Sorted(maps.Keys(verifyJobs)) {
+		listed = append(listed, verifyJobs[key])
 	}
 	return listed
 }
 
 // verifyJobOf returns the job that verifies the backups of a mount's volume, or nil if there is none.
 func verifyJobOf(mount *Value) *Service {
-	volume, _ := mount.of.(*Value)
-	if volume == nil || volume.of == nil {
+	if mount.volume == nil || mount.volume.backup == nil {
 		return nil
 	}
-	backup := volume.of.(*Value)
-	job, _ := backup.of.(*Service)
-	return job
+	return passedAs[*Service](mount.volume.backup.arguments, "verify")
 }
 
 // completeBackups fills in what the backups of volumes take from their stack.

@@ -20,14 +20,14 @@ var buildFunc = &Func{
 		"package can only build from its own folder, and without secrets, ssh or caches.",
 	Returns: "build",
 	Params: []Param{
-		{Name: "context", Kind: checked(fixed(textKind), checkContext), Default: "None", Position: true,
+		{Name: "context", Kind: checked(withoutPlaceholders(textKind), checkContext), Default: "None", Position: true,
 			Doc: `Folder for ` + "`docker build`" + `, relative to the playbook file, or "//path" relative to the ` +
 				"root. It may be a parent folder. It isn't part of the bundle, and its .dockerignore applies."},
-		{Name: "dockerfile", Kind: checked(fixed(textKind), checkDockerfile), Default: "None",
+		{Name: "dockerfile", Kind: checked(withoutPlaceholders(textKind), checkDockerfile), Default: "None",
 			Doc: `Path of the Dockerfile, relative to the context; None means "Dockerfile".`},
-		{Name: "target", Kind: fixed(textKind), Default: "None",
+		{Name: "target", Kind: withoutPlaceholders(textKind), Default: "None",
 			Doc: "Stage of the Dockerfile to build; None means the last one."},
-		{Name: "args", Kind: dict(fixed(envValueKind)).stub(dict(scalarKind)), Default: "{}",
+		{Name: "args", Kind: dict(withoutPlaceholders(envValueKind)).stub(dict(scalarKind)), Default: "{}",
 			Doc: "Values for the Dockerfile's ARG instructions. They are stored in the release and the image, so " +
 				"they can't contain secrets."},
 		{Name: "secrets", Kind: buildSecretsKind, Default: "{}",
@@ -37,22 +37,22 @@ var buildFunc = &Func{
 		{Name: "platforms", Kind: list(platformKind), Default: "[]",
 			Doc: `Platforms to build for, such as "arm64" or "linux/amd64". The default is the platforms of the ` +
 				"nodes that may run the tasks."},
-		{Name: "image", Kind: checked(fixed(textKind), checkImage), Default: "None",
+		{Name: "image", Kind: checked(withoutPlaceholders(textKind), checkImage), Default: "None",
 			Doc: "Instead of building, send the image of this name from your own Docker."},
-		{Name: "command", Kind: fixed(argvKind), Default: "None",
+		{Name: "command", Kind: withoutPlaceholders(argvKind), Default: "None",
 			Doc: "Instead of `docker build`, run this program in the playbook's folder, once for each platform, " +
 				"with ORCH_PLATFORM set as in linux/amd64. It writes an image archive, like that of `docker save`, " +
 				"to the file $ORCH_IMAGE_ARCHIVE or else to standard output."},
-		{Name: "contexts", Kind: dict(checked(fixed(textKind), checkNamedContext)), Default: "{}",
+		{Name: "contexts", Kind: dict(checked(withoutPlaceholders(textKind), checkNamedContext)), Default: "{}",
 			Doc: "Further contexts for `COPY --from=NAME` and `FROM NAME`, by name: each is a folder, written like " +
 				`context, or "docker-image://IMAGE". A change to their files causes a new build.`},
-		{Name: "ssh", Kind: list(fixed(textKind)), Default: "[]",
+		{Name: "ssh", Kind: list(withoutPlaceholders(textKind)), Default: "[]",
 			Doc: "SSH access for `RUN --mount=type=ssh`: " + `"default" for your SSH agent, or "ID=PATH" for a key ` +
 				"or an agent's socket. A path is relative to the root playbook, or starts with / or ~/."},
-		{Name: "cache_from", Kind: list(fixed(textKind)), Default: "[]",
+		{Name: "cache_from", Kind: list(withoutPlaceholders(textKind)), Default: "[]",
 			Doc: "Caches to read, as in `docker build --cache-from`: an image's name, or a value such as " +
 				`"type=local,src=PATH", relative to the root playbook. Changing them replaces no task.`},
-		{Name: "cache_to", Kind: list(fixed(textKind)), Default: "[]",
+		{Name: "cache_to", Kind: list(withoutPlaceholders(textKind)), Default: "[]",
 			Doc: "Caches to write, as in `docker build --cache-to`, such as " +
 				`"type=registry,ref=NAME,mode=max". If your builder can't, orch says so and builds without them.`},
 	},
@@ -99,7 +99,7 @@ func (c *call) image(from, namedFrom string) *Value {
 	if c.bad { // so that services don't report it again
 		b = &api.BuildSpec{Context: "."}
 	}
-	v := c.made("build", strings.TrimPrefix(spec.BuildName(b), "build:"), &built{b, from, namedFrom}, nil)
+	v := c.newValue("build", strings.TrimPrefix(spec.BuildName(b), "build:"), &built{b, from, namedFrom}, nil)
 	v.attrs = starlark.StringDict{"with_": starlark.NewBuiltin("with_", v.buildWith)}
 	return v
 }
@@ -153,8 +153,8 @@ func (c *call) dropUnusedPull(t *api.TaskSpec) {
 	}
 }
 
-// fixed returns kind without placeholders, which are filled in long after a build.
-func fixed(kind Kind) Kind {
+// withoutPlaceholders returns kind without placeholders, which are filled in long after a build.
+func withoutPlaceholders(kind Kind) Kind {
 	read := kind.read
 	kind.read = func(v starlark.Value) (any, error) {
 		x, err := read(v)
@@ -230,8 +230,8 @@ func (c *call) buildSecrets() []*api.BuildSecret {
 	given := get[map[string]*Value](c, "secrets")
 	for _, id := range sortedKeys(given) {
 		c.run.reach(given[id])
-		source := given[id].spec.(*content).spec.(*api.SecretSpec).Source
-		if source.GetEnv()+source.GetFile() == "" {
+		source := given[id].secret().Source
+		if source.GetEnv() == "" && source.GetFile() == "" {
 			c.errorf("secrets", "secret %q needs from_env or from_file: a build runs on your machine, and can't "+
 				"read the cluster's secrets", given[id].name)
 		}

@@ -59,11 +59,12 @@ func packageOf(file string) (pkg, inside string) {
 func (c *call) locate(b *api.BuildSpec, from string) {
 	const instead = "call build() in the playbook, and pass its result to the package"
 	pkg, file := packageOf(from)
-	caller, _ := packageOf(c.at.Filename())
+	caller, _ := packageOf(c.at.Filename()) // it only differs from pkg in a call of with_
+	usesOperatorsMachine := b.Image != "" || len(b.Command) > 0 || len(b.Secrets) > 0
 	switch {
 	case caller != "" && caller != pkg:
 		c.errorf("", "a package can't change a build that it didn't declare: %s", instead)
-	case pkg != "" && (b.Image != "" || len(b.Command)+len(b.Secrets) > 0):
+	case pkg != "" && usesOperatorsMachine:
 		c.errorf("", "a package's build can't run commands, or use your images, variables or files: %s", instead)
 	}
 	written := c.str("context")

@@ -38,7 +38,8 @@ stack("shop", services = [web, shop.db])`,
 			switch v := v.(type) {
 			case *Service:
 				members[name] = v
-				if name == "build_service" && v.spec.Name == "build" { // the playbook can't hide the builtin
+				// The generated playbook calls a service named build build_service, to avoid hiding the builtin.
+				if name == "build_service" && v.spec.Name == "build" {
 					members["build"] = v
 				}
 			case *starlark.List: // with None for those whose profile is off

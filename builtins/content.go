@@ -49,7 +49,7 @@ var templateFunc = &Func{
 		vars := map[string]any{}
 		for _, kw := range c.rest {
 			name, _ := starlark.AsString(kw[0])
-			vars[name] = c.plain(name, kw[1])
+			vars[name] = c.templateValue(name, kw[1])
 		}
 		return starlark.String(c.renderTemplate("path", c.str("path"), vars)), nil
 	},
@@ -100,8 +100,8 @@ func (l *limited) Write(p []byte) (int, error) {
 	return l.Builder.Write(p)
 }
 
-// plain converts a value to the Go value that templates work with.
-func (c *call) plain(name string, v starlark.Value) any {
+// templateValue converts a value to the Go value that templates work with.
+func (c *call) templateValue(name string, v starlark.Value) any {
 	switch v := v.(type) {
 	case starlark.NoneType:
 		return nil
@@ -119,14 +119,14 @@ func (c *call) plain(name string, v starlark.Value) any {
 		m := map[string]any{}
 		for _, k := range v.AttrNames() {
 			x, _ := v.Attr(k)
-			m[k] = c.plain(name+"."+k, x)
+			m[k] = c.templateValue(name+"."+k, x)
 		}
 		return m
 	case *starlark.Dict:
 		m := map[string]any{}
 		for k, x := range v.Entries() {
 			key, _ := starlark.AsString(k)
-			m[key] = c.plain(fmt.Sprintf("%s[%s]", name, k), x)
+			m[key] = c.templateValue(fmt.Sprintf("%s[%s]", name, k), x)
 		}
 		return m
 	case *Value:
@@ -136,7 +136,7 @@ func (c *call) plain(name string, v starlark.Value) any {
 	case *starlark.List, starlark.Tuple:
 		all := []any{}
 		for x := range starlark.Elements(v.(starlark.Iterable)) {
-			all = append(all, c.plain(name, x))
+			all = append(all, c.templateValue(name, x))
 		}
 		return all
 	}
@@ -172,11 +172,17 @@ type content struct {
 
 // configFiles returns the configs of a folder, or the config itself.
 func configFiles(v *Value) []*Value {
-	if c := v.spec.(*content); c.spec == nil {
-		return c.files
+	if v.isFolder() {
+		return v.spec.(*content).files
 	}
 	return []*Value{v}
 }
+
+// secret returns the specification of a secret.
+func (v *Value) secret() *api.SecretSpec { return v.spec.(*content).spec.(*api.SecretSpec) }
+
+// isFolder reports whether a config comes from config(dir = ...).
+func (v *Value) isFolder() bool { return v.spec.(*content).spec == nil }
 
 // config returns the specification of a config that isn't a folder.
 func (v *Value) config() *api.ConfigSpec { return v.spec.(*content).spec.(*api.ConfigSpec) }
@@ -246,7 +252,7 @@ var configFunc = &Func{
 		one := c.config(name, c.filePath("/"+name), text)
 		attrs := fileAttrs(one.ref)
 		attrs["content"] = starlark.String(text)
-		return c.made("config", name, one, attrs), nil
+		return c.newValue("config", name, one, attrs), nil
 	},
 }
 
@@ -275,7 +281,7 @@ func (c *call) templateVars() map[string]any {
 		c.errorf("vars", "vars are for a template: add template = FILE")
 		return map[string]any{}
 	}
-	return c.plain("vars", vars).(map[string]any)
+	return c.templateValue("vars", vars).(map[string]any)
 }
 
 // config returns a config with a text, which tasks find in a file.

@@ -33,8 +33,8 @@ func (c *call) declare() {
 	}
 }
 
-// note records an argument.
-func (c *call) note(p *Param, v starlark.Value, position int) {
+// recordArgument records an argument.
+func (c *call) recordArgument(p *Param, v starlark.Value, position int) {
 	d := c.declared
 	if d == nil {
 		return

@@ -47,7 +47,7 @@ web = service(
 	build: func(c *call) (starlark.Value, error) {
 		id := c.str("id")
 		stack, name, _ := strings.Cut(id, "/")
-		return c.made(externalService, id, nil, starlark.StringDict{
+		return c.newValue(externalService, id, nil, starlark.StringDict{
 			"stack": starlark.String(stack), "name": starlark.String(name),
 			"host": starlark.String(api.Url{Scheme: "host", Service: id}.Placeholder()),
 			"url": urlFunc.builtinFor(func(c *call) (starlark.Value, error) {

@@ -53,7 +53,7 @@ func (c *call) configFolder(name string) starlark.Value {
 	all := &content{ref: &api.FileRef{Path: at}}
 	if c.run.ListFiles == nil {
 		c.errorf("dir", "no files are available here")
-		return c.made("config", name, all, nil)
+		return c.newValue("config", name, all, nil)
 	}
 	links := c.dict("links")
 	b := &folderBuilder{
@@ -81,7 +81,7 @@ func (c *call) configFolder(name string) starlark.Value {
 		c.errorf("modes", "the folder has no file %q", sortedKeys(b.unusedModes)[0])
 	}
 	all.files = b.entries
-	return c.made("config", name, all, fileAttrs(all.ref))
+	return c.newValue("config", name, all, fileAttrs(all.ref))
 }
 
 // folderBuilder collects the entries of a config(dir = ...). The keys of its maps are paths within the folder.
@@ -131,22 +131,14 @@ func (b *folderBuilder) checkParents() {
 	}
 }
 
-// taskConfig reports whether a task gets a file of a config, and reports those that it can't get.
-func (c *call) taskConfig(ref *api.FileRef) bool {
-	if ref.Folder == "" && (ref.IsLink || ref.IsFolder) {
-		c.errorf("configs", "config %q is a link or a subfolder, which needs whole = True", ref.Name)
-	}
-	return ref.Path != ref.Folder // that is the mount itself
-}
-
-// volumeFiles gives a volume the files of the config in its argument files.
-func (c *call) volumeFiles(v *api.VolumeSpec) {
+// setVolumeFiles gives a volume the files of the config in its argument files.
+func (c *call) setVolumeFiles(v *api.VolumeSpec) {
 	folder := get[*Value](c, "files")
 	if folder == nil {
 		return
 	}
 	all := folder.spec.(*content)
-	if all.spec != nil {
+	if !folder.isFolder() {
 		c.errorf("files", "files must be a folder: use config(dir = ...)")
 	}
 	for _, file := range all.files {

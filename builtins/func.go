@@ -33,11 +33,11 @@ type Func struct {
 	// advice on what to use instead.
 	Elsewhere map[string]string
 
-	attribute bool // a value, not a function
-	build     func(c *call) (starlark.Value, error)
-	index     map[string]int
-	npos      int
-	defaults  []any // by parameter
+	attribute     bool // a value, not a function
+	build         func(c *call) (starlark.Value, error)
+	index         map[string]int
+	numPositional int
+	defaults      []any // by parameter
 }
 
 // call is a call of a Func in progress.
@@ -61,7 +61,7 @@ func (f *Func) init() *Func {
 		p := &f.Params[i]
 		f.index[p.Name] = i
 		if p.Position {
-			f.npos++
+			f.numPositional++
 		}
 		if p.Default == "" || p.Default == "None" {
 			continue
@@ -121,14 +121,14 @@ func (c *call) finish(v starlark.Value, err error) (starlark.Value, error) {
 // unpack assigns the arguments to the parameters, and reports those that don't fit.
 func (c *call) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 	f := c.fn
-	if len(args) > f.npos {
+	if len(args) > f.numPositional {
 		want := "no argument by position"
-		if f.npos > 0 {
-			want = "only " + strings.Join(f.ParamNames()[:f.npos], " and ") + " by position"
+		if f.numPositional > 0 {
+			want = "only " + strings.Join(f.ParamNames()[:f.numPositional], " and ") + " by position"
 		}
 		message := fmt.Sprintf("%s takes %s; write the rest as NAME = VALUE", f.Name, want)
-		c.problem(Problem{Index: f.npos + 1, Message: message})
-		args = args[:f.npos]
+		c.problem(Problem{Index: f.numPositional + 1, Message: message})
+		args = args[:f.numPositional]
 	}
 	for i, v := range args {
 		c.set(i, v, i+1)
@@ -155,7 +155,7 @@ func (c *call) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 // set reads v as the argument for parameter i. position counts from 1, and is 0 for a keyword argument.
 func (c *call) set(i int, v starlark.Value, position int) {
 	p := &c.fn.Params[i]
-	c.note(p, v, position)
+	c.recordArgument(p, v, position)
 	if v == starlark.None { // the default, even if with_() started from a value
 		c.values[i], c.given[i] = p.value, false
 		return

@@ -67,7 +67,7 @@ func healthFunc(f *Func, fill func(*call, *api.HealthCheck)) *Func {
 			}
 		}
 		fill(c, h)
-		return c.made("health", name, h, nil), nil
+		return c.newValue("health", name, h, nil), nil
 	}
 	return f
 }
@@ -90,7 +90,7 @@ var healthFuncs = []*Func{
 	}, func(c *call, h *api.HealthCheck) {
 		h.HttpPath = c.str("path")
 		h.Port = uint32(c.int("port"))
-		h.HttpHeaders = c.checkHeaders()
+		h.HttpHeaders = c.healthCheckHeaders()
 		h.SetStatuses(get[[]int](c, "status"))
 		if c.has("path") && !strings.HasPrefix(h.HttpPath, "/") {
 			c.errorf("path", `path must start with "/", not %q`, h.HttpPath)
@@ -130,7 +130,7 @@ var healthFuncs = []*Func{
 		Returns: "health",
 		Example: `health.none()`,
 		build: func(c *call) (starlark.Value, error) {
-			return c.made("health", "none", &api.HealthCheck{Type: api.HealthNone, Origin: c.origin()}, nil), nil
+			return c.newValue("health", "none", &api.HealthCheck{Type: api.HealthNone, Origin: c.origin()}, nil), nil
 		},
 	},
 }

@@ -16,8 +16,8 @@ var checkHeadersKind = checkedKeys(headerValuesKind, func(name string) error {
 	return checkHeaderName(name)
 })
 
-// checkHeaders returns the header fields of a health check, or nil if it has none.
-func (c *call) checkHeaders() map[string]string {
+// healthCheckHeaders returns the header fields of a health check, or nil if it has none.
+func (c *call) healthCheckHeaders() map[string]string {
 	all, seen := c.dict("headers"), map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		lower, value := strings.ToLower(name), all[name]

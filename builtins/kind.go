@@ -146,7 +146,7 @@ func ratioKind() Kind {
 		if !ok {
 			return nil, wrong("a number from 0 to 1", v)
 		}
-		if !(f >= 0 && f <= 1) {
+		if f < 0 || f > 1 || math.IsNaN(f) {
 			return nil, hinted{fmt.Sprintf(" must be a number from 0 to 1, not %v", v), ""}
 		}
 		return f, nil
@@ -204,13 +204,20 @@ func readSize(v starlark.Value) (any, error) {
 			}
 		}
 	}
-	hint := ""
-	if num := strings.TrimRight(string(s), "KMGTkmgtiIbB "); num != "" && len(num) < len(s) {
-		if unit := strings.ToUpper(string(s[len(num)])); strings.Contains("KMGT", unit) {
-			hint = fmt.Sprintf("write %q", num+unit+"i")
-		}
+	return nil, wrongHint(`a size in Ki, Mi, Gi or Ti, such as "256Mi"`, v, sizeHint(string(s)))
+}
+
+// sizeHint suggests the binary unit for a size in another notation, such as "256m" or "1GB". It may return "".
+func sizeHint(size string) string {
+	number := strings.TrimRight(size, "KMGTkmgtiIbB ")
+	if number == "" || number == size {
+		return ""
 	}
-	return nil, wrongHint(`a size in Ki, Mi, Gi or Ti, such as "256Mi"`, v, hint)
+	unit := strings.ToUpper(string(size[len(number)]))
+	if !strings.Contains("KMGT", unit) {
+		return ""
+	}
+	return fmt.Sprintf("write %q", number+unit+"i")
 }
 
 func readCPUs(v starlark.Value) (any, error) {

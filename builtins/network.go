@@ -89,7 +89,7 @@ var networkFunc = &Func{
 	build: func(c *call) (starlark.Value, error) {
 		if spec.IsInOtherStack(c.str("name")) {
 			n := c.joinedNetwork()
-			return c.made("network", n.Name, n, starlark.StringDict{"name": starlark.String(n.Name)}), nil
+			return c.newValue("network", n.Name, n, starlark.StringDict{"name": starlark.String(n.Name)}), nil
 		}
 		n := &api.NetworkSpec{
 			Name: c.objectName(), Encrypted: c.bool("encrypted"), Internal: c.bool("internal"),
@@ -104,7 +104,7 @@ var networkFunc = &Func{
 				c.errorf("subnet", `subnet must be a network in CIDR form such as "10.20.0.0/24", not %q`, n.Subnet)
 			}
 		}
-		return c.made("network", n.Name, n, nil), nil
+		return c.newValue("network", n.Name, n, nil), nil
 	},
 }
 
@@ -160,7 +160,7 @@ var portFunc = &Func{
 		if p.KeepClientAddress {
 			c.checkKeepClientAddress(p)
 		}
-		v := c.made("port", fmt.Sprint(p.Target), p, nil)
+		v := c.newValue("port", fmt.Sprint(p.Target), p, nil)
 		if p.Publish > 0 && !c.has("publish") {
 			v.attrs = starlark.StringDict{"publish": starlark.MakeInt(int(p.Publish))}
 		}

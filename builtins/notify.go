@@ -63,9 +63,7 @@ var notifyFunc = &Func{
 		if err := spec.CheckTemplate(n.Template); err != nil {
 			c.errorf("template", "%v", err)
 		}
-		v := c.made("notify", n.Name, n, nil)
-		v.of = to
-		return v, nil
+		return c.newValue("notify", n.Name, n, nil), nil
 	},
 }
 
@@ -78,7 +76,7 @@ func (b *stackBuilder) addNotifications() {
 			b.report(n.Origin, "%q is notified twice: list all of its events in one notify()", n.Name)
 		}
 		b.spec.Notify = append(b.spec.Notify, n)
-		if secret, ok := v.of.(*Value); ok {
+		if secret := passedAs[*Value](v.arguments, "to"); secret != nil {
 			b.collect(secret, secret.message())
 		} else if job := b.services[n.Name]; job != nil && job.isJob() {
 			job.spec.Job.OnDemand = true

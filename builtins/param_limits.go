@@ -83,7 +83,7 @@ func (c *call) bound(arg, typ string) starlark.Value {
 // check returns v, with its elements as the type of, or an error if it is beyond the
 // limits. Text is converted only if it was set from outside.
 func (l paramLimits) check(v starlark.Value, source valueSource) (starlark.Value, error) {
-	if l.choices != nil && !allowed(v, l.choices) {
+	if l.choices != nil && !isAmong(v, l.choices) {
 		return v, fmt.Errorf("%s is not one of %s", v, l.choices)
 	}
 	if d, ok := v.(*starlark.Dict); ok {
@@ -150,7 +150,7 @@ func compare(op syntax.Token, x, y starlark.Value) bool {
 	return err == nil && is
 }
 
-func allowed(v starlark.Value, choices starlark.Sequence) bool {
+func isAmong(v starlark.Value, choices starlark.Sequence) bool {
 	for x := range starlark.Elements(choices) {
 		if same, err := starlark.Equal(x, v); err == nil && same {
 			return true

@@ -38,7 +38,7 @@ var resourcesFunc = &Func{
 		if r.CpusLimitMilli > 0 && r.CpusMilli > r.CpusLimitMilli {
 			c.errorf("cpus_limit", "cpus_limit is less than cpus")
 		}
-		return c.made("resources", "", r, nil), nil
+		return c.newValue("resources", "", r, nil), nil
 	},
 }
 
@@ -67,7 +67,7 @@ var restartFunc = &Func{
 		if r.Delay.AsDuration() > r.MaxDelay.AsDuration() {
 			c.errorf("max_delay", "max_delay is less than delay")
 		}
-		return c.made("restart", r.Condition, r, nil), nil
+		return c.newValue("restart", r.Condition, r, nil), nil
 	},
 }
 
@@ -99,13 +99,14 @@ func dependencyFunc(condition, doc, example string, more ...Param) *Func {
 			d := &api.Dependency{Condition: condition, Timeout: c.dependencyTimeout(), Origin: c.origin()}
 			if condition == api.ConditionReady {
 				d.Role = c.str("role")
-				if err := spec.CheckRoleName(d.Role); err != nil && c.values[c.indexOf("role")] != nil {
+				hasRole := get[any](c, "role") != nil // unlike c.has, this is false for an argument of the wrong type
+				if err := spec.CheckRoleName(d.Role); err != nil && hasRole {
 					c.errorf("role", "invalid role %q: %v", d.Role, err)
 				}
 			}
-			v := c.made("dependency", condition, d, nil)
+			v := c.newValue("dependency", condition, d, nil)
 			if s := get[*Service](c, "of"); s != nil {
-				d.Service, v.of = s.spec.Name, s
+				d.Service = s.spec.Name
 				if condition == "done" && !s.isJob() {
 					c.errorf("of", "done() only applies to jobs, and %q is a service; use ready(%[1]s)", s.spec.Name)
 				}
@@ -113,7 +114,7 @@ func dependencyFunc(condition, doc, example string, more ...Param) *Func {
 					c.errorf("role", "%s", why)
 				}
 			} else if x := get[*Value](c, "of"); x != nil {
-				d.Service, v.of = x.name, x
+				d.Service = x.name
 			}
 			return v, nil
 		},

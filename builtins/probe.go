@@ -64,12 +64,12 @@ func probeFunc(f *Func, fill func(*call, *api.Probe)) *Func {
 			c.errorf("timeout", "timeout must be more than 0s")
 		}
 		fill(c, p)
-		return c.made("probe", name, p, nil), nil
+		return c.newValue("probe", name, p, nil), nil
 	}
 	return f
 }
 
-func (c *call) bounds(p *api.Probe) {
+func (c *call) setBounds(p *api.Probe) {
 	if c.has("below") {
 		p.Below = new(get[float64](c, "below"))
 	}
@@ -121,7 +121,7 @@ var probeFuncs = []*Func{
 		Example: `r.analyze(probe.metric("http://prometheus:9090", "rate(errors[1m])", below = 0.01))`,
 	}, func(c *call, p *api.Probe) {
 		p.Url, p.Query = c.str("prometheus_url"), c.query()
-		c.bounds(p)
+		c.setBounds(p)
 	}),
 	probeFunc(&Func{
 		Name: "probe.influx",
@@ -140,7 +140,7 @@ var probeFuncs = []*Func{
 		if c.has("db") && p.Db == "" {
 			c.errorf("db", "db is empty")
 		}
-		c.bounds(p)
+		c.setBounds(p)
 	}),
 	probeFunc(&Func{
 		Name: "probe.exec",
@@ -178,8 +178,8 @@ var probeFuncs = []*Func{
 		p.Query = c.str("metric")
 		p.Least = uint32(c.int("least"))
 		p.Stable = c.str("version") == "old"
-		c.window(p)
-		c.bounds(p)
+		c.setWindow(p)
+		c.setBounds(p)
 	}),
 	compareFunc,
 }
@@ -188,7 +188,7 @@ func windowParam(def string) Param {
 	return Param{Name: "window", Kind: durationKind, Default: def, Doc: "How far to look back, from 5s to 5m."}
 }
 
-func (c *call) window(p *api.Probe) {
+func (c *call) setWindow(p *api.Probe) {
 	if d := c.duration("window"); d != nil {
 		p.Window = d
 		if w := d.AsDuration(); w < 5*time.Second || w > 5*time.Minute {

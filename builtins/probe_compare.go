@@ -41,7 +41,7 @@ var compareFunc = probeFunc(&Func{
 	Example: `r.analyze(probe.compare(error_rate = 0.01, p90 = 0.25), interval = "1m", count = 5)`,
 }, func(c *call, p *api.Probe) {
 	p.Least, p.Margins = uint32(c.int("least")), map[string]float64{}
-	c.window(p)
+	c.setWindow(p)
 	for _, metric := range compareMetrics {
 		if c.has(metric) {
 			p.Margins[metric] = get[float64](c, metric)

@@ -8,44 +8,62 @@ import (
 // Reference returns the manual of a builtin or of a module such as "health", or
 // the list of all builtins if name is "". ok is false if the name is unknown.
 func Reference(name string) (text string, ok bool) {
-	var b strings.Builder
 	if name == "" {
-		width := 0
-		for _, f := range Funcs {
-			width = max(width, len(f.Name))
-		}
-		for _, f := range Funcs {
-			fmt.Fprintf(&b, "%-*s  %s\n", width, f.Name, f.summary())
-		}
-		b.WriteString("\n" +
-			"Starlark's own json, math, set and print work, too, and time, but only for durations: " +
-			"playbooks can't read the clock.\n" +
-			"`orch doc NAME` explains each. Sizes are written \"256Mi\", durations \"10s\". " +
-			"None always means the default, and is left out of lists.\n" +
-			"The arguments of a value can be read as its attributes: web.env, data.name.\n")
-		return b.String(), true
+		return referenceIndex(), true
 	}
-	for _, f := range Funcs {
-		if f.Name == name || strings.HasPrefix(f.Name, name+".") {
-			if ok {
-				b.WriteString("\n")
-			}
-			f.manual(&b)
-			ok = true
-		}
-	}
-	if of, member, dotted := strings.Cut(name, "."); dotted && !ok {
-		if f := Attribute(of, member); f != nil {
-			named := *f
-			named.Name = name
-			named.manual(&b)
-			ok = true
-		}
-	}
-	if !ok {
+	funcs := documentedUnder(name)
+	if len(funcs) == 0 {
 		return starlarkReference(name)
 	}
-	return b.String(), ok
+	var b strings.Builder
+	for i, f := range funcs {
+		if i > 0 {
+			b.WriteString("\n")
+		}
+		f.manual(&b)
+	}
+	return b.String(), true
+}
+
+// referenceIndex lists all builtins with their summaries.
+func referenceIndex() string {
+	var b strings.Builder
+	width := 0
+	for _, f := range Funcs {
+		width = max(width, len(f.Name))
+	}
+	for _, f := range Funcs {
+		fmt.Fprintf(&b, "%-*s  %s\n", width, f.Name, f.summary())
+	}
+	b.WriteString("\n" +
+		"Starlark's own json, math, set and print work, too, and time, but only for durations: " +
+		"playbooks can't read the clock.\n" +
+		"`orch doc NAME` explains each. Sizes are written \"256Mi\", durations \"10s\". " +
+		"None always means the default, and is left out of lists.\n" +
+		"The arguments of a value can be read as its attributes: web.env, data.name.\n")
+	return b.String()
+}
+
+// documentedUnder returns the builtin of that name and the members of that module, or else the attribute of a value,
+// such as "service.env".
+func documentedUnder(name string) []*Func {
+	var funcs []*Func
+	for _, f := range Funcs {
+		if f.Name == name || strings.HasPrefix(f.Name, name+".") {
+			funcs = append(funcs, f)
+		}
+	}
+	valueType, member, isDotted := strings.Cut(name, ".")
+	if len(funcs) > 0 || !isDotted {
+		return funcs
+	}
+	attribute := Attribute(valueType, member)
+	if attribute == nil {
+		return nil
+	}
+	qualified := *attribute
+	qualified.Name = name
+	return []*Func{&qualified}
 }
 
 // Names returns the names that Reference knows.
@@ -98,12 +116,10 @@ func writeWrapped(b *strings.Builder, indent, text string) {
 		column := len(indent)
 		b.WriteString(indent)
 		for i, word := range strings.Split(line, " ") {
-			switch {
-			case i == 0:
-			case column+1+len(word) > manualWidth:
+			if i > 0 && column+1+len(word) > manualWidth {
 				b.WriteString("\n" + indent)
 				column = len(indent)
-			default:
+			} else if i > 0 {
 				b.WriteString(" ")
 				column++
 			}

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrSuspended ends the call of a strategy at the first op that its journal
-// lacks; Replay.Asked returns that op. Starlark can't catch errors, so the
+// lacks; Replay.PendingOp returns that op. Starlark can't catch errors, so the
 // strategy can't continue after it.
 var ErrSuspended = errors.New("suspended")
 
@@ -32,7 +32,7 @@ type Replay struct {
 	rollout *api.Rollout
 	journal []*api.Op
 	at      int     // index in journal of the next op
-	asked   *api.Op // the op that the journal lacks
+	pending *api.Op // the op that the journal lacks
 
 	slots    []string        // short names, as strategies use them: "web.1"
 	known    map[string]bool // the same as a set; nil until needed
@@ -56,8 +56,8 @@ func NewReplay(r *api.Rollout, journal []*api.Op) (*Replay, error) {
 	return p, nil
 }
 
-// Asked returns the op that ended the call with ErrSuspended.
-func (p *Replay) Asked() *api.Op { return p.asked }
+// PendingOp returns the op that ended the call with ErrSuspended.
+func (p *Replay) PendingOp() *api.Op { return p.pending }
 
 // next returns the next op of the journal, or nil at its end.
 func (p *Replay) next() *api.Op {
@@ -159,7 +159,7 @@ func (p *Replay) recorded(c *call, op *api.Op) (*api.Op, error) {
 	}
 	journaled := p.next()
 	if journaled == nil {
-		p.asked = op
+		p.pending = op
 		return nil, ErrSuspended
 	}
 	if !sameRequest(op, journaled) {

@@ -12,10 +12,10 @@ import (
 // ErrDiverged is the error of a strategy that doesn't repeat its journal: its code
 // has changed, or it isn't deterministic.
 type ErrDiverged struct {
-	Op      uint64  // number of the op in the journal
-	Asked   *api.Op // the op that the strategy asks for now; nil if it returned
-	Was     *api.Op // the op in the journal
-	service string
+	Op        uint64  // number of the op in the journal
+	Requested *api.Op // the op that the strategy asks for now; nil if it returned
+	Journaled *api.Op // the op in the journal
+	service   string
 }
 
 // Error implements error.
@@ -24,18 +24,18 @@ func (e *ErrDiverged) Error() string { return fmt.Sprintf("the strategy has dive
 // Explain returns the error with both ops, as call writes them, and with what an operator can do.
 func (e *ErrDiverged) Explain(call func(*api.Op) string) string {
 	where, does := "", "it returns"
-	if e.Asked != nil {
-		where, does = " ("+e.Asked.Origin+")", "it asks for "+call(e.Asked)
+	if e.Requested != nil {
+		where, does = " ("+e.Requested.Origin+")", "it asks for "+call(e.Requested)
 	}
 	return fmt.Sprintf("%v%s: %s where the journal has %s; "+
 		"a strategy must repeat its earlier steps exactly. "+
 		"End the rollout with `orch rollout abort %s`, or restart it with `orch rollout retry %[5]s`",
-		e, where, does, call(e.Was), e.service)
+		e, where, does, call(e.Journaled), e.service)
 }
 
 func (p *Replay) diverged(op, journaled *api.Op) error {
 	return &ErrDiverged{
-		Op: cmp.Or(journaled.Seq, uint64(p.at)), Asked: op, Was: journaled, service: p.rollout.ServiceId,
+		Op: cmp.Or(journaled.Seq, uint64(p.at)), Requested: op, Journaled: journaled, service: p.rollout.ServiceId,
 	}
 }
 

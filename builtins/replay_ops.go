@@ -81,8 +81,8 @@ var (
 	duringParam = Param{Name: "during", Kind: hoursKind, Default: "None",
 		Doc: "Count only the time within these hours, and finish within them. Give days, times and a time zone (UTC " +
 			`by default): "Mon-Thu 09:00-17:00, Fri 09:00-12:00 Europe/Berlin".`}
-	orderChoices = choice("start-first", "stop-first")
-	anyCountKind = intKind(1, maxSamples)
+	orderChoices    = choice("start-first", "stop-first")
+	sampleCountKind = intKind(1, maxSamples)
 )
 
 // rMethods are the functions of r in the order of the manual.
@@ -207,7 +207,7 @@ var rMethods = []method{
 		Params: []Param{
 			probeParam,
 			{Name: "interval", Kind: durationKind, Default: `"10s"`, Doc: "Time between samples."},
-			{Name: "count", Kind: anyCountKind, Default: "5", Doc: "Number of samples."},
+			{Name: "count", Kind: sampleCountKind, Default: "5", Doc: "Number of samples."},
 			{Name: "fail_limit", Kind: countKind, Default: "0", Doc: "Number of samples that may fail."},
 		},
 		Example: `r.analyze(probe.metric("http://prometheus:9090", "errors", below = 1), interval = "30s", count = 10)`,

@@ -14,15 +14,17 @@ import (
 // nodeKeyKind reads the node key that slots are grouped or sorted by.
 var nodeKeyKind = Kind{Name: "node key", Stub: "str", read: func(v starlark.Value) (any, error) {
 	s, ok := v.(starlark.String)
-	if ok {
-		_, err := spec.ParseConstraint(string(s) + " == x")
-		ok = err == nil && !strings.ContainsAny(string(s), "=! ")
-	}
-	if !ok {
+	if !ok || !isNodeKey(string(s)) {
 		return nil, wrong("a node key such as node.labels.zone", v)
 	}
 	return string(s), nil
 }}
+
+// isNodeKey reports whether key is valid on the left side of a constraint, and has no operator of its own.
+func isNodeKey(key string) bool {
+	_, err := spec.ParseConstraint(key + " == x")
+	return err == nil && !strings.ContainsAny(key, "=! ")
+}
 
 // sizesKind reads one size of batches or a list of them, as []string.
 var sizesKind = Kind{
@@ -215,7 +217,7 @@ func (p *Replay) slotsOf(c *call, param string, scope slotScope) []string {
 				known = append(slices.Clip(known), sortedKeys(p.surged)...)
 			}
 			c.problem(Problem{
-				Arg: param, Index: p.index(c, param),
+				Arg: param, Index: c.positionOf(param),
 				Message: fmt.Sprintf("%s: there is no slot %q", c.fn.Name, s), Hint: slotHint(s, known),
 			})
 		}
@@ -227,8 +229,8 @@ func (p *Replay) slotsOf(c *call, param string, scope slotScope) []string {
 	return ids
 }
 
-// index returns a parameter's position in a call, from 1, or 0 if it has none.
-func (p *Replay) index(c *call, param string) int {
+// positionOf returns a parameter's position in a call, from 1, or 0 if it has none.
+func (c *call) positionOf(param string) int {
 	if i := c.indexOf(param); c.fn.Params[i].Position {
 		return i + 1
 	}

@@ -56,8 +56,10 @@ var trafficOp = op(&Func{
 }, func(_ *Replay, c *call) *api.Op {
 	o := &api.Op{Kind: api.OpTraffic, Count: int32(c.int("new")), Mirror: int32(c.int("mirror"))}
 	o.Methods = c.strings("methods")
+	if c.bad {
+		return o
+	}
 	switch {
-	case c.bad:
 	case o.Count > 0 && o.Mirror > 0:
 		c.errorf("mirror", "mirror needs new = 0: a version that gets requests itself needs no copies")
 	case len(o.Methods) > 0 && o.Mirror == 0:

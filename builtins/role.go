@@ -36,7 +36,7 @@ var roleFunc = &Func{
 		if check := get[*Value](c, "check"); check != nil {
 			r.Check = roleCheck(check)
 		}
-		return c.made("role", r.Check.GetType(), r, nil), nil
+		return c.newValue("role", r.Check.GetType(), r, nil), nil
 	},
 }
 
@@ -52,20 +52,16 @@ var roleCheckKind = Kind{Name: "health", Stub: "health_", read: func(v starlark.
 // roleCheck returns a check with the defaults of roles for the arguments that it wasn't given.
 func roleCheck(v *Value) *api.HealthCheck {
 	h := proto.CloneOf(v.spec.(*api.HealthCheck))
-	isDefault := func(param string) bool {
-		isGiven := func(k givenArgument) bool { return k.param == v.fn.index[param] && k.value != nil }
-		return !slices.ContainsFunc(v.passed, isGiven)
-	}
-	if isDefault("interval") {
+	if !v.isPassed("interval") {
 		h.Interval = durationpb.New(500 * time.Millisecond)
 		if h.Type == api.HealthCmd {
 			h.Interval = durationpb.New(time.Second)
 		}
 	}
-	if isDefault("timeout") {
+	if !v.isPassed("timeout") {
 		h.Timeout = durationpb.New(2 * time.Second)
 	}
-	if isDefault("retries") {
+	if !v.isPassed("retries") {
 		h.Retries = 2
 	}
 	return h

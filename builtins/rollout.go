@@ -10,12 +10,12 @@ import (
 	"orch/engine/api"
 )
 
-// Library is the strategy of a rollout() without one. engine/control/rollout has the same
+// DefaultStrategy is the strategy of a rollout() without one. engine/control/rollout has the same
 // constant.
-const Library = "@orch//rollout.star:rolling"
+const DefaultStrategy = "@orch//rollout.star:rolling"
 
-// partKind returns the kind of a number of tasks or a percentage, of at least least.
-func partKind(least int, want string) Kind {
+// amountKind returns the kind of a number of tasks or a percentage, of at least least.
+func amountKind(least int, want string) Kind {
 	read := func(v starlark.Value) (any, error) {
 		switch v := v.(type) {
 		case starlark.Int:
@@ -36,8 +36,8 @@ func partKind(least int, want string) Kind {
 }
 
 var (
-	parallelismKind = partKind(1, `a number of tasks such as 2, or a percentage such as "25%"`)
-	shareKind       = partKind(0, `a number of tasks such as 2 or 0, or a percentage such as "75%"`)
+	parallelismKind = amountKind(1, `a number of tasks such as 2, or a percentage such as "25%"`)
+	shareKind       = amountKind(0, `a number of tasks such as 2 or 0, or a percentage such as "75%"`)
 )
 
 // orderIfServing is an order that rolloutOf decides for each service, so it also fits a copy that with_ gives a route.
@@ -105,9 +105,9 @@ var rolloutFunc = &Func{
 	build:   func(c *call) (starlark.Value, error) { return c.rollout(), nil },
 }
 
-// plainOnly are the parameters that don't apply with a strategy, which may take
+// rollingOnlyParams are the parameters that don't apply with a strategy, which may take
 // them by params.
-var plainOnly = []string{"parallelism", "delay", "max_failure_ratio"}
+var rollingOnlyParams = []string{"parallelism", "delay", "max_failure_ratio"}
 
 func (c *call) rollout() *Value {
 	r := &api.RolloutPolicy{
@@ -121,7 +121,7 @@ func (c *call) rollout() *Value {
 		c.errorf("deadline", "deadline must be more than 0s")
 	}
 	if c.has("strategy") {
-		for _, p := range plainOnly {
+		for _, p := range rollingOnlyParams {
 			if c.has(p) {
 				c.errorf(p, "%s doesn't apply with strategy: pass it in params, if the strategy takes it", p)
 			}
@@ -131,17 +131,14 @@ func (c *call) rollout() *Value {
 		if c.has("params") {
 			c.errorf("params", "params are arguments of a strategy: add strategy = FUNCTION")
 		}
-		r.Strategy = Library
+		r.Strategy = DefaultStrategy
 		r.Parallelism = c.str("parallelism")
 		r.Delay = c.duration("delay")
 		r.MaxFailureRatio = get[float64](c, "max_failure_ratio")
 	}
-	v := c.made("rollout", r.Order, r, nil)
+	v := c.newValue("rollout", r.Order, r, nil)
 	if r.ParamsJson != "" {
 		v.attrs = starlark.StringDict{"params": frozenJSON(r.ParamsJson)}
-	}
-	if c.has("on_failure") {
-		v.of = starlark.String(r.OnFailure) // so that rollbackPolicy can tell an explicit "rollback" from the default
 	}
 	return v
 }

@@ -27,9 +27,9 @@ var certFunc = &Func{
 	build: func(c *call) (starlark.Value, error) {
 		chain, key := get[*Value](c, "chain"), get[*Value](c, "key")
 		if chain == nil || key == nil {
-			return c.made("cert", "", nil, nil), nil
+			return c.newValue("cert", "", nil, nil), nil
 		}
-		return c.made("cert", chain.name, []*Value{chain, key}, nil), nil
+		return c.newValue("cert", chain.name, []*Value{chain, key}, nil), nil
 	},
 }
 
@@ -168,7 +168,7 @@ var routeFunc = &Func{
 		}
 		route := &routeValue{spec: r}
 		c.setRouteSecurity(route)
-		c.routeTransfer(route)
+		c.setRouteTransfer(route)
 		r.TakeOver = c.str("take_over")
 		if r.TakeOver != "" && !spec.IsName(r.TakeOver) {
 			c.errorf("take_over", "take_over must be the name of a stack, not %q", r.TakeOver)
@@ -181,7 +181,7 @@ var routeFunc = &Func{
 		case string:
 			route.port = port
 		}
-		return c.made("route", r.Host, route, starlark.StringDict{
+		return c.newValue("route", r.Host, route, starlark.StringDict{
 			"host": starlark.String(r.Host), "path": starlark.String(r.Path),
 			"url": starlark.String(spec.RouteURL(r, 80, 443)),
 		}), nil

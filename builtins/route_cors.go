@@ -40,10 +40,11 @@ var corsFunc = &Func{
 			Origins: c.strings("origins"), Expose: c.strings("expose"), Credentials: c.bool("credentials"),
 			MaxAge: c.duration("max_age"),
 		}
+		// Without origins, the tasks handle CORS, so the defaults stay out. Explicit values are still checked.
 		if len(o.Origins) > 0 || c.has("methods") || c.has("headers") {
 			o.Methods, o.Headers = c.strings("methods"), c.strings("headers")
 		}
 		c.optionProblem(spec.CorsProblem(o))
-		return c.made("cors", "", o, nil), nil
+		return c.newValue("cors", "", o, nil), nil
 	},
 }

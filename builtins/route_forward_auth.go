@@ -74,15 +74,15 @@ var forwardAuthFunc = &Func{
 				}
 			}
 		} else {
-			c.authService(a)
+			c.setAuthService(a)
 		}
 		c.optionProblem(spec.ForwardAuthProblem(a))
-		return c.made("forward_auth", "", a, nil), nil
+		return c.newValue("forward_auth", "", a, nil), nil
 	},
 }
 
-// authService sets the service that a forward_auth sends its requests to.
-func (c *call) authService(a *api.ForwardAuth) {
+// setAuthService sets the service that a forward_auth sends its requests to.
+func (c *call) setAuthService(a *api.ForwardAuth) {
 	a.Path, a.Port = c.str("path"), uint32(c.int("port"))
 	switch to := get[any](c, "service").(type) {
 	case string:

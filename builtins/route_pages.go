@@ -74,7 +74,7 @@ func errorPageProblem(key string, page *Value) string {
 	if problem := spec.PageKeyProblem(key); problem != "" {
 		return problem
 	}
-	if page.spec.(*content).spec == nil {
+	if page.isFolder() {
 		return fmt.Sprintf("config %q is a folder; a page is one file", page.name)
 	}
 	return spec.PageProblem(page.config())

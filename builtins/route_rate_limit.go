@@ -34,6 +34,6 @@ var rateLimitFunc = &Func{
 			Burst: uint32(cmp.Or(c.int("burst"), c.int("requests"))),
 		}
 		c.optionProblem(spec.RateLimitProblem(l))
-		return c.made("rate_limit", "", l, nil), nil
+		return c.newValue("rate_limit", "", l, nil), nil
 	},
 }

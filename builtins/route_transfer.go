@@ -43,7 +43,7 @@ var compressFunc = &Func{
 		if len(o.Encodings) == 0 {
 			c.errorf("encodings", `encodings is empty: list "zstd", "gzip" or both`)
 		}
-		return c.made("compress", "", o, nil), nil
+		return c.newValue("compress", "", o, nil), nil
 	},
 }
 
@@ -71,7 +71,7 @@ var stickyFunc = &Func{
 		if o.MaxAge != nil && o.MaxAge.Seconds < 1 {
 			c.errorf("max_age", "max_age must be at least 1s; omit it to keep the cookie until the browser closes")
 		}
-		return c.made("sticky", o.Cookie, o, nil), nil
+		return c.newValue("sticky", o.Cookie, o, nil), nil
 	},
 }
 
@@ -103,7 +103,7 @@ var taskTLSFunc = &Func{
 				c.errorf("insecure", "insecure = True would ignore ca: remove one of them")
 			}
 		}
-		return c.made("task_tls", o.spec.ServerName, o, nil), nil
+		return c.newValue("task_tls", o.spec.ServerName, o, nil), nil
 	},
 }
 
@@ -144,8 +144,8 @@ func switched[T any](c *call, name string, usual *T) *T {
 	return specOf[*T](c, name)
 }
 
-// routeTransfer sets a route's compress, sticky and task_tls.
-func (c *call) routeTransfer(route *routeValue) {
+// setRouteTransfer sets a route's compress, sticky and task_tls.
+func (c *call) setRouteTransfer(route *routeValue) {
 	r := route.spec
 	r.Compress = switched(c, "compress", &api.Compression{Encodings: defaultEncodings, MinSize: defaultMinCompressed})
 	r.Sticky = switched(c, "sticky", &api.Sticky{SameSite: "lax"})

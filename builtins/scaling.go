@@ -134,8 +134,8 @@ func parseHours(text string) (*hours.Hours, error) {
 	return h, nil
 }
 
-// Wish returns what a policy has returned as an op: "succeed" with the count and the reason.
-func Wish(f *starlark.Function, result starlark.Value) (*api.Op, error) {
+// PolicyResult returns what a policy has returned as an op: "succeed" with the count and the reason.
+func PolicyResult(f *starlark.Function, result starlark.Value) (*api.Op, error) {
 	refuse := func(what, way string) (*api.Op, error) {
 		return nil, fmt.Errorf("policy %s returned %s: %s", f.Name(), what, way)
 	}

@@ -108,7 +108,7 @@ web = service("web", image = "app:2", env = {"DATABASE_URL": "postgres://app:%s@
 		attrs := fileAttrs(ref)
 		attrs["value"] = starlark.String(api.SecretPlaceholder(s.Name, false))
 		attrs["url_value"] = starlark.String(api.SecretPlaceholder(s.Name, true))
-		return c.made("secret", s.Name, &content{spec: s, ref: ref}, attrs), nil
+		return c.newValue("secret", s.Name, &content{spec: s, ref: ref}, attrs), nil
 	},
 }
 
@@ -124,6 +124,9 @@ func (c *call) countSecretSources() int {
 	return n
 }
 
+// sopsValuePrefix starts each value that SOPS has encrypted.
+const sopsValuePrefix = "ENC[AES256_GCM,"
+
 // encryptedFile adds the file with a secret's value to the bundle.
 func (c *call) encryptedFile() *api.EncryptedFile {
 	f := &api.EncryptedFile{Path: c.str("encrypted"), Key: c.str("key")}
@@ -137,7 +140,7 @@ func (c *call) encryptedFile() *api.EncryptedFile {
 	switch {
 	case age && f.Key != "":
 		c.errorf("key", "%s is an age file, which has one value: leave key out", f.Path)
-	case !age && !strings.Contains(text, "ENC[AES256_GCM,"): // before the cluster gets it
+	case !age && !strings.Contains(text, sopsValuePrefix): // the bundle would carry the plain text to the cluster
 		c.errorf("encrypted", "%s is not encrypted with age or SOPS; `orch secret recipient --help` shows how", f.Path)
 	case !age && f.Key == "":
 		c.errorf("encrypted", `%s is a SOPS file: name a value in it, as in key = "db.password"`, f.Path)

@@ -14,9 +14,9 @@ import (
 
 // This file turns a rollout(), or its absence, into the update and rollback policies of one service.
 
-// rollbackPolicy refuses and clears the fields that a rollback policy can't have:
+// restrictToRollback refuses and clears the fields that a rollback policy can't have:
 // the engine itself rolls back, without a strategy.
-func (c *call) rollbackPolicy(given *Value, r *api.RolloutPolicy) {
+func (c *call) restrictToRollback(given *Value, r *api.RolloutPolicy) {
 	for _, field := range []struct {
 		name  string
 		given bool
@@ -38,7 +38,7 @@ func (c *call) rollbackPolicy(given *Value, r *api.RolloutPolicy) {
 	r.Supersede = ""
 	r.Snapshot = nil
 	if r.OnFailure == api.OnFailureRollback {
-		if given.of != nil { // the playbook has set on_failure itself
+		if given.isPassed("on_failure") { // otherwise "rollback" is merely the default of rollout()
 			c.errorf("rollback", `a rollback is never rolled back: use on_failure = "pause" or "continue"`)
 		}
 		r.OnFailure = api.OnFailurePause
@@ -65,7 +65,7 @@ func (c *call) rolloutOf(name string, s *api.ServiceSpec) *api.RolloutPolicy {
 		OnFailure: g.OnFailure, Supersede: g.Supersede, Origin: g.Origin,
 	}
 	if name == "rollback" {
-		c.rollbackPolicy(v, r)
+		c.restrictToRollback(v, r)
 	}
 	if forbidsSurge(r) {
 		if r.Order == api.OrderStartFirst {
@@ -197,7 +197,7 @@ func rollbackOf(update *api.RolloutPolicy) *api.RolloutPolicy {
 func init() {
 	for _, order := range []string{"start-first", "stop-first"} {
 		sharedRollouts[order] = &api.RolloutPolicy{
-			Strategy: Library, Parallelism: "1", Delay: durationpb.New(0), Order: order,
+			Strategy: DefaultStrategy, Parallelism: "1", Delay: durationpb.New(0), Order: order,
 			Monitor: durationpb.New(10 * time.Second), OnFailure: api.OnFailureRollback,
 		}
 		sharedRollbacks[order] = &api.RolloutPolicy{

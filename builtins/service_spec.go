@@ -17,7 +17,7 @@ func (c *call) service() *Service {
 		Name: c.str("name"), Task: t, Placement: &api.Placement{Constraints: c.strings("constraints")},
 		Labels: c.dict("labels"), ComposeProject: c.str("compose_project"), Origin: c.origin(),
 	}
-	c.folderCopies(s)
+	c.setFolderCopies(s)
 	v := &Service{arguments: c.arguments(), spec: s}
 	if c.has("name") && !isServiceName(s.Name) {
 		c.errorf("name", wantName, s.Name)
@@ -46,7 +46,8 @@ func (c *call) setDependencies(s *api.ServiceSpec) {
 	for i, d := range get[[]any](c, "depends_on") {
 		d := d.(*Value)
 		dep := d.spec.(*api.Dependency)
-		if of, ok := d.of.(*Service); ok && of.spec.Name == s.Name && s.Name != "" {
+		target := passedAs[*Service](d.arguments, "of") // nil for a service of another stack
+		if target != nil && target.spec.Name == s.Name && s.Name != "" {
 			c.errorf("depends_on", "depends_on[%d]: %q can't wait for itself", i, s.Name)
 		}
 		s.DependsOn = append(s.DependsOn, dep)
@@ -95,7 +96,7 @@ func (c *call) setServiceFields(s *api.ServiceSpec) {
 			c.errorf("replicas", "a global service runs one task on every node, so replicas can't be given")
 		}
 	} else {
-		c.replicas(s)
+		c.setReplicas(s)
 	}
 	for _, v := range c.valuesOf("ports") {
 		port := v.spec.(*api.PortSpec)

@@ -27,8 +27,8 @@ var _ starlark.HasAttrs = (*Service)(nil)
 func (s *Service) objects() []*Value {
 	all := slices.Concat(s.values("networks"), s.values("secrets"), s.values("configs"))
 	for _, m := range s.values("mounts") {
-		if vol, ok := m.of.(*Value); ok {
-			all = append(all, vol)
+		if m.volume != nil {
+			all = append(all, m.volume)
 		}
 	}
 	for _, r := range s.values("routes") {

@@ -75,7 +75,7 @@ var sidecarFunc = &Func{
 		if c.has("name") && !isServiceName(s.Name) {
 			c.errorf("name", wantName, s.Name)
 		}
-		return c.made("sidecar", s.Name, s, nil), nil
+		return c.newValue("sidecar", s.Name, s, nil), nil
 	},
 }
 

@@ -52,11 +52,11 @@ var stackFunc = &Func{
 		name := c.str("name")
 		if c.run.Replays {
 			c.errorf("", "a strategy can't declare a stack; only the playbook can")
-			return c.made("stack", name, nil, nil), nil
+			return c.newValue("stack", name, nil, nil), nil
 		}
 		if c.run.Spec != nil {
 			c.errorf("", "a playbook has exactly one stack; the first is at %s", c.run.stackAt)
-			return c.made("stack", name, nil, nil), nil
+			return c.newValue("stack", name, nil, nil), nil
 		}
 		if c.has("name") && !isServiceName(name) {
 			c.errorf("name", wantName, name)
@@ -68,6 +68,6 @@ var stackFunc = &Func{
 		}}
 		b.build()
 		c.run.Spec, c.run.Stack = b.spec, c.declared
-		return c.made("stack", name, b.spec, nil), nil
+		return c.newValue("stack", name, b.spec, nil), nil
 	},
 }

@@ -97,14 +97,14 @@ func (b *stackBuilder) collectObjects(s *Service) {
 	b.collectNetworks(s)
 	b.collectVolumes(s)
 	for _, v := range s.values("secrets") {
-		b.collect(v, v.spec.(*content).spec.(*api.SecretSpec))
+		b.collect(v, v.secret())
 	}
 	for _, v := range s.values("routes") {
 		for _, page := range v.spec.(*routeValue).configs {
 			b.collect(page, page.config())
 		}
 		for _, secret := range v.spec.(*routeValue).secrets {
-			b.collect(secret, secret.spec.(*content).spec.(*api.SecretSpec))
+			b.collect(secret, secret.secret())
 		}
 	}
 	for _, v := range s.values("configs") {
@@ -131,14 +131,16 @@ func (b *stackBuilder) collectObjects(s *Service) {
 
 // collectVolumes adds the volumes that s mounts, and the configs that they start with.
 func (b *stackBuilder) collectVolumes(s *Service) {
-	for _, v := range s.values("mounts") {
-		if vol, ok := v.of.(*Value); ok {
-			b.collect(vol, vol.spec.(*api.VolumeSpec))
-			if vol.files != nil {
-				b.run.reach(vol.files)
-				for _, file := range configFiles(vol.files) {
-					b.collect(file, file.config())
-				}
+	for _, mount := range s.values("mounts") {
+		volume := mount.volume
+		if volume == nil {
+			continue // a bind or tmpfs mount
+		}
+		b.collect(volume, volume.spec.(*api.VolumeSpec))
+		if volume.files != nil {
+			b.run.reach(volume.files)
+			for _, file := range configFiles(volume.files) {
+				b.collect(file, file.config())
 			}
 		}
 	}
@@ -174,7 +176,7 @@ func (b *stackBuilder) collectValueSecret(s *Service, name string) {
 		}
 	}
 	for _, v := range b.secrets[name] {
-		b.collect(v, v.spec.(*content).spec.(*api.SecretSpec))
+		b.collect(v, v.secret())
 	}
 	if b.secrets[name] == nil {
 		b.report(s.spec.Origin, "service %q: env or a config contains the value of secret %q, "+

@@ -20,7 +20,7 @@ func (b *stackBuilder) warnAboutLikelyMistakes() {
 	}
 	for _, s := range b.spec.Services {
 		b.warnIfUnsafeOverlap(s, "update", s.Update)
-		if s.Rollback.GetOrigin() != "" {
+		if s.Rollback.GetOrigin() != "" { // a default rollback has the order of the update, so one warning is enough
 			b.warnIfUnsafeOverlap(s, "rollback", s.Rollback)
 		}
 		b.warnIfNeverGivesUp(s)
@@ -45,7 +45,7 @@ func (b *stackBuilder) warnIfUnsafeOverlap(s *api.ServiceSpec, when string, p *a
 // warnIfNeverGivesUp warns about a max_attempts that can't be reached within its window.
 func (b *stackBuilder) warnIfNeverGivesUp(s *api.ServiceSpec) {
 	r := s.Restart
-	why := VoidAttempts(r.GetDelay().AsDuration(), r.GetMaxDelay().AsDuration(), r.GetWindow().AsDuration(),
+	why := WhyAttemptsUnreachable(r.GetDelay().AsDuration(), r.GetMaxDelay().AsDuration(), r.GetWindow().AsDuration(),
 		int(r.GetMaxAttempts()))
 	if why != "" {
 		b.warn(r.Origin, "service %q: %s", s.Name, why)
@@ -111,9 +111,9 @@ func mirrors(p *api.RolloutPolicy) bool {
 	return params.Mirror != nil && params.Mirror != 0.0
 }
 
-// hostAddresses is how many addresses of a network tasks can't have: its own, that
+// reservedAddresses is how many addresses of a network tasks can't have: its own, that
 // of the hosts, and broadcast.
-const hostAddresses = 3
+const reservedAddresses = 3
 
 // warnIfSubnetTooSmall warns about a subnet that is too small for its services and their tasks.
 func (b *stackBuilder) warnIfSubnetTooSmall(n *api.NetworkSpec) {
@@ -121,10 +121,12 @@ func (b *stackBuilder) warnIfSubnetTooSmall(n *api.NetworkSpec) {
 	if err != nil || !p.Addr().Is4() {
 		return
 	}
-	has, needs := 1<<(32-p.Bits())-hostAddresses, 0
+	has := 1<<(32-p.Bits()) - reservedAddresses
+	needs := 0
 	for _, s := range b.spec.Services {
 		if slices.Contains(s.Task.GetNetworks(), n.Name) {
-			needs += 1 + max(int(spec.MaxReplicas(s)), 1)
+			tasks := max(int(spec.MaxReplicas(s)), 1)
+			needs += tasks + 1 // the service has a virtual address of its own
 		}
 	}
 	if needs > has {

@@ -81,11 +81,12 @@ var volumeFunc = &Func{
 			c.errorf("replica", "a replica is one of several copies that orch creates, so it can't have external = "+
 				`True, pin = False or copies = "one"`)
 		}
-		c.volumeFiles(v)
-		out := c.made("volume", v.Name, v, nil)
+		c.setVolumeFiles(v)
+		out := c.newValue("volume", v.Name, v, nil)
 		out.files = get[*Value](c, "files")
 		if backup := get[*Value](c, "backup"); backup != nil {
-			v.Backup, out.of = backup.spec.(*api.BackupSpec), backup
+			v.Backup = backup.spec.(*api.BackupSpec)
+			out.backup = backup
 		}
 		return out, nil
 	},
@@ -114,7 +115,7 @@ var mountFunc = &Func{
 	Example: `mount(data, "/var/lib/influxdb")`,
 	build: func(c *call) (starlark.Value, error) {
 		var vol *Value
-		switch v := c.values[0].(type) {
+		switch v := get[any](c, "volume").(type) {
 		case *Value:
 			vol = v
 		case starlark.String:
@@ -123,18 +124,19 @@ var mountFunc = &Func{
 					"bind(path, target))", string(v))
 			}
 			c.checkStableName("volume", string(v))
-			vol = c.made("volume", string(v), &api.VolumeSpec{
+			vol = c.newValue("volume", string(v), &api.VolumeSpec{
 				Name: string(v), Driver: "local", OnRemove: api.OnRemoveKeep, Origin: c.origin(),
 			}, nil)
+			// Its attributes must be those of volume(name), not those of this call of mount().
 			vol.arguments = arguments{volumeFunc, []givenArgument{{0, string(v)}}, c.declared}
 		}
 		m := &api.Mount{
 			Type: api.MountVolume, Target: c.str("target"), ReadOnly: c.bool("read_only"), Origin: c.origin(),
 		}
-		out := c.made("mount", m.Target, m, nil)
+		out := c.newValue("mount", m.Target, m, nil)
 		if vol != nil {
 			m.Source, m.Shared = vol.name, vol.spec.(*api.VolumeSpec).Shared
-			out.of = vol
+			out.volume = vol
 		}
 		return out, nil
 	},
@@ -172,19 +174,15 @@ var bindFunc = &Func{
 			c.errorf("host_path", "host_path must be absolute, not %q: it is a path on the node that runs the task",
 				m.Source)
 		}
-		out := c.made("mount", m.Target, m, nil)
-		if copies := c.str("copies"); copies != "" {
-			out.of = starlark.String(copies) // the service stores this choice, not the task
-		}
-		return out, nil
+		return c.newValue("mount", m.Target, m, nil), nil
 	},
 }
 
-// folderCopies gives a service the choices of its bind() mounts.
-func (c *call) folderCopies(s *api.ServiceSpec) {
+// setFolderCopies records the argument copies of each bind() mount. The service stores it, not the task.
+func (c *call) setFolderCopies(s *api.ServiceSpec) {
 	for _, v := range c.valuesOf("mounts") {
-		if copies, ok := v.of.(starlark.String); ok {
-			spec.SetFolderCopies(s, v.spec.(*api.Mount), string(copies))
+		if copies := passedAs[string](v.arguments, "copies"); copies != "" {
+			spec.SetFolderCopies(s, v.spec.(*api.Mount), copies)
 		}
 	}
 }
@@ -215,6 +213,6 @@ var tmpfsFunc = &Func{
 				c.errorf("options", "%q contradicts size: leave one out", flag)
 			}
 		}
-		return c.made("mount", m.Target, m, nil), nil
+		return c.newValue("mount", m.Target, m, nil), nil
 	},
 }

@@ -100,15 +100,14 @@ func (f *Func) stubParams() string {
 			keyword = true
 			params = append(params, "*")
 		}
-		stub, def := p.Kind.Stub, ""
-		switch p.Default {
-		case "":
-		case "None":
-			stub, def = stub+" | None", " = None"
-		default:
-			def = " = " + strings.NewReplacer("[]", "...", "{}", "...").Replace(p.Default)
+		declaration := p.Name + ": " + p.Kind.Stub
+		if p.Default == "None" {
+			declaration += " | None"
 		}
-		params = append(params, p.Name+": "+stub+def)
+		if p.Default != "" {
+			declaration += " = " + strings.NewReplacer("[]", "...", "{}", "...").Replace(p.Default)
+		}
+		params = append(params, declaration)
 	}
 	if f.Rest != "" {
 		params = append(params, "**kwargs: Any")

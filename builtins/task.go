@@ -70,11 +70,14 @@ func (c *call) addMountsAndFiles(t *api.TaskSpec) {
 	for _, v := range c.valuesOf("configs") {
 		for i, file := range configFiles(v) {
 			r := file.spec.(*content).ref
-			if i == 0 && r.Folder != "" {
+			if i == 0 && r.Folder != "" { // all files of a whole folder share one mount
 				claimPath("configs", r.Folder)
 			}
-			if !c.taskConfig(r) {
-				continue
+			if r.Folder == "" && (r.IsLink || r.IsFolder) {
+				c.errorf("configs", "config %q is a link or a subfolder, which needs whole = True", r.Name)
+			}
+			if r.Path == r.Folder {
+				continue // the entry "." of a whole folder is the mount itself
 			}
 			if r.Folder == "" { // a mount may cover a file of a whole folder
 				claimPath("configs", r.Path)

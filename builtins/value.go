@@ -14,23 +14,19 @@ import (
 
 // Value is the value that all constructors but service and job return. It is
 // immutable, and knows where it was created.
-//
-// The meaning of the field "of" depends on the constructor:
-//   - mount: its volume; bind: the argument copies, if given
-//   - volume: its backup; backup: the job that verifies it
-//   - started, ready and done: the service or job to wait for
-//   - notify: its secret or job
-//   - rollout: the argument on_failure, if given
 type Value struct {
 	arguments // of the call that created it
 
 	kind, name string
 	at         syntax.Position
-	spec       any                 // its protobuf message, mostly
-	of         starlark.Value      // a value that belongs to it, such as a mount's volume
-	files      *Value              // of a volume: the config that it starts with
+	spec       any                 // its protobuf message, or a wrapper such as *content, *built or *routeValue
 	attrs      starlark.StringDict // attributes that differ from the arguments
 	bad        bool                // its call had errors
+
+	// These lead to the values that a stack collects together with this one. Each may be nil.
+	volume *Value // of a mount
+	backup *Value // of a volume
+	files  *Value // of a volume: the config that it starts with
 }
 
 var _ starlark.HasAttrs = (*Value)(nil)
@@ -78,9 +74,9 @@ func hashText(s string) uint32 {
 	return h.Sum32()
 }
 
-// made returns the value of a call. Networks, volumes, secrets and configs are
+// newValue returns the value of a call. Networks, volumes, secrets and configs are
 // noted, for a warning if no stack reaches them.
-func (c *call) made(kind, name string, spec any, attrs starlark.StringDict) *Value {
+func (c *call) newValue(kind, name string, spec any, attrs starlark.StringDict) *Value {
 	v := &Value{arguments: c.arguments(), kind: kind, name: name, at: c.at, spec: spec, attrs: attrs, bad: c.bad}
 	switch kind {
 	case "network", "volume", "secret", "config":

@@ -50,30 +50,13 @@ func (c *call) checkTemplates(p *Param, x any, position int) error {
 	if p.Name == "content" || p.Name == "text" { // the texts of config() and verbatim() are meant for the program
 		return nil
 	}
-	isVolume := p.Name == "name" || p.Name == "volume"
-	found := ""
-	anyText(x, func(text string) bool {
-		if !strings.Contains(text, "{{") {
-			return false
-		}
-		for _, template := range braces.FindAllString(text, -1) {
-			suspect := p.Name == "hostname" || swarmTemplate.MatchString(template)
-			declared := !isVolume && c.run.verbatim[strings.Trim(template, "{}")]
-			if !suspect || declared {
-				continue
-			}
-			if found == "" || template < found { // the smallest, so that the order of a map doesn't change the message
-				found = template
-			}
-		}
-		return false
-	})
+	found := c.suspectTemplate(p, x)
 	if found == "" {
 		return nil
 	}
 	message := fmt.Sprintf(" has the template %s, which orch doesn't fill in", found)
 	switch {
-	case isVolume:
+	case p.namesVolume():
 		return hinted{message, placeholderHint}
 	case p.Name == "hostname" || p.Name == "host_path":
 		return hinted{message, placeholderHint + "; verbatim(TEXT) keeps it as it is"}
@@ -83,4 +66,33 @@ func (c *call) checkTemplates(p *Param, x any, position int) error {
 		Stack: c.thread.CallStack(),
 	})
 	return nil
+}
+
+// namesVolume reports whether p, a parameter that may differ between tasks, is the name in volume() or mount().
+func (p *Param) namesVolume() bool { return p.Name == "name" || p.Name == "volume" }
+
+// suspectTemplate returns a template in the argument x that is probably a mistake, or "". Of several, it returns the
+// first in alphabetical order, so that the order of a map doesn't change the message.
+func (c *call) suspectTemplate(p *Param, x any) string {
+	found := ""
+	anyText(x, func(text string) bool {
+		if !strings.Contains(text, "{{") {
+			return false
+		}
+		for _, template := range braces.FindAllString(text, -1) {
+			if c.isSuspect(p, template) && (found == "" || template < found) {
+				found = template
+			}
+		}
+		return false // visit all texts
+	})
+	return found
+}
+
+func (c *call) isSuspect(p *Param, template string) bool {
+	isVerbatim := c.run.verbatim[strings.Trim(template, "{}")]
+	if isVerbatim && !p.namesVolume() { // braces are never valid in a volume's name
+		return false
+	}
+	return p.Name == "hostname" || swarmTemplate.MatchString(template)
 }

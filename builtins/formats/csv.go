@@ -28,11 +28,13 @@ func CSV(text []byte) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, separator := separated(text)
+	text, separator := detectSeparator(text)
 	r := csv.NewReader(bytes.NewReader(text))
-	r.Comma, r.FieldsPerRecord = separator, -1
+	r.Comma = separator
+	r.FieldsPerRecord = -1 // the loop checks the number of fields, with a better message
 	var columns []string
-	all, first := []any{}, 0
+	headerLine := 0
+	all := []any{}
 	for {
 		row, err := r.Read()
 		var parse *csv.ParseError
@@ -48,7 +50,8 @@ func CSV(text []byte) ([]any, error) {
 		line, _ := r.FieldPos(0)
 		switch {
 		case columns == nil:
-			columns, first = row, line
+			columns = row
+			headerLine = line
 			if err := checkColumns(columns); err != nil {
 				return nil, fmt.Errorf("line %d: %w", line, err)
 			}
@@ -58,9 +61,11 @@ func CSV(text []byte) ([]any, error) {
 				m[columns[i]] = value
 			}
 			all = append(all, m)
-		case len(row) > 1 || strings.TrimSpace(row[0]) != "":
+		case len(row) == 1 && strings.TrimSpace(row[0]) == "":
+			continue // a line of spaces is as good as an empty one
+		default:
 			return nil, fmt.Errorf("line %d: wrong number of fields: it has %d, separated by %q, but line %d, which "+
-				"must name the columns, has %d%s", line, len(row), separator, first, len(columns),
+				"must name the columns, has %d%s", line, len(row), separator, headerLine, len(columns),
 				separatorHint(columns, separator))
 		}
 	}
@@ -92,8 +97,8 @@ func CSVWarnings(rows []any) (all []string) {
 	return all
 }
 
-// separated returns a text's separator, and the text without the line that names it. Lines keep their numbers.
-func separated(text []byte) ([]byte, rune) {
+// detectSeparator returns a text's separator, and the text without the line that names it. Lines keep their numbers.
+func detectSeparator(text []byte) ([]byte, rune) {
 	if m := separatorLine.FindSubmatch(text); m != nil {
 		return text[len(m[0])-1:], rune(m[1][0])
 	}
@@ -117,13 +122,13 @@ func separatorHint(columns []string, separator rune) string {
 
 func checkColumns(columns []string) error {
 	for i, name := range columns {
-		switch {
-		case !slices.Contains(columns[:i], name):
-		case name == "":
-			return errors.New("several columns have no name: remove empty columns, and any rows above the names")
-		default:
-			return fmt.Errorf("two columns are named %q", name)
+		if !slices.Contains(columns[:i], name) {
+			continue
 		}
+		if name == "" {
+			return errors.New("several columns have no name: remove empty columns, and any rows above the names")
+		}
+		return fmt.Errorf("two columns are named %q", name)
 	}
 	return nil
 }

@@ -73,11 +73,12 @@ func plainYAML(n *yaml.Node) error {
 		}
 	}
 	for i, e := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 0 {
+		isKey := n.Kind == yaml.MappingNode && i%2 == 0 // keys and values alternate
+		if isKey {
 			if e.Kind != yaml.ScalarNode {
 				return fmt.Errorf("line %d: a key must be a string", e.Line)
 			}
-			if e.ShortTag() != "!!merge" {
+			if e.ShortTag() != "!!merge" { // as a string, the key << would not merge its value
 				e.Tag = "!!str"
 			}
 			continue

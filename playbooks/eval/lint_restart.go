@@ -30,7 +30,7 @@ func voidAttempts(call *syntax.CallExpr) []Diagnostic {
 		known = known && err == nil
 		return d
 	}
-	why := builtins.VoidAttempts(duration("delay", "1s"), duration("max_delay", "1m"), duration("window", ""), int(n))
+	why := builtins.WhyAttemptsUnreachable(duration("delay", "1s"), duration("max_delay", "1m"), duration("window", ""), int(n))
 	if !known || why == "" {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 func TestTheLibraryHasOneName(t *testing.T) {
-	if builtins.Library != rollout.Library {
-		t.Errorf("builtins say %q, the engine %q", builtins.Library, rollout.Library)
+	if builtins.DefaultStrategy != rollout.Library {
+		t.Errorf("builtins say %q, the engine %q", builtins.DefaultStrategy, rollout.Library)
 	}
 }
 

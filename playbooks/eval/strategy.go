@@ -105,12 +105,12 @@ func (m *strategyModule) call(
 	}
 	if s, ok := r.(*builtins.Scaling); ok && err == nil && len(run.Problems) == 0 {
 		var op *api.Op
-		if op, err = builtins.Wish(fn, result); err == nil {
+		if op, err = builtins.PolicyResult(fn, result); err == nil {
 			op.During = s.During
 			return op, nil
 		}
 	}
-	if op := replay.Asked(); op != nil && errors.Is(err, builtins.ErrSuspended) {
+	if op := replay.PendingOp(); op != nil && errors.Is(err, builtins.ErrSuspended) {
 		if _, err := proto.Marshal(op); err != nil { // text that isn't UTF-8
 			return nil, fmt.Errorf("%s: the op can't be stored: %w", op.Origin, err)
 		}

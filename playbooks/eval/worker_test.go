@@ -56,7 +56,7 @@ func TestWorkerGivesWhatStrategiesGive(t *testing.T) {
 // A rollout continues with the library that it started with.
 func TestTheBundlesLibraryGoes(t *testing.T) {
 	w := newWorker(t, &Worker{})
-	f := newFake(2, &api.RolloutPolicy{Strategy: builtins.Library, Parallelism: "1"})
+	f := newFake(2, &api.RolloutPolicy{Strategy: builtins.DefaultStrategy, Parallelism: "1"})
 	f.q.Bundle = bundleOf("x.star", map[string]string{
 		"x.star":              "not a playbook",
 		"@orch//rollout.star": "load('//more.star', 'text')\ndef rolling(r, **kwargs):\n    r.event(text)\n",
@@ -249,7 +249,7 @@ func TestWorkerEndsWhenIdleAndClosed(t *testing.T) {
 // BenchmarkWorker100 is BenchmarkReplay100 in a child process.
 func BenchmarkWorker100(b *testing.B) {
 	f := newFake(50, &api.RolloutPolicy{
-		Strategy: builtins.Library, Parallelism: "1", Order: "start-first", OnFailure: "rollback",
+		Strategy: builtins.DefaultStrategy, Parallelism: "1", Order: "start-first", OnFailure: "rollback",
 	})
 	w := newWorker(b, &Worker{})
 	if err := f.play(w, always); err != nil {
