@@ -165,7 +165,8 @@ func (c *cursor) choices(quote string) []Completion {
 	for _, choice := range p.Kind.Choices {
 		all = append(all, Completion{Label: quote + choice + quote, Kind: Value, Rank: rankChoice, Detail: p.Name})
 	}
-	if p.Kind.Name == "bool" && quote != "" {
+	isInString := quote == ""
+	if p.Kind.Name == "bool" && !isInString {
 		for _, b := range []string{"True", "False"} {
 			all = append(all, Completion{Label: b, Kind: Value, Rank: rankChoice})
 		}

@@ -32,27 +32,12 @@ type call struct {
 // cursorAt returns the surroundings of an offset.
 func (d *Doc) cursorAt(offset int) *cursor {
 	c := &cursor{doc: d, offset: offset, starts: true, start: offset}
-	for _, s := range d.comments {
-		if s.Start < offset && offset <= s.End {
-			c.inComment = true
-		}
-	}
-	var tokens []token
-	for _, s := range d.statements {
-		if s.tokens[0].Start <= offset {
-			tokens = s.tokens
-		}
-	}
+	c.inComment = slices.ContainsFunc(d.comments, func(s Span) bool { return s.Start < offset && offset <= s.End })
+	tokens := d.statementTokens(offset)
 	if tokens == nil {
 		return c
 	}
-	n := 0 // number of tokens before at
-	for n < len(tokens) && tokens[n].End < offset {
-		n++
-	}
-	if n < len(tokens) && tokens[n].is("()[]{}.,=:+-*/%<>!|&^~;") && tokens[n].End == offset {
-		n++
-	}
+	n := countTokensBefore(tokens, offset)
 	last := tokens[len(tokens)-1]
 	if n == len(tokens) && d.lineOf(last.End) < d.lineOf(offset) && len(unclosedBrackets(tokens)) == 0 {
 		return c // a new line after a complete statement
@@ -71,6 +56,29 @@ func (d *Doc) cursorAt(offset int) *cursor {
 		c.of = d.exprBefore(before[:n-1])
 	}
 	return c
+}
+
+// statementTokens returns the tokens of the last statement that starts at or before an offset, or nil.
+func (d *Doc) statementTokens(offset int) []token {
+	for _, s := range slices.Backward(d.statements) {
+		if s.tokens[0].Start <= offset {
+			return s.tokens
+		}
+	}
+	return nil
+}
+
+// countTokensBefore returns how many tokens are complete at an offset. A symbol that ends there is complete, but a word
+// that ends there is still being typed.
+func countTokensBefore(tokens []token, offset int) int {
+	n := 0
+	for n < len(tokens) && tokens[n].End < offset {
+		n++
+	}
+	if n < len(tokens) && tokens[n].is("()[]{}.,=:+-*/%<>!|&^~;") && tokens[n].End == offset {
+		n++
+	}
+	return n
 }
 
 // unclosedBrackets returns the indexes of the brackets that have no end.

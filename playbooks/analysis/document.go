@@ -3,6 +3,7 @@ package analysis
 import (
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -145,12 +146,8 @@ func (d *Doc) lacksBody(i int) bool {
 // statementAt returns the index of the last statement that starts on a line, from 1,
 // or before, or -1.
 func (d *Doc) statementAt(line int) int {
-	i, _ := slices.BinarySearchFunc(d.statements, line, func(s statement, line int) int {
-		if d.lineOf(s.tokens[0].Start) < line {
-			return -1
-		}
-		return 1
-	})
+	// lineOf counts from 0, so this finds the first statement that starts below the line.
+	i := sort.Search(len(d.statements), func(i int) bool { return d.lineOf(d.statements[i].tokens[0].Start) >= line })
 	return i - 1
 }
 

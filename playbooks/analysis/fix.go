@@ -35,7 +35,7 @@ func FixOf(d *Doc, of eval.Diagnostic) (fix Fix, ok bool) {
 				span = t.inner()
 			}
 			written := d.Text[span.Start:span.End]
-			if t.kind != symbol && strings.Contains(of.Message, written) && misspelt(written, m[1]) {
+			if t.kind != symbol && strings.Contains(of.Message, written) && isMisspelling(written, m[1]) {
 				return Fix{Title: `Change "` + written + `" to "` + m[1] + `"`, Span: span, Text: m[1]}, true
 			}
 		}
@@ -46,7 +46,7 @@ func FixOf(d *Doc, of eval.Diagnostic) (fix Fix, ok bool) {
 	return fix, false
 }
 
-// misspelt reports whether a word was probably meant to be another one.
-func misspelt(word, meant string) bool {
+// isMisspelling reports whether a word was probably meant to be another one.
+func isMisspelling(word, meant string) bool {
 	return word != meant && spelling.Nearest(strings.ToLower(word), []string{strings.ToLower(meant)}) != ""
 }

@@ -16,8 +16,8 @@ type variable struct {
 	param *syntax.DefStmt // the function that it is a parameter of, or nil
 	index int             // of the parameter
 
-	from *syntax.LoadStmt // the statement that loads it, or nil
-	as   string           // its name in the loaded module
+	from       *syntax.LoadStmt // the statement that loads it, or nil
+	loadedName string           // its name in the loaded module
 }
 
 // scope has what a Doc declares outside its functions.
@@ -120,7 +120,7 @@ func (d *Doc) declared(block []syntax.Stmt) []variable {
 			all = append(all, variable{doc: d, id: s.Name, def: s})
 		case *syntax.LoadStmt:
 			for i, to := range s.To {
-				all = append(all, variable{doc: d, id: to, from: s, as: s.From[i].Name})
+				all = append(all, variable{doc: d, id: to, from: s, loadedName: s.From[i].Name})
 			}
 		}
 	})
@@ -193,7 +193,7 @@ func (v variable) origin() (in variable, ok bool) {
 		return v, true
 	}
 	if d := v.doc.load(v.from); d != nil {
-		return d.global(v.as)
+		return d.global(v.loadedName)
 	}
 	return v, false
 }

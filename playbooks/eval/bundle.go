@@ -16,10 +16,10 @@ import (
 // 8 bytes, big-endian.
 func BundleHash(b *api.Bundle) string {
 	h := sha256.New()
-	add(h, []byte(b.Root))
+	writeWithLength(h, []byte(b.Root))
 	for _, f := range sortedFiles(b.Files) {
-		add(h, []byte(f.Path))
-		add(h, f.Content)
+		writeWithLength(h, []byte(f.Path))
+		writeWithLength(h, f.Content)
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }
@@ -32,7 +32,7 @@ func hashOf(b *api.Bundle) string {
 	return BundleHash(b)
 }
 
-func add(h hash.Hash, b []byte) {
+func writeWithLength(h hash.Hash, b []byte) {
 	h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b))))
 	h.Write(b)
 }

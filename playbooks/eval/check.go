@@ -24,7 +24,7 @@ type Unsaved struct {
 // and returns its errors and warnings. Params without a default get a placeholder.
 func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
 	s.MaxTime = cmp.Or(s.MaxTime, DefaultMaxTime)
-	question, err := json.Marshal(checkQuestion{u, s.MaxTime})
+	request, err := json.Marshal(checkRequest{u, s.MaxTime})
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
 		src.Close()
 	}
 	s.MaxTime += time.Second // the child knows where it was, so it should notice first
-	out, err := s.ask(ctx, child.Check, question, root)
+	out, err := s.runChild(ctx, child.Check, request, root)
 	if limit, ok := errors.AsType[*Error](err); ok {
 		return limit.Diagnostics, nil
 	}
@@ -45,8 +45,8 @@ func (s Sandbox) Check(ctx context.Context, u Unsaved) ([]Diagnostic, error) {
 	return all, err
 }
 
-// checkQuestion is what a child of Check reads.
-type checkQuestion struct {
+// checkRequest is what a child of Check reads.
+type checkRequest struct {
 	Unsaved
 	MaxTime time.Duration
 }
@@ -57,7 +57,7 @@ func (p Program) CheckMain(args []string) error {
 	if err != nil {
 		return err
 	}
-	var q checkQuestion
+	var q checkRequest
 	if err := json.NewDecoder(os.Stdin).Decode(&q); err != nil {
 		return err
 	}

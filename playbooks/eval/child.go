@@ -29,19 +29,19 @@ func (p Program) EvalMain(args []string) error {
 	if err != nil {
 		return err
 	}
-	question, err := io.ReadAll(os.Stdin)
+	request, err := io.ReadAll(os.Stdin)
 	if err != nil {
 		return err
 	}
 	bundle := &api.Bundle{}
-	params, err := unframe(question, bundle)
+	params, err := unframe(request, bundle)
 	if err != nil {
 		return fmt.Errorf("cannot read the bundle: %w", err)
 	}
 	r, err := Eval(context.Background(), Options{
 		Bundle: bundle, ParamsJSON: string(params), MaxTime: limit, MaxMemory: memory, Program: p,
 	})
-	a := answer{}
+	a := childResponse{}
 	s := &api.StackSpec{}
 	if r != nil {
 		for _, w := range r.Warnings {

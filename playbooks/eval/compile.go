@@ -22,14 +22,14 @@ import (
 var fileOptions = &syntax.FileOptions{Set: true, TopLevelControl: true}
 
 const (
-	worthCaching = 16 << 10 // bytes of source; parsing less is faster than reading a file
-	maxCached    = 128      // files in a cache folder
+	minCachedSource = 16 << 10 // bytes of source; parsing less is faster than reading a file
+	maxCached       = 128      // files in a cache folder
 )
 
 // compile returns a module's program, from the cache if it has it.
 func compile(o Options, id string, src []byte, root bool) (*starlark.Program, error) {
 	file := ""
-	if o.CacheDir != "" && len(o.meant) == 0 && len(src) >= worthCaching {
+	if o.CacheDir != "" && len(o.meant) == 0 && len(src) >= minCachedSource {
 		file = filepath.Join(o.CacheDir, cacheKey(id, src, root)+".starc")
 		if p := readCached(file); p != nil {
 			return p, nil

@@ -27,26 +27,36 @@ const composedSuffix = ".composed.star"
 
 // composed implements compose(). The playbook becomes a file of the bundle, beside the Compose file.
 func (e *evaluation) composed(thread *starlark.Thread, from, file string) (starlark.StringDict, error) {
-	id, err := refer(from, file)
-	if pkg, _ := splitID(id); err == nil && pkg != "" {
-		err = errors.New("packages can't have Compose files")
-	}
-	made := id + composedSuffix
-	if disk, is := e.src.(*diskSource); is && err == nil && e.read[made] == nil {
-		err = e.importCompose(disk, id, made)
-	}
-	if err == nil {
-		_, err = e.get(made)
-	}
+	playbookID, err := e.addComposed(from, file)
 	if err != nil {
 		return nil, builtins.ErrFail{Message: fmt.Sprintf("cannot read %q: %v", file, err)}
 	}
-	_, _ = e.get(made + PlacesFile) // without it, errors name lines of the playbook
+	_, _ = e.get(playbookID + PlacesFile) // without it, errors name lines of the playbook
 	if e.run.Composed == nil {
 		e.run.Composed = map[string]bool{}
 	}
-	e.run.Composed[made] = true
-	return e.module(thread, made)
+	e.run.Composed[playbookID] = true
+	return e.module(thread, playbookID)
+}
+
+// addComposed adds the playbook for a Compose file to the bundle, and returns its id.
+func (e *evaluation) addComposed(from, file string) (string, error) {
+	id, err := refer(from, file)
+	if err != nil {
+		return "", err
+	}
+	if pkg, _ := splitID(id); pkg != "" {
+		return "", errors.New("packages can't have Compose files")
+	}
+	playbookID := id + composedSuffix
+	// An engine imports nothing: it finds the generated playbook in the bundle.
+	if disk, isOnDisk := e.src.(*diskSource); isOnDisk && e.read[playbookID] == nil {
+		if err := e.importCompose(disk, id, playbookID); err != nil {
+			return "", err
+		}
+	}
+	_, err = e.get(playbookID)
+	return playbookID, err
 }
 
 // readCompose reads a Compose file below the root.
@@ -74,7 +84,7 @@ func composeFiles(f *syntax.File, id string) (files []string) {
 	return files
 }
 
-func (e *evaluation) importCompose(disk *diskSource, id, made string) error {
+func (e *evaluation) importCompose(disk *diskSource, id, playbookID string) error {
 	c, err := readCompose(disk, id)
 	if err != nil {
 		return err
@@ -89,8 +99,8 @@ func (e *evaluation) importCompose(disk *diskSource, id, made string) error {
 		}
 	}
 	e.consumed = append(e.consumed, c.Variables...)
-	add(made, c.Text)
-	add(made+PlacesFile, []byte(strings.Join(c.Places, "\n")))
+	add(playbookID, c.Text)
+	add(playbookID+PlacesFile, []byte(strings.Join(c.Places, "\n")))
 	for file, content := range c.Files {
 		add(path.Join(path.Dir(id), file), content)
 	}

@@ -157,9 +157,13 @@ func (f *coveredFile) reached() map[int]bool {
 	}
 	lines := map[int]bool{}
 	for _, s := range f.stmts {
-		for l := int(s.from); ran[s.fn] && l <= int(s.to); l++ {
-			if was, known := lines[l]; !known || was {
-				lines[l] = s.reached.Load()
+		if !ran[s.fn] {
+			continue
+		}
+		for line := int(s.from); line <= int(s.to); line++ {
+			othersReached, isShared := lines[line]
+			if !isShared || othersReached {
+				lines[line] = s.reached.Load()
 			}
 		}
 	}
@@ -170,17 +174,17 @@ func (f *coveredFile) reached() map[int]bool {
 func (f *coveredFile) report() CoveredFile {
 	lines := f.reached()
 	out := CoveredFile{Lines: len(lines), Missed: []MissedLines{}}
-	open := false
+	inMissedRange := false
 	for _, l := range slices.Sorted(maps.Keys(lines)) {
 		switch {
 		case lines[l]:
 			out.Reached++
-			open = false
-		case open: // the range includes comments in between
+			inMissedRange = false
+		case inMissedRange: // the range includes comments in between
 			out.Missed[len(out.Missed)-1].To = l
 		default:
 			out.Missed = append(out.Missed, MissedLines{From: l, To: l})
-			open = true
+			inMissedRange = true
 		}
 	}
 	for i, m := range out.Missed {

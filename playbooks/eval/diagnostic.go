@@ -164,6 +164,9 @@ func newError(text sources, all []Diagnostic) *Error {
 	return &Error{all}
 }
 
+// maxSourceWidth is how many characters of its line a diagnostic shows.
+const maxSourceWidth = 160
+
 // finish adds the source lines, sorts the diagnostics and removes duplicates.
 func finish(text sources, all []Diagnostic) []Diagnostic {
 	lines := map[string][]string{}
@@ -173,7 +176,7 @@ func finish(text sources, all []Diagnostic) []Diagnostic {
 		}
 		if l := lines[file]; line > 0 && line <= len(l) {
 			r := []rune(strings.TrimRight(l[line-1], " "))
-			return string(r[:min(len(r), 160)])
+			return string(r[:min(len(r), maxSourceWidth)])
 		}
 		return ""
 	}
@@ -187,6 +190,8 @@ func finish(text sources, all []Diagnostic) []Diagnostic {
 			d.Call = &Call{File: file, Line: int(pos.Line), Col: int(pos.Col), Source: source(file, int(pos.Line))}
 		}
 	}
+	// The first sort brings duplicates together, as from a function that is called twice. The second one gives the
+	// order in which they are shown: by the playbook's own call.
 	slices.SortStableFunc(all, byPlace)
 	all = slices.CompactFunc(all, func(a, b Diagnostic) bool {
 		return a.Pos() == b.Pos() && a.Message == b.Message && a.Line > 0

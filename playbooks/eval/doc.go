@@ -12,6 +12,9 @@
 // Worker does the same in a child process, for engines. lib/rollout.star has the
 // strategies that come with orch.
 //
+// A question is a rollout.Question: the engine's request for the next op of a
+// strategy, or for the result of an alert or a scaling policy.
+//
 // The errors of a playbook are returned as one Error, with a Diagnostic for each.
 // Everything here is safe for concurrent use.
 package eval

@@ -66,7 +66,7 @@ type Result struct {
 func Eval(ctx context.Context, o Options) (*Result, error) {
 	r, err := evalOnce(ctx, o)
 	if err != nil {
-		err = beyondTypos(ctx, o, err)
+		err = addErrorsAfterTypos(ctx, o, err)
 	}
 	return r, err
 }
@@ -343,7 +343,7 @@ func (e *evaluation) result(err error, steps uint64) (*Result, error) {
 			r.Warnings = append(r.Warnings, l.diagnostic(p, "warning"))
 		}
 	}
-	r.Warnings = finish(e.read, slices.Concat(r.Warnings, e.idleTraffic(e.run.Spec), e.warnings))
+	r.Warnings = finish(e.read, slices.Concat(r.Warnings, e.uselessTrafficWarnings(e.run.Spec), e.warnings))
 	places.diagnostics(r.Warnings)
 	if len(found) > 0 {
 		err := newError(e.read, found)

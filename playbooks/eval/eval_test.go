@@ -303,7 +303,7 @@ func TestBundleAndCacheGiveTheSameSpec(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var b strings.Builder
 		n := rapid.IntRange(0, 5).Draw(rt, "services")
-		fmt.Fprintf(&b, "load('./lib/l.star', 'make')\nall = []\n# %s\n", strings.Repeat("x", worthCaching))
+		fmt.Fprintf(&b, "load('./lib/l.star', 'make')\nall = []\n# %s\n", strings.Repeat("x", minCachedSource))
 		for i := range n {
 			replicas := rapid.IntRange(0, 9).Draw(rt, "replicas")
 			key := rapid.StringMatching(`[A-Z]{1,4}`).Draw(rt, "key")
@@ -334,7 +334,7 @@ def make(n, **kw):
 
 func TestDamagedCacheIsIgnored(t *testing.T) {
 	cache := t.TempDir()
-	text := "stack('s')\n#" + strings.Repeat("x", worthCaching)
+	text := "stack('s')\n#" + strings.Repeat("x", minCachedSource)
 	o := Options{Bundle: bundleOf("x.star", map[string]string{"x.star": text}), CacheDir: cache}
 	for range 2 {
 		if _, err := Eval(t.Context(), o); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.starlark.net/syntax"
 )
@@ -92,7 +93,7 @@ func offsets(src []byte) []int {
 
 // widthOf returns how many bytes the first n characters take.
 func widthOf(line []byte, n int) int {
-	for i := range string(line[:min(len(line), 4*n+4)]) {
+	for i := range string(line[:min(len(line), utf8.UTFMax*(n+1))]) {
 		if n == 0 {
 			return i
 		}

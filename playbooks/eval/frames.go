@@ -14,15 +14,15 @@ import (
 // question with an op, an error, or a request for the bundle; it answers again once
 // it has received the bundle.
 const (
-	questionMessage   = 'q' // frame of a Rollout with the question's journal, then a questionRest as JSON
+	questionMessage   = 'q' // frame of a Rollout with the question's journal, then a questionTrailer as JSON
 	bundleMessage     = 'b' // frame of the Bundle
 	opMessage         = 'o' // the Op
-	errorMessage      = 'e' // an `answer` as JSON
+	errorMessage      = 'e' // a childResponse as JSON
 	needBundleMessage = 'n' // empty
 )
 
-// questionRest has the parts of a question that aren't in its rollout.
-type questionRest struct {
+// questionTrailer has the parts of a question that aren't in its rollout.
+type questionTrailer struct {
 	Bundle string // hash of the bundle; "" without a bundle
 	Params string
 	Alert  bool

@@ -71,7 +71,8 @@ func boundedInPlace[T any](thread *starlark.Thread, o Options, do func() (T, err
 	timer := time.AfterFunc(guardAfter, func() { stop <- guard(context.Background(), thread, o, nil) })
 	defer func() {
 		if !timer.Stop() {
-			(<-stop)()
+			stopGuard := <-stop // the timer has fired, so the guard is running or about to
+			stopGuard()
 		}
 	}()
 	return do()

@@ -48,17 +48,17 @@ func LintText(name string, text []byte) ([]Diagnostic, error) {
 		return nil, err
 	}
 	all := append(unusedValues(f), undocumentedParams(f)...)
-	all = append(all, loads(f)...)
-	all = append(all, statements(f.Stmts)...)
+	all = append(all, lintLoads(f)...)
+	all = append(all, lintBlock(f.Stmts)...)
 	syntax.Walk(f, func(n syntax.Node) bool {
 		if n != nil {
-			all = append(all, misspelt(n)...)
+			all = append(all, lintNames(n)...)
 		}
 		switch n := n.(type) {
 		case *syntax.DefStmt:
 			all = append(append(all, unusedLocals(n)...), strategyCalls(n)...)
 		case *syntax.CallExpr:
-			all = append(all, voidAttempts(n)...)
+			all = append(all, lintMaxAttempts(n)...)
 		}
 		return true
 	})
@@ -100,13 +100,13 @@ func unusedValues(f *syntax.File) []Diagnostic {
 		kind string
 	}
 	var values []value
-	stacks := false
+	hasStack := false
 	reads := map[string]int{}
 	syntax.Walk(f, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Ident:
 			reads[n.Name]++
-			stacks = stacks || n.Name == "stack"
+			hasStack = hasStack || n.Name == "stack"
 		case *syntax.AssignStmt:
 			id, _ := n.LHS.(*syntax.Ident)
 			if call := callOf(n.RHS, declares...); id != nil && call != nil {
@@ -123,7 +123,8 @@ func unusedValues(f *syntax.File) []Diagnostic {
 	})
 	var all []Diagnostic
 	for _, v := range values {
-		if stacks && reads[v.id.Name] == 1 && !strings.HasPrefix(v.id.Name, "_") {
+		isOnlyAssigned := reads[v.id.Name] == 1 // the assignment counts, too
+		if hasStack && isOnlyAssigned && !strings.HasPrefix(v.id.Name, "_") {
 			all = append(all, warning(v.id.NamePos, "unused-value", "%s %q is never used", v.kind, v.id.Name))
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"orch/builtins"
 )
 
-// misspelt checks the names of attributes and parameters of builtins, which an
+// lintNames checks the names of attributes and parameters of builtins, which an
 // evaluation checks only in the code that it runs.
-func misspelt(n syntax.Node) []Diagnostic {
+func lintNames(n syntax.Node) []Diagnostic {
 	switch n := n.(type) {
 	case *syntax.DotExpr:
 		if of, ok := n.X.(*syntax.Ident); ok && isBuiltin(of) {

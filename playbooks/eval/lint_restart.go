@@ -8,8 +8,8 @@ import (
 	"orch/builtins"
 )
 
-// voidAttempts checks the max_attempts of a restart() whose arguments are literals.
-func voidAttempts(call *syntax.CallExpr) []Diagnostic {
+// lintMaxAttempts checks the max_attempts of a restart() whose arguments are literals.
+func lintMaxAttempts(call *syntax.CallExpr) []Diagnostic {
 	if fn, ok := call.Fn.(*syntax.Ident); !ok || fn.Name != "restart" {
 		return nil
 	}
@@ -18,21 +18,30 @@ func voidAttempts(call *syntax.CallExpr) []Diagnostic {
 	if window == nil || !ok {
 		return nil
 	}
-	n, ok := attempts.Value.(int64)
-	known := ok
-	duration := func(name, otherwise string) time.Duration {
-		text := otherwise
-		if e := argument(call, name, keywordOnly); e != nil {
-			text, ok = literalText(e)
-			known = known && ok
-		}
-		d, err := time.ParseDuration(text)
-		known = known && err == nil
-		return d
+	n, isInt := attempts.Value.(int64)
+	if !isInt {
+		return nil
 	}
-	why := builtins.WhyAttemptsUnreachable(duration("delay", "1s"), duration("max_delay", "1m"), duration("window", ""), int(n))
-	if !known || why == "" {
+	delay, hasDelay := literalDuration(call, "delay", time.Second)
+	maxDelay, hasMaxDelay := literalDuration(call, "max_delay", time.Minute)
+	period, hasPeriod := literalDuration(call, "window", 0)
+	if !hasDelay || !hasMaxDelay || !hasPeriod {
+		return nil // only an evaluation can tell
+	}
+	why := builtins.WhyAttemptsUnreachable(delay, maxDelay, period, int(n))
+	if why == "" {
 		return nil
 	}
 	return []Diagnostic{warning(syntax.Start(window), "max-attempts", "%s", why)}
+}
+
+// literalDuration returns an argument of a call, or its default. isKnown is false if it is not a valid literal.
+func literalDuration(call *syntax.CallExpr, name string, byDefault time.Duration) (d time.Duration, isKnown bool) {
+	arg := argument(call, name, keywordOnly)
+	if arg == nil {
+		return byDefault, true
+	}
+	text, isLiteral := literalText(arg)
+	d, err := time.ParseDuration(text)
+	return d, isLiteral && err == nil
 }

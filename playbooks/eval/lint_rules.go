@@ -6,8 +6,8 @@ import (
 	"go.starlark.net/syntax"
 )
 
-// loads checks that loaded names are used, and that loads come first.
-func loads(f *syntax.File) []Diagnostic {
+// lintLoads checks that loaded names are used, and that loads come first.
+func lintLoads(f *syntax.File) []Diagnostic {
 	var all []Diagnostic
 	reads := map[string]int{}
 	syntax.Walk(f, func(n syntax.Node) bool {
@@ -47,8 +47,8 @@ func isDocstring(s syntax.Stmt) bool {
 	return ok && l.Token == syntax.STRING
 }
 
-// statements checks a block and those within it.
-func statements(block []syntax.Stmt) []Diagnostic {
+// lintBlock checks a block and those within it.
+func lintBlock(block []syntax.Stmt) []Diagnostic {
 	var all []Diagnostic
 	ended := false
 	for _, s := range block {
@@ -74,11 +74,11 @@ func statements(block []syntax.Stmt) []Diagnostic {
 				}
 			}
 		case *syntax.IfStmt:
-			all = append(append(all, statements(s.True)...), statements(s.False)...)
+			all = append(append(all, lintBlock(s.True)...), lintBlock(s.False)...)
 		case *syntax.ForStmt:
-			all = append(all, statements(s.Body)...)
+			all = append(all, lintBlock(s.Body)...)
 		case *syntax.DefStmt:
-			all = append(all, statements(s.Body)...)
+			all = append(all, lintBlock(s.Body)...)
 		}
 	}
 	return all

@@ -100,6 +100,7 @@ func (s *sketch) service(call *syntax.CallExpr) {
 		svc.Placement.Constraints = append(svc.Placement.Constraints, text)
 		isClear = isClear && ok
 	}
+	// If the placement is unknown, all tasks may be on one node. The count then stays 1, to avoid false warnings.
 	if isNamed && isClear && !hasArgument(call, "near") {
 		s.count(svc, s.resolve(argument(call, "replicas", keywordOnly)))
 	}
@@ -139,8 +140,11 @@ func (s *sketch) mount(svc *api.ServiceSpec, call *syntax.CallExpr) {
 		declaration, source = volume, s.resolve(argument(volume, "name", 0))
 	}
 	m.Source, _ = literalText(source)
-	if m.Source == "" || hasArgument(declaration, "pin", "driver", "options") {
-		return
+	if m.Source == "" {
+		return // the name is computed
+	}
+	if hasArgument(declaration, "pin", "driver", "options") {
+		return // the data may be on network storage, which every node reaches
 	}
 	shared, _ := s.resolve(argument(declaration, "shared", keywordOnly)).(*syntax.Ident)
 	m.Target, m.Shared = m.Source, shared != nil && shared.Name == "True"

@@ -55,15 +55,15 @@ func strategyParam(def *syntax.DefStmt) string {
 		return ""
 	}
 	id, ok := def.Params[0].(*syntax.Ident)
-	if !ok || !(calls(def, id.Name, "succeed").IsValid() || calls(def, id.Name, "fail").IsValid()) {
+	if !ok || !(findAttribute(def, id.Name, "succeed").IsValid() || findAttribute(def, id.Name, "fail").IsValid()) {
 		return ""
 	}
 	return id.Name
 }
 
-// calls returns the position of of.attribute in def, which is invalid if def doesn't
+// findAttribute returns the position of of.attribute in def, which is invalid if def doesn't
 // use it.
-func calls(def *syntax.DefStmt, of, attribute string) (at syntax.Position) {
+func findAttribute(def *syntax.DefStmt, of, attribute string) (at syntax.Position) {
 	for _, dot := range nodesOf[*syntax.DotExpr](def) {
 		if isName(dot.X, of) && dot.Name.Name == attribute {
 			return dot.Dot
@@ -77,9 +77,9 @@ func isName(e syntax.Expr, name string) bool {
 	return ok && id.Name == name
 }
 
-// idleTraffic returns warnings about strategies of the playbook that use r.traffic
+// uselessTrafficWarnings returns warnings about strategies of the playbook that use r.traffic
 // for a service that publishes no port, or mirror requests of one without HTTP.
-func (e *evaluation) idleTraffic(s *api.StackSpec) []Diagnostic {
+func (e *evaluation) uselessTrafficWarnings(s *api.StackSpec) []Diagnostic {
 	var all []Diagnostic
 	type uses struct{ traffic, mirror syntax.Position }
 	known := map[string]uses{} // by strategy
@@ -125,15 +125,15 @@ func (e *evaluation) steersTraffic(strategy string) (at, mirror syntax.Position)
 	for _, stmt := range f.Stmts {
 		if def, ok := stmt.(*syntax.DefStmt); ok && def.Name.Name == function {
 			r := strategyParam(def)
-			at, mirror = calls(def, r, "traffic"), mirrors(def, r)
+			at, mirror = findAttribute(def, r, "traffic"), findMirror(def, r)
 		}
 	}
 	return at, mirror
 }
 
-// mirrors returns where a strategy calls r.traffic with mirror. The position is invalid
+// findMirror returns where a strategy calls r.traffic with mirror. The position is invalid
 // if it doesn't.
-func mirrors(def *syntax.DefStmt, r string) (at syntax.Position) {
+func findMirror(def *syntax.DefStmt, r string) (at syntax.Position) {
 	for _, call := range nodesOf[*syntax.CallExpr](def) {
 		dot, ok := call.Fn.(*syntax.DotExpr)
 		isTraffic := ok && isName(dot.X, r) && dot.Name.Name == "traffic"

@@ -81,17 +81,9 @@ func (m ProjectManual) funcsOf(module string) ([]libraryFunc, error) {
 		return nil, err
 	}
 	defer src.Close()
-	var ids []string
-	if pkg, file, _ := strings.Cut(module[1:], "//"); file != "" {
-		id, err := resolveLoad("", module)
-		if err != nil {
-			return nil, err
-		}
-		ids = []string{id}
-	} else if ids, err = packageModules(src, pkg); err != nil {
+	ids, err := modulesNamed(src, module)
+	if err != nil {
 		return nil, err
-	} else if len(ids) == 0 {
-		return nil, fmt.Errorf("there is no package %q with playbooks here; `orch mod ls` lists the packages", pkg)
 	}
 	var all []libraryFunc
 	for _, id := range ids {
@@ -102,6 +94,20 @@ func (m ProjectManual) funcsOf(module string) ([]libraryFunc, error) {
 		all = append(all, funcs...)
 	}
 	return all, nil
+}
+
+// modulesNamed returns the id of "@PACKAGE//FILE.star", or those of all modules of "@PACKAGE".
+func modulesNamed(src *diskSource, name string) ([]string, error) {
+	pkg, file, _ := strings.Cut(name[1:], "//")
+	if file != "" {
+		id, err := resolveLoad("", name)
+		return []string{id}, err
+	}
+	ids, err := packageModules(src, pkg)
+	if err == nil && len(ids) == 0 {
+		return nil, fmt.Errorf("there is no package %q with playbooks here; `orch mod ls` lists the packages", pkg)
+	}
+	return ids, err
 }
 
 // funcsOfFile returns the public functions of a file on disk, as a playbook in the folder would load them.

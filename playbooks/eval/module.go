@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"go.starlark.net/starlark"
-	"go.starlark.net/syntax"
 
 	"orch/builtins"
 )
@@ -91,7 +90,7 @@ func (m *Module) run(ctx context.Context, do func(*starlark.Thread) error) error
 		}
 		return true, nil
 	})
-	if !ended {
+	if !ended { // bounded has abandoned the goroutine, which still uses the evaluation
 		err = stuckError{err}
 		m.stuck = err
 	}
@@ -103,9 +102,9 @@ type stuckError struct{ error }
 
 func (e stuckError) Unwrap() error { return e.error }
 
-// Stuck reports whether err is from a Module with a call that is still running and
+// IsStuck reports whether err is from a Module with a call that is still running and
 // can't be cancelled. Use another process to continue without it.
-func Stuck(err error) bool {
+func IsStuck(err error) bool {
 	return errors.As(err, new(stuckError))
 }
 
@@ -146,22 +145,17 @@ type Failure struct {
 	problems []builtins.Problem
 }
 
-// Ended reports whether the call exceeded a limit, which ends the whole test.
-func (f *Failure) Ended() bool {
+// ExceededLimit reports whether the call exceeded a limit, which ends the whole test.
+func (f *Failure) ExceededLimit() bool {
 	var eval *starlark.EvalError
 	return errors.As(f.err, &eval) && strings.HasPrefix(eval.Msg, cancelledError)
 }
 
 // Try calls a function with keywords and returns its errors, or nil if it succeeded.
-// The errors don't count as errors of the module until Fail is called. With quiet, what
-// the function prints is dropped.
-func (m *Module) Try(thread *starlark.Thread, fn starlark.Value, kwargs []starlark.Tuple, quiet bool) *Failure {
+// The errors don't count as errors of the module until Fail is called.
+func (m *Module) Try(thread *starlark.Thread, fn starlark.Value, kwargs []starlark.Tuple) *Failure {
 	run := m.e.run
 	before := len(run.Problems)
-	if quiet {
-		defer func(print func(syntax.Position, string)) { run.Print = print }(run.Print)
-		run.Print = nil
-	}
 	_, err := starlark.Call(thread, fn, nil, kwargs)
 	problems := slices.Clone(run.Problems[before:])
 	run.Problems = run.Problems[:before]
@@ -169,6 +163,15 @@ func (m *Module) Try(thread *starlark.Thread, fn starlark.Value, kwargs []starla
 		return nil
 	}
 	return &Failure{err, problems}
+}
+
+// TryQuietly is like Try, but drops what the function prints.
+func (m *Module) TryQuietly(thread *starlark.Thread, fn starlark.Value, kwargs []starlark.Tuple) *Failure {
+	run := m.e.run
+	original := run.Print
+	defer func() { run.Print = original }()
+	run.Print = nil
+	return m.Try(thread, fn, kwargs)
 }
 
 // Fail makes a failure an error of the module, with a note after its message. The

@@ -33,7 +33,7 @@ func (e *evaluation) isLeftOut(l *locator, p builtins.Problem) bool {
 // mayOmit reports whether a module uses a variable only under some condition.
 func mayOmit(f *syntax.File, name string) bool {
 	return name != "" &&
-		slices.ContainsFunc(nodesOf[syntax.Node](f), func(n syntax.Node) bool { return optional(n, name) })
+		slices.ContainsFunc(nodesOf[syntax.Node](f), func(n syntax.Node) bool { return mayOmitIn(n, name) })
 }
 
 // variableOf returns the variable that is assigned the result of the call with its
@@ -58,9 +58,9 @@ func comparePositions(a, b syntax.Position) int {
 	return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Col, b.Col))
 }
 
-// optional reports whether a node is a condition or a list that decides whether the value
+// mayOmitIn reports whether a node is a condition or a list that decides whether the value
 // of a variable is used.
-func optional(n syntax.Node, name string) bool {
+func mayOmitIn(n syntax.Node, name string) bool {
 	switch n := n.(type) {
 	case *syntax.CondExpr, *syntax.ListExpr, *syntax.TupleExpr, *syntax.DictExpr:
 		return yields(n.(syntax.Expr), name)

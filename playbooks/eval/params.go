@@ -138,9 +138,10 @@ func paramsOf(f *syntax.File, text []byte) []Param {
 func checkParams(f *syntax.File, root bool) error {
 	const why = ", so that params can be listed without running the playbook"
 	var errs resolve.ErrorList
-	direct := map[*syntax.Ident]bool{}
+	// Walk visits a node before its parts, so an identifier is marked as allowed before it is checked.
+	allowed := map[*syntax.Ident]bool{}
 	eachParam(f, func(call *syntax.CallExpr) {
-		direct[call.Fn.(*syntax.Ident)] = true
+		allowed[call.Fn.(*syntax.Ident)] = true
 		if arg := argument(call, "name", 0); root && arg != nil {
 			if _, ok := literalText(arg); !ok {
 				errs = append(errs, resolve.Error{
@@ -152,17 +153,17 @@ func checkParams(f *syntax.File, root bool) error {
 	syntax.Walk(f, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Ident:
-			if n.Name == "param" && !direct[n] {
+			if n.Name == "param" && !allowed[n] {
 				errs = append(errs, resolve.Error{
 					Pos: n.NamePos, Msg: "param can only be called, by its own name" + why,
 				})
 			}
 		case *syntax.DotExpr:
-			direct[n.Name] = true // an attribute of this name is fine
+			allowed[n.Name] = true // an attribute of this name is fine
 		case *syntax.CallExpr: // a keyword of this name is fine
 			for _, a := range n.Args {
 				if id, _ := keyword(a); id != nil {
-					direct[id] = true
+					allowed[id] = true
 				}
 			}
 		}

@@ -54,19 +54,22 @@ func (p places) text(origin string) string {
 
 // cutPlace splits FILE:LINE:COL. Line and column are 0 if they are missing.
 func cutPlace(s string) (file string, line, col int) {
-	numbers := [2]int{}
-	for i := range numbers {
-		at := strings.LastIndexByte(s, ':')
-		n, err := strconv.Atoi(s[at+1:])
-		if at < 0 || err != nil {
-			break
-		}
-		s, numbers[i] = s[:at], n
+	rest, last := cutNumber(s)
+	file, beforeLast := cutNumber(rest)
+	if beforeLast == 0 {
+		return file, last, 0
 	}
-	if numbers[1] == 0 {
-		return s, numbers[0], 0
+	return file, beforeLast, last
+}
+
+// cutNumber removes ":NUMBER" from the end of s. If there is none, it returns s and 0.
+func cutNumber(s string) (rest string, n int) {
+	colon := strings.LastIndexByte(s, ':')
+	n, err := strconv.Atoi(s[colon+1:])
+	if colon < 0 || err != nil {
+		return s, 0
 	}
-	return s, numbers[1], numbers[0]
+	return s[:colon], n
 }
 
 // diagnostics replaces the playbook's places in diagnostics. The lines of the playbook aren't shown then.

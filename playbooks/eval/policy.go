@@ -25,11 +25,14 @@ func roleOf(q rollout.Question) string {
 // tryPolicies calls each policy of autoscale once, so that a typo shows before the deployment. The load is made up, so
 // a failure is only a warning.
 func (e *evaluation) tryPolicies() (warnings []Diagnostic) {
-	tried := map[[2]string]bool{}
+	type trial struct{ policy, params string }
+	tried := map[trial]bool{}
 	for _, svc := range e.run.Spec.GetServices() {
-		key := [2]string{svc.Autoscale.GetPolicy(), svc.Autoscale.GetParamsJson()}
-		id, name, _ := cutStrategy(key[0])
-		if tried[key] || e.modules[id] == nil { // nothing loads the library for requests = ...
+		key := trial{svc.Autoscale.GetPolicy(), svc.Autoscale.GetParamsJson()}
+		id, name, _ := cutStrategy(key.policy)
+		// There is no module if the service has no policy, or if autoscale(requests = ...) uses the library
+		// without loading it.
+		if tried[key] || e.modules[id] == nil {
 			continue
 		}
 		tried[key] = true

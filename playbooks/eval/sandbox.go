@@ -28,11 +28,11 @@ type Sandbox struct {
 	MaxTime time.Duration // of computing, after which a child is killed; 0: 10 s
 }
 
-// answer is the second part of a child's answer, after the spec.
-type answer struct {
+// childResponse is the second part of a child's response, after the spec.
+type childResponse struct {
 	Failed      bool
 	Diagnostics []Diagnostic
-	Warnings    []string
+	Warnings    []string // from a Worker's child: the text of an error that has no Diagnostics
 }
 
 // Evaluate evaluates a bundle and returns its spec and warnings. Errors in the
@@ -49,25 +49,25 @@ func (s Sandbox) Evaluate(
 			sizelimit.Excess(size, MaxBundle))
 		return nil, nil, &Error{[]Diagnostic{{Severity: "error", File: bundle.Root, Message: message}}}
 	}
-	question, err := encodeQuestion(bundle, paramsJSON)
+	request, err := encodeEvalRequest(bundle, paramsJSON)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot evaluate the bundle: %w", err)
 	}
-	out, err := s.ask(ctx, child.Eval, question, bundle.GetRoot())
+	out, err := s.runChild(ctx, child.Eval, request, bundle.GetRoot())
 	if err != nil {
 		return nil, nil, err
 	}
-	return decodeAnswer(out)
+	return decodeEvalResponse(out)
 }
 
-// ask returns the answer of a child to a question. root names the playbook in errors about the limits.
-func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root string) ([]byte, error) {
+// runChild returns the response of a child to a request. root names the playbook in errors about the limits.
+func (s Sandbox) runChild(ctx context.Context, kind child.Kind, request []byte, root string) ([]byte, error) {
 	limit := cmp.Or(s.MaxTime, DefaultMaxTime)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var out bytes.Buffer // the child builds its answer in memory, so its own limit bounds the size
+	var out bytes.Buffer // the child builds its response in memory, so its own limit bounds the size
 	p := limitedChild(ctx, kind, limit)
-	p.Cmd.Stdin, p.Cmd.Stdout = bytes.NewReader(question), &out
+	p.Cmd.Stdin, p.Cmd.Stdout = bytes.NewReader(request), &out
 	if err := p.Start(); err != nil {
 		return nil, fmt.Errorf("cannot start the evaluation: %w", err)
 	}
@@ -79,7 +79,7 @@ func (s Sandbox) ask(ctx context.Context, kind child.Kind, question []byte, root
 	return out.Bytes(), nil
 }
 
-// childError returns why a child ended without an answer.
+// childError returns why a child ended without a response.
 func childError(ctx context.Context, err error, stderr string, memory uint64, limit time.Duration, root string) error {
 	mistake := func(message string) error {
 		return &Error{[]Diagnostic{{Severity: "error", File: root, Message: message}}}
@@ -113,10 +113,10 @@ func isOutOfMemory(stderr string) bool {
 	return slices.ContainsFunc(signs, func(words string) bool { return strings.Contains(stderr, words) })
 }
 
-// A question consists of the bundle's length (4 bytes, big-endian), the bundle, and
-// the params; an answer of the spec's length, the spec, and an `answer` as JSON.
+// A request consists of the bundle's length (4 bytes, big-endian), the bundle, and
+// the params; a response of the spec's length, the spec, and a childResponse as JSON.
 
-func encodeQuestion(b *api.Bundle, paramsJSON string) ([]byte, error) {
+func encodeEvalRequest(b *api.Bundle, paramsJSON string) ([]byte, error) {
 	if b == nil {
 		return nil, errors.New("the question has no bundle")
 	}
@@ -141,9 +141,9 @@ func unframe(b []byte, m proto.Message) (rest []byte, err error) {
 	return b[end:], proto.Unmarshal(b[4:end], m)
 }
 
-func decodeAnswer(b []byte) (*api.StackSpec, []string, error) {
+func decodeEvalResponse(b []byte) (*api.StackSpec, []string, error) {
 	s := &api.StackSpec{}
-	var a answer
+	var a childResponse
 	rest, err := unframe(b, s)
 	if err == nil {
 		err = json.Unmarshal(rest, &a)

@@ -228,9 +228,9 @@ func (s *session) help(
 	return starlark.None, nil
 }
 
-// Complete reports whether typed lines are whole statements, so that they can be
+// IsComplete reports whether typed lines are whole statements, so that they can be
 // evaluated. After a block, an empty line must follow.
-func Complete(text string) bool {
+func IsComplete(text string) bool {
 	f, err := sessionDialect.Parse(typedName, text, 0)
 	ended := strings.HasSuffix(text, "\n\n") || strings.TrimSpace(text) == ""
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // A Session and its child exchange JSON, one value a line: first a sessionStart, then
-// for each text to evaluate a sessionQuestion. The child answers each, the start
-// included, with any number of sessionAnswers, of which the last has Done.
+// for each text to evaluate a sessionRequest. The child answers each, the start
+// included, with any number of sessionResponses, of which the last has Done.
 
 // sessionStart is what a session starts from.
 type sessionStart struct {
@@ -21,9 +21,9 @@ type sessionStart struct {
 	Places   map[string]ParamPlace
 }
 
-type sessionQuestion struct{ Text string }
+type sessionRequest struct{ Text string }
 
-type sessionAnswer struct {
+type sessionResponse struct {
 	Print       string       // a text that was printed, or a value
 	Plan        []byte       // a Result, from plan()
 	Done        bool         // this is the last answer
@@ -39,63 +39,88 @@ func (p Program) SessionMain(args []string) error {
 	if err != nil {
 		return err
 	}
-	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt)
-	questions := json.NewDecoder(os.Stdin)
-	answers := json.NewEncoder(os.Stdout)
-	questions.UseNumber() // ints stay ints
+	c := &sessionChild{interrupts: make(chan os.Signal, 1), responses: json.NewEncoder(os.Stdout)}
+	signal.Notify(c.interrupts, os.Interrupt)
+	requests := json.NewDecoder(os.Stdin)
+	requests.UseNumber() // ints stay ints
 	var start sessionStart
-	if err := questions.Decode(&start); err != nil {
+	if err := requests.Decode(&start); err != nil {
 		return err
 	}
-	var s *session
-	stuck := false
-	// answer does the work of a question, which an interrupt cancels.
-	answer := func(do func(ctx context.Context) error) error {
-		err := Interruptible(context.Background(), interrupts, do)
-		last := sessionAnswer{Done: true}
-		if invalid, ok := errors.AsType[*Error](err); ok {
-			last.Diagnostics = invalid.Diagnostics
-		} else if err != nil {
-			last.Err = err.Error()
-		}
-		stuck = Stuck(err)
-		last.Ends = stuck
-		if s != nil && !stuck {
-			last.Names = s.declarations()
-		}
-		return answers.Encode(last)
+	options := Options{
+		Path: start.Path, Program: p, Params: start.Params, ParamPlaces: start.Places,
+		MaxTime: limit, MaxMemory: memory,
 	}
-	err = answer(func(ctx context.Context) (err error) {
-		s, err = openSession(ctx, Options{
-			Path: start.Path, Program: p, Params: start.Params, ParamPlaces: start.Places,
-			MaxTime: limit, MaxMemory: memory,
-		}, start.Playbook)
+	failure := Interruptible(context.Background(), c.interrupts, func(ctx context.Context) (err error) {
+		c.session, err = openSession(ctx, options, start.Playbook)
 		return err
 	})
-	if err != nil || s == nil {
+	if err := c.sendDone(failure); err != nil {
 		return err
 	}
-	s.print = func(text string) { _ = answers.Encode(sessionAnswer{Print: text}) } // fails only without a parent
-	s.plan = func(r *Result) {
-		b, err := r.MarshalBinary()
-		if err != nil {
-			s.print(err.Error())
-			return
-		}
-		_ = answers.Encode(sessionAnswer{Plan: b})
+	if c.session == nil {
+		return nil // the playbook has errors, which the parent has received
 	}
+	c.session.print = c.sendPrint
+	c.session.plan = c.sendPlan
+	return c.serve(requests)
+}
+
+// sessionChild is the child's end of the connection to a Session.
+type sessionChild struct {
+	session    *session // nil unless the playbook has been evaluated
+	interrupts chan os.Signal
+	responses  *json.Encoder
+}
+
+// serve evaluates requests until the parent closes the connection, or a statement can't be cancelled.
+func (c *sessionChild) serve(requests *json.Decoder) error {
 	for {
-		var q sessionQuestion
-		if err := questions.Decode(&q); errors.Is(err, io.EOF) {
+		var request sessionRequest
+		err := requests.Decode(&request)
+		if errors.Is(err, io.EOF) {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
-		if err := answer(func(ctx context.Context) error { return s.run(ctx, q.Text) }); err != nil || stuck {
-			return err // the parent starts another child
+		failure := Interruptible(context.Background(), c.interrupts, func(ctx context.Context) error {
+			return c.session.run(ctx, request.Text)
+		})
+		if err := c.sendDone(failure); err != nil {
+			return err
+		}
+		if IsStuck(failure) {
+			return nil // only exiting stops the statement, and the parent then starts another child
 		}
 	}
+}
+
+// sendDone sends the last response to a request. failure is nil if the request has succeeded.
+func (c *sessionChild) sendDone(failure error) error {
+	last := sessionResponse{Done: true, Ends: IsStuck(failure)}
+	if invalid, ok := errors.AsType[*Error](failure); ok {
+		last.Diagnostics = invalid.Diagnostics
+	} else if failure != nil {
+		last.Err = failure.Error()
+	}
+	if c.session != nil && !last.Ends {
+		last.Names = c.session.declarations()
+	}
+	return c.responses.Encode(last)
+}
+
+func (c *sessionChild) sendPrint(text string) {
+	_ = c.responses.Encode(sessionResponse{Print: text}) // it only fails if the parent is gone
+}
+
+func (c *sessionChild) sendPlan(r *Result) {
+	encoded, err := r.MarshalBinary()
+	if err != nil {
+		c.sendPrint(err.Error())
+		return
+	}
+	_ = c.responses.Encode(sessionResponse{Plan: encoded})
 }
 
 // Interruptible calls do with a context that the next interrupt cancels. One that came earlier doesn't count.

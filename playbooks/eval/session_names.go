@@ -17,20 +17,21 @@ func (s *session) declarations() string {
 	var b strings.Builder
 	for _, name := range s.globals.Keys() {
 		v := s.globals[name]
-		if strings.Contains(name, " ") || v == builtins.Predeclared()[name] {
+		isHidden := strings.Contains(name, " ") // such a name, like that of the builtin shown, can't be typed
+		if isHidden || v == builtins.Predeclared()[name] {
 			continue
 		}
 		if fn, ok := v.(*starlark.Function); ok {
 			fmt.Fprintf(&b, "def %s(%s):\n    %q\n", name, strings.Join(parametersOf(fn), ", "), fn.Doc())
 			continue
 		}
-		fmt.Fprintf(&b, "%s = %s\n", name, likeness(v))
+		fmt.Fprintf(&b, "%s = %s\n", name, exampleOfType(v))
 	}
 	return b.String()
 }
 
-// likeness returns an expression with a value of the same type.
-func likeness(v starlark.Value) string {
+// exampleOfType returns an expression with a value of the same type.
+func exampleOfType(v starlark.Value) string {
 	if d := builtins.DeclarationOf(v); d != nil {
 		return d.Func.Name + "()"
 	}
@@ -67,7 +68,7 @@ func parametersOf(fn *starlark.Function) []string {
 	for i := range n {
 		name, _ := fn.Param(i)
 		if value := fn.ParamDefault(i); value != nil {
-			name += " = " + likeness(value)
+			name += " = " + exampleOfType(value)
 		}
 		all = append(all, name)
 	}

@@ -36,9 +36,9 @@ type Session struct {
 
 type sessionProcess struct {
 	*child.Process
-	questions *json.Encoder
+	requests  *json.Encoder
 	in        io.Closer
-	answers   *json.Decoder
+	responses *json.Decoder
 }
 
 // StartSession starts a session with the globals of the playbook at a path, or without
@@ -76,7 +76,7 @@ func (s *Session) Run(ctx context.Context, text string) error {
 			return err
 		}
 	}
-	err := s.ask(ctx, sessionQuestion{text}, s.Print, s.Plan)
+	err := s.roundTrip(ctx, sessionRequest{text}, s.Print, s.Plan)
 	if err != nil {
 		text = strings.Repeat("\n", strings.Count(text, "\n")) // lines keep their numbers
 	}
@@ -91,44 +91,32 @@ func (s *Session) restart(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot start the session: %w", err)
 	}
-	s.child = &sessionProcess{Process: p, in: in, questions: json.NewEncoder(in), answers: json.NewDecoder(out)}
+	s.child = &sessionProcess{Process: p, in: in, requests: json.NewEncoder(in), responses: json.NewDecoder(out)}
 	quiet := func(string) {}
-	if err := s.ask(ctx, s.start, quiet, func(*Result) {}); err != nil {
+	if err := s.roundTrip(ctx, s.start, quiet, func(*Result) {}); err != nil {
 		s.Close()
 		return err
 	}
 	for _, text := range s.done {
-		if err := s.ask(ctx, sessionQuestion{text}, quiet, func(*Result) {}); err != nil {
+		if err := s.roundTrip(ctx, sessionRequest{text}, quiet, func(*Result) {}); err != nil {
 			return fmt.Errorf("cannot restore the session: %w", err)
 		}
 	}
 	return nil
 }
 
-// ask passes a question to the child and returns the errors that it answers with.
-func (s *Session) ask(ctx context.Context, question any, print func(string), plan func(*Result)) error {
+// roundTrip passes a request to the child and returns the errors that it answers with.
+func (s *Session) roundTrip(ctx context.Context, request any, print func(string), plan func(*Result)) error {
 	p := s.child
-	if err := p.questions.Encode(question); err != nil {
+	if err := p.requests.Encode(request); err != nil {
 		return s.lost(ctx, err)
 	}
 	answered := make(chan struct{})
 	defer close(answered)
-	go func() { // ends with the answer
-		select {
-		case <-answered:
-			return
-		case <-ctx.Done():
-			p.Signal(os.Interrupt)
-		}
-		select {
-		case <-answered:
-		case <-time.After(2 * defaultCancelTimeout):
-			p.Signal(os.Kill)
-		}
-	}()
+	go p.interruptOnCancel(ctx, answered)
 	for {
-		var a sessionAnswer
-		if err := p.answers.Decode(&a); err != nil {
+		var a sessionResponse
+		if err := p.responses.Decode(&a); err != nil {
 			return s.lost(ctx, err)
 		}
 		if a.Ends {
@@ -155,7 +143,7 @@ func (s *Session) ask(ctx context.Context, question any, print func(string), pla
 	}
 }
 
-// lost returns why the child ended without an answer. The next text starts another one.
+// lost returns why the child ended without a response. The next text starts another one.
 func (s *Session) lost(ctx context.Context, err error) error {
 	p := s.child
 	s.child = nil
@@ -167,4 +155,20 @@ func (s *Session) lost(ctx context.Context, err error) error {
 		return &Error{[]Diagnostic{{Severity: "error", File: typedName, Message: "interrupted"}}}
 	}
 	return childError(ctx, err, p.Stderr(), DefaultMaxMemory, s.limit, typedName)
+}
+
+// interruptOnCancel interrupts the child if ctx ends before it has answered. The child waits defaultCancelTimeout
+// for its statement to end, so it is killed if it takes twice as long.
+func (p *sessionProcess) interruptOnCancel(ctx context.Context, answered <-chan struct{}) {
+	select {
+	case <-answered:
+		return
+	case <-ctx.Done():
+		p.Signal(os.Interrupt)
+	}
+	select {
+	case <-answered:
+	case <-time.After(2 * defaultCancelTimeout):
+		p.Signal(os.Kill)
+	}
 }

@@ -115,7 +115,7 @@ func TestComplete(t *testing.T) {
 		"def f():\n": false, "def f():\n    return 1\n": false, "def f():\n    return 1\n\n": true,
 		"def f():\n\n": true, "x = = 1\n": true, "if x:\n    y()\nz()\n": true, "# a\n": true, "x = \\\n": false,
 	} {
-		if got := Complete(text); got != want {
+		if got := IsComplete(text); got != want {
 			t.Errorf("%q: %t", text, got)
 		}
 	}

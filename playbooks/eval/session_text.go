@@ -101,9 +101,9 @@ func inFunction(before, typed string) string {
 		syntax.Walk(stmt, func(n syntax.Node) bool {
 			switch n := n.(type) {
 			case *syntax.AssignStmt:
-				names(n.LHS, assigned)
+				addAssignedNames(n.LHS, assigned)
 			case *syntax.ForStmt:
-				names(n.Vars, assigned)
+				addAssignedNames(n.Vars, assigned)
 			case *syntax.DefStmt:
 				assigned[n.Name.Name] = true
 			case *syntax.IfStmt:
@@ -136,20 +136,20 @@ func inFunction(before, typed string) string {
 	return b.String() + "\ntyped_statements()\n"
 }
 
-// names adds the names that an assignment to e sets.
-func names(e syntax.Expr, to map[string]bool) {
+// addAssignedNames adds the names that an assignment to e sets.
+func addAssignedNames(e syntax.Expr, to map[string]bool) {
 	switch e := e.(type) {
 	case *syntax.Ident:
 		to[e.Name] = true
 	case *syntax.ParenExpr:
-		names(e.X, to)
+		addAssignedNames(e.X, to)
 	case *syntax.TupleExpr:
 		for _, x := range e.List {
-			names(x, to)
+			addAssignedNames(x, to)
 		}
 	case *syntax.ListExpr:
 		for _, x := range e.List {
-			names(x, to)
+			addAssignedNames(x, to)
 		}
 	}
 }
@@ -169,9 +169,9 @@ func globalsOf(text string) map[string]bool {
 					all[to.Name] = true
 				}
 			case *syntax.AssignStmt:
-				names(n.LHS, all)
+				addAssignedNames(n.LHS, all)
 			case *syntax.ForStmt:
-				names(n.Vars, all)
+				addAssignedNames(n.Vars, all)
 			case *syntax.DefStmt:
 				all[n.Name.Name] = true
 				return false

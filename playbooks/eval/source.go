@@ -69,7 +69,7 @@ func openRoot(playbook string, p Program) (src *diskSource, id string, err error
 		return nil, "", fmt.Errorf("cannot read playbook: the name %q is not valid UTF-8", playbook)
 	}
 	dir := RootOf(abs)
-	if target, err := filepath.EvalSymlinks(abs); err == nil && !below(dir, target) {
+	if target, err := filepath.EvalSymlinks(abs); err == nil && !isInside(dir, target) {
 		abs, dir = target, RootOf(target)
 	}
 	root, err := os.OpenRoot(dir)
@@ -103,8 +103,8 @@ func RootOf(abs string) string {
 	}
 }
 
-// below reports whether a path without links lies in dir.
-func below(dir, path string) bool {
+// isInside reports whether a path without links lies in dir.
+func isInside(dir, path string) bool {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}

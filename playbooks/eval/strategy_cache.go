@@ -20,8 +20,8 @@ const maxModules = 16
 // depends only on its key, and its values are frozen, so that many threads may call
 // its functions.
 type moduleCache struct {
-	mu   sync.Mutex
-	kept []*strategyModule
+	mu      sync.Mutex
+	modules []*strategyModule
 }
 
 type moduleKey struct{ bundle, id, params string }
@@ -59,21 +59,21 @@ func (c *moduleCache) module(
 func (c *moduleCache) entry(key moduleKey) *strategyModule {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.kept, func(m *strategyModule) bool { return m.key == key })
+	i := slices.IndexFunc(c.modules, func(m *strategyModule) bool { return m.key == key })
 	m := &strategyModule{key: key}
 	if i >= 0 {
-		m = c.kept[i]
-		c.kept = slices.Delete(c.kept, i, i+1)
+		m = c.modules[i]
+		c.modules = slices.Delete(c.modules, i, i+1)
 	}
-	c.kept = slices.Insert(c.kept, 0, m)
-	c.kept = c.kept[:min(len(c.kept), maxModules)]
+	c.modules = slices.Insert(c.modules, 0, m)
+	c.modules = c.modules[:min(len(c.modules), maxModules)]
 	return m
 }
 
 func (c *moduleCache) forget(m *strategyModule) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.kept = slices.DeleteFunc(c.kept, func(k *strategyModule) bool { return k == m })
+	c.modules = slices.DeleteFunc(c.modules, func(k *strategyModule) bool { return k == m })
 }
 
 func (m *strategyModule) evaluate(thread *starlark.Thread, q rollout.Question, cover *Coverage) error {

@@ -101,7 +101,7 @@ const maxListed = 5000
 func Loadable(module string) []string {
 	refs := slices.Collect(maps.Keys(LibraryFiles()))
 	add := func(dir string, ref func(rel string) string) {
-		for _, file := range Below(dir) {
+		for _, file := range PlaybooksBelow(dir) {
 			rel, err := filepath.Rel(dir, file)
 			if err == nil && file != module && !strings.HasSuffix(rel, "_test.star") {
 				refs = append(refs, ref(filepath.ToSlash(rel)))
@@ -117,9 +117,9 @@ func Loadable(module string) []string {
 	return refs
 }
 
-// Below returns the playbooks in a folder and below, without those that Files skips.
+// PlaybooksBelow returns the playbooks in a folder and below, without those that Files skips.
 // It gives up after some thousand files.
-func Below(dir string) []string {
+func PlaybooksBelow(dir string) []string {
 	var found []string
 	visited := 0
 	_ = filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {

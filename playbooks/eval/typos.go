@@ -13,10 +13,10 @@ import (
 // maxTypos is how many unknown attributes one Eval reports.
 const maxTypos = 5
 
-// beyondTypos completes the error of an evaluation that ended at an unknown
+// addErrorsAfterTypos completes the error of an evaluation that ended at an unknown
 // attribute, such as health.tpc. It evaluates the playbook again with the attribute
 // that was probably meant, and adds the other errors.
-func beyondTypos(ctx context.Context, o Options, err error) error {
+func addErrorsAfterTypos(ctx context.Context, o Options, err error) error {
 	o.Print = nil
 	var typos []Diagnostic
 	for range maxTypos {

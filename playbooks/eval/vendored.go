@@ -150,7 +150,7 @@ func (d *diskSource) packageContent(pkg string) (packages.Content, error) {
 	var b packages.Builder
 	dir := path.Join("vendor", pkg)
 	err := fs.WalkDir(d.root.FS(), dir, func(name string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() || packages.Ignored(strings.TrimPrefix(name, dir+"/")) {
+		if err != nil || e.IsDir() || packages.IsIgnored(strings.TrimPrefix(name, dir+"/")) {
 			return err
 		}
 		if !e.Type().IsRegular() {

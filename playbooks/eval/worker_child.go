@@ -57,7 +57,7 @@ func (w *questionReader) question() (q rollout.Question, err error) {
 	}
 	r := &api.Rollout{}
 	rest, err := unframe(body, r)
-	var a questionRest
+	var a questionTrailer
 	if err == nil {
 		err = json.Unmarshal(rest, &a)
 	}
@@ -118,7 +118,7 @@ func (w *questionReader) writeAnswer(op *api.Op, failure error) error {
 
 // writeError answers with an error.
 func (w *questionReader) writeError(err error) error {
-	a := answer{Failed: true}
+	a := childResponse{Failed: true}
 	if e, ok := errors.AsType[*Error](err); ok {
 		a.Diagnostics = e.Diagnostics
 	} else {

@@ -66,7 +66,7 @@ func (c *workerChild) ask(q rollout.Question) (op *api.Op, answered bool, err er
 				return op, true, nil
 			}
 		case errorMessage:
-			var a answer
+			var a childResponse
 			if err = json.Unmarshal(body, &a); err == nil {
 				if len(a.Diagnostics) > 0 {
 					return nil, true, &Error{a.Diagnostics}
@@ -84,7 +84,7 @@ func (c *workerChild) ask(q rollout.Question) (op *api.Op, answered bool, err er
 
 // writeQuestion sends a question with only the hash of its bundle. The child requests the files if it lacks them.
 func (c *workerChild) writeQuestion(q rollout.Question) error {
-	rest := questionRest{Params: q.ParamsJson, Alert: q.Alert, IsPolicy: q.Scale != nil}
+	rest := questionTrailer{Params: q.ParamsJson, Alert: q.Alert, IsPolicy: q.Scale != nil}
 	if q.Bundle != nil {
 		rest.Bundle = hashOf(q.Bundle)
 	}

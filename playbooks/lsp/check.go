@@ -30,8 +30,8 @@ func (c *checking) stop() {
 	}
 }
 
-// do makes Run call f, unless the session has ended.
-func (s *session) do(f func()) {
+// post makes Run call f, unless the session has ended.
+func (s *session) post(f func()) {
 	select {
 	case s.events <- f:
 	case <-s.ctx.Done():
@@ -46,7 +46,7 @@ func (s *session) schedule(d *document) {
 	s.running.Go(func() {
 		select {
 		case <-time.After(s.Quiet):
-			s.do(func() {
+			s.post(func() {
 				if ctx.Err() == nil {
 					s.check(ctx, d)
 				}
@@ -63,22 +63,29 @@ func (s *session) check(ctx context.Context, d *document) {
 	if wrong, ok := errors.AsType[*eval.Error](err); ok {
 		found = wrong.Diagnostics
 	}
-	if filepath.Base(d.path) == "orch.mod.star" { // its functions are no builtins
+	isManifest := filepath.Base(d.path) == "orch.mod.star"
+	if isManifest { // it is not a playbook, so only its syntax counts
 		if tree, _ := eval.Tree(d.path, text); tree != nil {
 			found = nil
 		}
-		err = errors.New("it can't be evaluated")
 	}
 	d.check.lint = found
-	if err != nil || pathOf(d.uri) == "" {
+	isFile := pathOf(d.uri) != ""
+	if err != nil || isManifest || !isFile {
 		d.check.evaluated = nil
 		s.publish()
 		return
 	}
 	s.publish() // with the results of the last evaluation, until the next ends
+	s.startEvaluation(ctx, d)
+}
+
+// startEvaluation evaluates a document in the background, with the editor's texts of all open files.
+func (s *session) startEvaluation(ctx context.Context, d *document) {
 	unsaved := eval.Unsaved{Path: d.path, Texts: map[string][]byte{}}
 	for path, o := range s.open {
 		unsaved.Texts[path] = []byte(o.text)
+		// The evaluation replaces a link that leaves the root with its target, so the text needs that name, too.
 		if target, err := filepath.EvalSymlinks(path); err == nil {
 			unsaved.Texts[target] = unsaved.Texts[path]
 		}
@@ -91,7 +98,7 @@ func (s *session) check(ctx context.Context, d *document) {
 			return
 		}
 		found, err := s.Check(ctx, unsaved)
-		s.do(func() {
+		s.post(func() {
 			switch {
 			case ctx.Err() != nil: // the document has changed
 				return
@@ -104,10 +111,10 @@ func (s *session) check(ctx context.Context, d *document) {
 	})
 }
 
-// found returns all diagnostics about a file, without duplicates. Where an error and a
+// diagnosticsOf returns all diagnostics about a file, without duplicates. Where an error and a
 // warning say the same, the error remains. The results of an older evaluation count
 // only on lines that haven't changed since.
-func (s *session) found(path string) []eval.Diagnostic {
+func (s *session) diagnosticsOf(path string) []eval.Diagnostic {
 	doc := s.file(path)
 	if doc == nil {
 		return nil
@@ -155,7 +162,7 @@ func (s *session) publish() {
 			p.URI, p.Version = d.uri, &d.version
 		}
 		if doc := s.file(path); doc != nil {
-			for _, f := range s.found(path) {
+			for _, f := range s.diagnosticsOf(path) {
 				p.Diagnostics = append(p.Diagnostics, s.show(doc, f))
 			}
 		}
@@ -172,9 +179,9 @@ func (s *session) publish() {
 
 // show returns a diagnostic as the protocol has it.
 func (s *session) show(doc *analysis.Doc, f eval.Diagnostic) diagnostic {
-	d := diagnostic{Severity: 1, Code: f.Rule, Source: "orch", Message: f.Message}
+	d := diagnostic{Severity: severityError, Code: f.Rule, Source: "orch", Message: f.Message}
 	if f.Severity == "warning" {
-		d.Severity = 2
+		d.Severity = severityWarning
 	}
 	if f.Hint != "" {
 		d.Message += "\n" + f.Hint

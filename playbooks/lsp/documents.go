@@ -61,15 +61,15 @@ func (s *session) parse(path, text string) *analysis.Doc {
 		return d
 	}
 	d := analysis.New(path, text, s)
-	d.ReadOnly = s.readOnly(path)
+	d.ReadOnly = s.isReadOnly(path)
 	s.parsed[path] = d
 	return d
 }
 
-// readOnly reports whether a file is part of the library or of a package.
-func (s *session) readOnly(path string) bool {
+// isReadOnly reports whether a file is part of the library or of a package.
+func (s *session) isReadOnly(path string) bool {
 	isInLibraryDir := s.LibraryDir != "" && filepath.Dir(path) == s.LibraryDir
-	if isInLibraryDir || strings.HasPrefix(path, "@") {
+	if isInLibraryDir || isEmbedded(path) {
 		return true
 	}
 	return slices.Contains(strings.Split(filepath.Dir(path), string(filepath.Separator)), "vendor")
@@ -125,7 +125,7 @@ func (s *session) others(path string) []*analysis.Doc {
 	}
 	for _, dir := range append([]string{eval.RootOf(path)}, s.folders...) {
 		if rel, err := filepath.Rel(dir, path); err == nil && filepath.IsLocal(rel) {
-			for _, file := range eval.Below(dir) {
+			for _, file := range eval.PlaybooksBelow(dir) {
 				add(file)
 			}
 		}
@@ -198,3 +198,6 @@ func (s *session) changed(d *document, text string, version int) {
 		}
 	}
 }
+
+// isEmbedded reports whether a path names a file of the library that is not on disk, so that no editor can open it.
+func isEmbedded(path string) bool { return strings.HasPrefix(path, "@") }

@@ -3,7 +3,6 @@ package lsp
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"orch/playbooks/analysis"
 	"orch/playbooks/eval"
@@ -101,7 +100,7 @@ func (s *session) locate(p analysis.Place) location {
 
 func (s *session) definition(r request) (any, error) {
 	p, ok := analysis.Definition(r.d, r.offset)
-	if !ok || strings.HasPrefix(p.Doc.Path, "@") {
+	if !ok || isEmbedded(p.Doc.Path) {
 		return nil, nil
 	}
 	return s.locate(p), nil
@@ -112,7 +111,7 @@ func (s *session) references(r request) (any, error) {
 	declared, _ := analysis.Definition(r.d, r.offset)
 	for _, p := range analysis.References(r.d, r.offset, s.others(r.path)) {
 		declares := declared.Doc != nil && p.Doc.Path == declared.Doc.Path && p.Span == declared.Span
-		if !strings.HasPrefix(p.Doc.Path, "@") && (r.Context.IncludeDeclaration || !declares) {
+		if !isEmbedded(p.Doc.Path) && (r.Context.IncludeDeclaration || !declares) {
 			all = append(all, s.locate(p))
 		}
 	}
@@ -167,7 +166,7 @@ func (s *session) codeAction(r request) (any, error) {
 	from := offsetOf(r.d.Text, r.Range.Start)
 	to := offsetOf(r.d.Text, r.Range.End)
 	isSelected := func(span analysis.Span) bool { return from <= span.End && span.Start <= to }
-	for _, f := range s.found(r.path) {
+	for _, f := range s.diagnosticsOf(r.path) {
 		fix, ok := analysis.FixOf(r.d, f)
 		if !ok {
 			continue

@@ -91,9 +91,15 @@ type change struct {
 	Text  string     `json:"text"`
 }
 
+// These are the severities of diagnostics.
+const (
+	severityError   = 1
+	severityWarning = 2
+)
+
 type diagnostic struct {
 	Range    textRange `json:"range"`
-	Severity int       `json:"severity"` // 1: error, 2: warning
+	Severity int       `json:"severity"`
 	Code     string    `json:"code,omitempty"`
 	Source   string    `json:"source"`
 	Message  string    `json:"message"`

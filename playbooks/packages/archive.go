@@ -31,9 +31,37 @@ func Pack(c Content) []byte {
 // maxStream is how many bytes of a tar file Unpack reads, with files that don't belong to the package.
 const maxStream = 4 * MaxContent
 
-// Unpack reads a package from a tar file, which may be gzipped. If wrapped is set and all files are in one folder, as
-// in GitHub's archives, that folder is the package. Links and other special files are refused.
-func Unpack(r io.Reader, wrapped bool) (Content, error) {
+// Layout says where an archive has the files of its package.
+type Layout int
+
+// The layouts of archives.
+const (
+	AtTop        Layout = iota // the files are at the top, as Pack writes them
+	MaybeWrapped               // if all files are in one folder, as in GitHub's archives, that folder is the package
+)
+
+// Unpack reads a package from a tar file, which may be gzipped. Links and other special files are refused.
+func Unpack(r io.Reader, layout Layout) (Content, error) {
+	all, err := readArchive(r)
+	if err != nil {
+		return nil, err
+	}
+	top := ""
+	if layout == MaybeWrapped {
+		top = onlyFolder(all)
+	}
+	c := Content{}
+	for name, b := range all {
+		name = strings.TrimPrefix(name, top)
+		if !IsIgnored(name) {
+			c[name] = b
+		}
+	}
+	return c, nil
+}
+
+// readArchive returns the files of an archive, except for hidden ones.
+func readArchive(r io.Reader) (Content, error) {
 	r, err := unzipped(r)
 	if err != nil {
 		return nil, err
@@ -42,18 +70,18 @@ func Unpack(r io.Reader, wrapped bool) (Content, error) {
 	all := &Builder{}
 	for files := tar.NewReader(limited); ; {
 		h, err := files.Next()
-		if errors.Is(err, io.EOF) && limited.N > 0 {
-			break
-		}
-		if limited.N <= 0 {
+		if limited.N <= 0 { // this comes first, because reaching the limit can look like the end of the archive
 			return nil, fmt.Errorf("the archive is larger than %d MiB", maxStream>>20)
+		}
+		if errors.Is(err, io.EOF) {
+			break
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the archive is corrupt: %w", err)
 		}
 		name := path.Clean(h.Name)
 		// A path such as ../x starts with a dot too, but it must be refused rather than skipped.
-		isHidden := hidden(name) && !strings.HasPrefix(name, "..")
+		isHidden := hasHiddenPart(name) && !strings.HasPrefix(name, "..")
 		if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == tar.TypeDir || isHidden {
 			continue
 		}
@@ -70,18 +98,7 @@ func Unpack(r io.Reader, wrapped bool) (Content, error) {
 			return nil, err
 		}
 	}
-	c := Content{}
-	top := ""
-	if wrapped {
-		top = onlyFolder(all.Content)
-	}
-	for name, b := range all.Content {
-		name = strings.TrimPrefix(name, top)
-		if !Ignored(name) {
-			c[name] = b
-		}
-	}
-	return c, nil
+	return all.Content, nil
 }
 
 func unzipped(r io.Reader) (io.Reader, error) {

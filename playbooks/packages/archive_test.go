@@ -46,7 +46,7 @@ func TestUnpack(t *testing.T) {
 		"special file":            {{Name: "fifo", Typeflag: tar.TypeFifo}},
 		"in the archive twice":    {file("a"), file("./a")},
 	} {
-		c, err := packages.Unpack(archive(t, headers...), true)
+		c, err := packages.Unpack(archive(t, headers...), packages.MaybeWrapped)
 		if got := strings.Join(c.Paths(), " "); got != want && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}
@@ -54,7 +54,7 @@ func TestUnpack(t *testing.T) {
 	for name, r := range map[string]io.Reader{
 		"empty": strings.NewReader(""), "corrupt": strings.NewReader(strings.Repeat("no tar ", 100)),
 	} {
-		if _, err := packages.Unpack(r, true); err == nil || !strings.Contains(err.Error(), name) {
+		if _, err := packages.Unpack(r, packages.MaybeWrapped); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -77,7 +77,8 @@ func TestUnpackIsBounded(t *testing.T) {
 		files.WriteHeader(&tar.Header{Name: "bomb.star", Typeflag: tar.TypeReg, Size: 1 << 40})
 		io.Copy(files, zeros{}) // ends once r is closed
 	}()
-	if _, err := packages.Unpack(r, false); err == nil || !strings.Contains(err.Error(), "larger than 64 MiB") {
+	_, err := packages.Unpack(r, packages.AtTop)
+	if err == nil || !strings.Contains(err.Error(), "larger than 64 MiB") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -88,7 +89,7 @@ func TestPack(t *testing.T) {
 	if !bytes.Equal(packed, packages.Pack(maps.Clone(c))) {
 		t.Error("the same content gives other bytes")
 	}
-	got, err := packages.Unpack(bytes.NewReader(packed), true)
+	got, err := packages.Unpack(bytes.NewReader(packed), packages.MaybeWrapped)
 	if err != nil || got.Hash() != c.Hash() || !slices.Equal(got.Paths(), c.Paths()) {
 		t.Errorf("got %v, %v", got, err)
 	}
@@ -130,16 +131,16 @@ func FuzzUnpack(f *testing.F) {
 	}
 	f.Add(packages.Pack(packages.Content{"a.star": []byte("x")}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := packages.Unpack(bytes.NewReader(b), true)
+		c, err := packages.Unpack(bytes.NewReader(b), packages.MaybeWrapped)
 		if err != nil {
 			return
 		}
 		for _, name := range c.Paths() {
-			if packages.CheckPath(name) != nil || packages.Ignored(name) || !filepath.IsLocal(name) {
+			if packages.CheckPath(name) != nil || packages.IsIgnored(name) || !filepath.IsLocal(name) {
 				t.Errorf("a file named %q", name)
 			}
 		}
-		again, err := packages.Unpack(bytes.NewReader(packages.Pack(c)), false)
+		again, err := packages.Unpack(bytes.NewReader(packages.Pack(c)), packages.AtTop)
 		if err != nil || again.Hash() != c.Hash() {
 			t.Errorf("packed again, it differs: %v", err)
 		}

@@ -23,10 +23,10 @@ const (
 // don't belong to it.
 type Content map[string][]byte
 
-// Ignored reports whether a path doesn't belong to a package.
-func Ignored(name string) bool { return strings.HasPrefix(name, "vendor/") || hidden(name) }
+// IsIgnored reports whether a path doesn't belong to a package.
+func IsIgnored(name string) bool { return strings.HasPrefix(name, "vendor/") || hasHiddenPart(name) }
 
-func hidden(name string) bool {
+func hasHiddenPart(name string) bool {
 	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return strings.HasPrefix(part, ".") })
 }
 

@@ -141,8 +141,9 @@ func placed(x build.Expr, format string, args ...any) error {
 	return placedError{fmt.Errorf(format, args...), start}
 }
 
-// values are the arguments of a call by name; the first one has the name "".
+// values are the arguments of a call.
 type values struct {
+	name  string // the first argument
 	text  map[string]string
 	lists map[string][]string
 	flags map[string]bool
@@ -176,7 +177,7 @@ func (f *File) read(s build.Expr) []error {
 
 // arguments returns the valid arguments of a call, and an error for each of the others.
 func arguments(function string, known call, c *build.CallExpr) (v *values, wrong []error) {
-	v = &values{map[string]string{}, map[string][]string{}, map[string]bool{}}
+	v = &values{text: map[string]string{}, lists: map[string][]string{}, flags: map[string]bool{}}
 	if len(c.List) == 0 {
 		wrong = append(wrong, fmt.Errorf(`%s needs a name: %s("name")`, function, function))
 	}
@@ -189,7 +190,7 @@ func arguments(function string, known call, c *build.CallExpr) (v *values, wrong
 					function))
 				continue
 			}
-			v.text[""] = name.Value
+			v.name = name.Value
 			continue
 		}
 		a, isAssign := arg.(*build.AssignExpr)
@@ -254,7 +255,7 @@ func (f *File) addModule(v *values) error {
 	if f.Module.Name != "" {
 		return errors.New("module() may be called once")
 	}
-	m := Module{Name: v.text[""], Version: v.text["version"], Orch: v.text["orch"], Ops: v.lists["ops"]}
+	m := Module{Name: v.name, Version: v.text["version"], Orch: v.text["orch"], Ops: v.lists["ops"]}
 	if m.Version != "" {
 		if err := CheckVersion(m.Version); err != nil {
 			return fmt.Errorf("version: %w", err)
@@ -269,7 +270,7 @@ func (f *File) addModule(v *values) error {
 
 func (f *File) addPackage(v *values) error {
 	r := Requirement{
-		Name: v.text[""], Version: v.text["version"], Source: v.text["source"], Override: v.flags["override"],
+		Name: v.name, Version: v.text["version"], Source: v.text["source"], Override: v.flags["override"],
 	}
 	if slices.ContainsFunc(f.Needs, func(other Requirement) bool { return other.Name == r.Name }) {
 		return fmt.Errorf("package(%q) is there twice", r.Name)

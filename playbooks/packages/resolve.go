@@ -18,7 +18,7 @@ type walk struct {
 // needs visits the packages that a file needs. path has the packages that led to it, the root first.
 func (w *walk) needs(f *File, by Requirement, path []string) error {
 	for _, r := range f.Needs {
-		want, err := decide(w.root, r, by)
+		want, err := applyRootChoices(w.root, r, by)
 		if err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (w *walk) visit(want, r, by Requirement, path []string) error {
 		version = ""
 	case !selected, Compare(want.Version, version) > 0, fixed && want.Version != version:
 		return StaleError{byName, want, version}
-	case !fixed && !compatible(want.Version, version):
+	case !fixed && !isCompatible(want.Version, version):
 		return w.disagree(want, byName, version)
 	}
 	want.Version = version

@@ -26,9 +26,13 @@ func Select(root *File, load Load) (map[string]string, error) {
 	for len(queue) > 0 {
 		n := queue[0]
 		queue = queue[1:]
-		r, err := decide(root, n.need, n.by)
-		if err != nil || seen[r] || r.Name == root.Module.Name {
-			continue // Resolve returns the error, unless it is one of a version that isn't selected
+		r, err := applyRootChoices(root, n.need, n.by)
+		isCycle := r.Name == root.Module.Name
+		if err != nil || isCycle {
+			continue // Resolve reports it, unless it only concerns a version that isn't selected
+		}
+		if seen[r] {
+			continue
 		}
 		seen[r] = true
 		if len(seen) > maxVersions {
@@ -48,9 +52,9 @@ func Select(root *File, load Load) (map[string]string, error) {
 	return versions, nil
 }
 
-// decide returns a requirement with the source and, if it is fixed, the version that the root wants. by is the package
-// that needs it, without a name for the root.
-func decide(root *File, r, by Requirement) (Requirement, error) {
+// applyRootChoices returns a requirement with the source and, if it is fixed, the version that the root wants.
+// by is the package that needs it, without a name for the root.
+func applyRootChoices(root *File, r, by Requirement) (Requirement, error) {
 	if by.Name == "" {
 		return r, nil
 	}

@@ -37,9 +37,9 @@ func Latest(versions []string) string {
 	return slices.MaxFunc(released, Compare)
 }
 
-// compatible reports whether a package that needs version a works with version b, which isn't older. As for Go's
+// isCompatible reports whether a package that needs version a works with version b, which isn't older. As for Go's
 // modules, 0 and 1 count as the same major version.
-func compatible(a, b string) bool {
+func isCompatible(a, b string) bool {
 	major := func(v string) string {
 		if m := semver.Major("v" + v); m != "v0" {
 			return m

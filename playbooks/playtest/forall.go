@@ -56,7 +56,7 @@ func (t *tester) forAll(c *call) (starlark.Value, error) {
 		}
 	}
 	if c.args["seed"] != nil {
-		if seed, err = c.number("seed", 0, farthestInt); err != nil {
+		if seed, err = c.number("seed", 0, maxGeneratedInt); err != nil {
 			return nil, err
 		}
 	}
@@ -89,22 +89,16 @@ func (p *property) check(seed uint64, runs int) error {
 			continue
 		}
 		seen[key] = true
-		failure := p.run(args, true)
+		failure := p.runQuietly(args)
 		if failure == nil {
 			continue
 		}
 		simplest := d.made
-		if !failure.Ended() {
-			simplest = simplify(d.made, maxTries, func(given []uint64) ([]uint64, bool) {
-				if time.Since(started) > p.t.o.MaxTime/2 { // the rest is for the test itself
-					return nil, false
-				}
-				d := &draws{given: given}
-				failure := p.run(p.arguments(d), true)
-				return d.made, failure != nil && !failure.Ended()
-			})
+		if !failure.ExceededLimit() { // otherwise the thread is cancelled, and can't run another case
+			simplest = p.shrink(d.made, started)
+			// Only the simplest case shows what it prints.
 			args = p.arguments(&draws{given: simplest})
-			if again := p.run(args, false); again != nil { // for what it prints
+			if again := p.t.module.Try(p.call.thread, p.call.value("fn"), args); again != nil {
 				failure = again
 			}
 		}
@@ -114,8 +108,21 @@ func (p *property) check(seed uint64, runs int) error {
 	return nil
 }
 
-func (p *property) run(args []starlark.Tuple, quiet bool) *eval.Failure {
-	return p.t.module.Try(p.call.thread, p.call.value("fn"), args, quiet)
+// shrink returns the simplest draws that it finds to fail. It gives up after half of the test's time, so that the test
+// reports the failing case rather than a timeout.
+func (p *property) shrink(failing []uint64, started time.Time) []uint64 {
+	return simplify(failing, maxTries, func(given []uint64) ([]uint64, bool) {
+		if time.Since(started) > p.t.o.MaxTime/2 {
+			return nil, false
+		}
+		d := &draws{given: given}
+		failure := p.runQuietly(p.arguments(d))
+		return d.made, failure != nil && !failure.ExceededLimit()
+	})
+}
+
+func (p *property) runQuietly(args []starlark.Tuple) *eval.Failure {
+	return p.t.module.TryQuietly(p.call.thread, p.call.value("fn"), args)
 }
 
 // arguments draws the values of a case.

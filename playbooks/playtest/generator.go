@@ -48,15 +48,15 @@ var intsMethod = &method{
 	example: `t.for_all(lambda n: t.plan("web.star", params = {"replicas": n}), n = t.ints(1, 20))`,
 }
 
-// farthestInt is the largest number of t.ints, and the smallest one when negated.
-const farthestInt = math.MaxInt64 / 2
+// maxGeneratedInt is the largest number of t.ints, and the smallest one when negated.
+const maxGeneratedInt = math.MaxInt64 / 2
 
 func (*tester) ints(c *call) (starlark.Value, error) {
-	low, err := c.number("min", -farthestInt, farthestInt)
+	low, err := c.number("min", -maxGeneratedInt, maxGeneratedInt)
 	if err != nil {
 		return nil, err
 	}
-	high, err := c.number("max", -farthestInt, farthestInt)
+	high, err := c.number("max", -maxGeneratedInt, maxGeneratedInt)
 	if err != nil {
 		return nil, err
 	}
@@ -110,20 +110,20 @@ func (*tester) lists(c *call) (starlark.Value, error) {
 	}}, nil
 }
 
-// longest is the largest length of generated lists and strings.
-const longest = 10_000
+// maxLength is the largest length of generated lists and strings.
+const maxLength = 10_000
 
 // lengths reads min and max; without max, it is at least usual.
 func (c *call) lengths(usual int) (least, most int, err error) {
 	low, high := int64(0), int64(usual)
 	if c.args["min"] != nil {
-		if low, err = c.number("min", 0, longest); err != nil {
+		if low, err = c.number("min", 0, maxLength); err != nil {
 			return 0, 0, err
 		}
 		high = max(high, low)
 	}
 	if c.args["max"] != nil {
-		if high, err = c.number("max", 0, longest); err != nil {
+		if high, err = c.number("max", 0, maxLength); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"orch/internal/span"
 )
 
-// traffic reads the load of services and how their tasks answer it.
-func (s *scenario) traffic(ctx context.Context) error {
+// readTraffic reads the load of services and how their tasks answer it.
+func (s *scenario) readTraffic(ctx context.Context) error {
 	s.play.Load = map[string]simulate.Curve{}
 	s.play.Measure = measure(ctx, (*probe.Asker).Ask)
 	s.play.MeasureValue = measure(ctx, (*probe.Asker).Value)
@@ -41,13 +41,13 @@ func (s *scenario) traffic(ctx context.Context) error {
 func measure(
 	ctx context.Context, run func(*probe.Asker, context.Context, rollout.ProbeOf) *api.Sample,
 ) simulate.Measure {
-	return func(ask rollout.ProbeOf, count func(before bool, window time.Duration) *api.TrafficCount) *api.Sample {
+	return func(request rollout.ProbeOf, count func(before bool, window time.Duration) *api.TrafficCount) *api.Sample {
 		asker := &probe.Asker{Traffic: func(
 			_ context.Context, _ string, before bool, window time.Duration,
 		) (*api.TrafficCount, error) {
 			return count(before, window), nil
 		}}
-		return run(asker, ctx, ask)
+		return run(asker, ctx, request)
 	}
 }
 
@@ -97,9 +97,9 @@ func (s *scenario) publishes(service string) bool {
 	})
 }
 
-// answer sets how tasks answer the load of their service.
-func (s *scenario) answer(arg, target string, apply func(*simulate.Fate)) error {
-	if err := s.addFate(arg, target, true, apply); err != nil {
+// addResponseFate sets how tasks answer the load of their service.
+func (s *scenario) addResponseFate(arg, target string, apply func(*simulate.Fate)) error {
+	if err := s.addFate(arg, target, allTasks, apply); err != nil {
 		return err
 	}
 	if service := s.rules[len(s.rules)-1].service; s.play.Load[service] == nil {
@@ -108,13 +108,13 @@ func (s *scenario) answer(arg, target string, apply func(*simulate.Fate)) error 
 	return nil
 }
 
-// responses reads latency and errors.
-func (s *scenario) responses() error {
+// readResponses reads latency and errors.
+func (s *scenario) readResponses() error {
 	if err := s.durations("latency", func(name string, d *time.Duration) error {
 		if d == nil {
 			return nil
 		}
-		return s.answer("latency", name, func(f *simulate.Fate) { f.Latency = *d })
+		return s.addResponseFate("latency", name, func(f *simulate.Fate) { f.Latency = *d })
 	}); err != nil {
 		return err
 	}
@@ -123,6 +123,6 @@ func (s *scenario) responses() error {
 		if !ok || part < 0 || part > 1 {
 			return s.call.errorf("errors", "must give %q a number from 0 to 1, not %s", name, show(v))
 		}
-		return s.answer("errors", name, func(f *simulate.Fate) { f.Failed = part })
+		return s.addResponseFate("errors", name, func(f *simulate.Fate) { f.Failed = part })
 	})
 }

@@ -20,9 +20,10 @@ import (
 // moveSteps are the steps of a move, in their order.
 var moveSteps = volumeop.Kinds[api.OperationMove].Steps
 
-// moves reads what the operator moves and drains after the release.
-func (s *scenario) moves() error {
+// readMoves reads what the operator moves and drains after the release.
+func (s *scenario) readMoves() error {
 	c := s.call
+	// named only checks the type here. Its map would lose the order of the moves.
 	if _, err := c.named("move"); err != nil {
 		return err
 	}

@@ -68,9 +68,9 @@ func (c *call) labels(node string, v starlark.Value) (map[string]string, error) 
 	}
 	all := map[string]string{}
 	for k, x := range d.Entries() {
-		key, ok1 := starlark.AsString(k)
-		value, ok2 := starlark.AsString(x)
-		if !ok1 || !ok2 {
+		key, isKeyText := starlark.AsString(k)
+		value, isValueText := starlark.AsString(x)
+		if !isKeyText || !isValueText {
 			return nil, c.errorf("nodes", "must have strings as labels of %s, not %s", node, show(v))
 		}
 		all[key] = value

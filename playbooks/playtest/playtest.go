@@ -86,7 +86,7 @@ func Run(ctx context.Context, paths []string, o Options, report func(Result)) er
 		files = slices.DeleteFunc(files, func(f string) bool { return !slices.Contains(o.Only, f) })
 	}
 	o.MaxTime = cmp.Or(o.MaxTime, DefaultMaxTime)
-	ask := &eval.Strategies{Cover: o.Cover}
+	strategies := &eval.Strategies{Cover: o.Cover}
 	if i := slices.Index(files, o.After.File); i >= 0 {
 		files = files[i:]
 		if o.After.Test == "" {
@@ -97,12 +97,12 @@ func Run(ctx context.Context, paths []string, o Options, report func(Result)) er
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		runFile(ctx, file, o, ask, report)
+		runFile(ctx, file, o, strategies, report)
 	}
 	return nil
 }
 
-func runFile(ctx context.Context, file string, o Options, ask *eval.Strategies, report func(Result)) {
+func runFile(ctx context.Context, file string, o Options, strategies *eval.Strategies, report func(Result)) {
 	var output []string
 	o.next(Place{File: file})
 	started := time.Now()
@@ -112,7 +112,7 @@ func runFile(ctx context.Context, file string, o Options, ask *eval.Strategies, 
 		o.read(file, map[string]bool{})
 		report(Result{
 			File: file, Elapsed: time.Since(started), Output: output,
-			Err: err, Failure: err.Error(), Stuck: eval.Stuck(err),
+			Err: err, Failure: err.Error(), Stuck: eval.IsStuck(err),
 		})
 		return
 	}
@@ -133,13 +133,13 @@ func runFile(ctx context.Context, file string, o Options, ask *eval.Strategies, 
 		o.next(Place{file, name})
 		started := time.Now()
 		r := Result{File: file, Test: name}
-		r.Err = m.Call(ctx, name, newT(&tester{ctx, m, o, ask, read}))
+		r.Err = m.Call(ctx, name, newT(&tester{ctx, m, o, strategies, read}))
 		if r.Err != nil {
 			r.Failure = r.Err.Error()
 		}
 		r.Elapsed = time.Since(started)
 		r.Output = output
-		r.Stuck = eval.Stuck(r.Err)
+		r.Stuck = eval.IsStuck(r.Err)
 		report(r)
 	}
 	for _, path := range m.Read() {

@@ -16,8 +16,8 @@ import (
 	"orch/internal/span"
 )
 
-// capacity reads how many requests the tasks of services with autoscale can handle.
-func (s *scenario) capacity() error {
+// readCapacity reads how many requests the tasks of services with autoscale can handle.
+func (s *scenario) readCapacity() error {
 	s.play.Capacity = map[string]float64{}
 	err := s.call.entries("capacity", func(name string, v starlark.Value) error {
 		if err := s.checkAutoscaled("capacity", name); err != nil {
@@ -45,8 +45,8 @@ func (s *scenario) capacity() error {
 	return nil
 }
 
-// values reads what the probes of policies measure.
-func (s *scenario) values() error {
+// readValues reads what the probes of policies measure.
+func (s *scenario) readValues() error {
 	s.play.Values = map[string]simulate.Curve{}
 	return s.call.entries("values", func(key string, v starlark.Value) (err error) {
 		name, _, _ := strings.Cut(key, ":")

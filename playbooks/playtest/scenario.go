@@ -27,48 +27,64 @@ type scenario struct {
 type fateRule struct {
 	service, slot string           // slot "": all slots
 	version       simulate.Version // "": both versions
-	always        bool             // also tasks from before the release
-	label, value  string           // of the node; label "": any node
+	scope         fateScope
+	label, value  string // of the node; label "": any node
 	apply         func(*simulate.Fate)
 }
 
-func (s *scenario) fates() error {
-	if err := s.durations("start", func(name string, d *time.Duration) error {
-		if d == nil {
-			return nil
-		}
-		return s.addFate("start", name, true, func(f *simulate.Fate) { f.Start = *d })
-	}); err != nil {
+// fateScope says whether a fate also applies to the tasks that run before the release.
+type fateScope int
+
+const (
+	freshTasks fateScope = iota // only those that are created after the release has started
+	allTasks
+)
+
+// readFates reads the arguments that say how tasks behave: when they are ready, crash or fail requests.
+func (s *scenario) readFates() error {
+	if err := s.durations("start", s.addStartTime); err != nil {
 		return err
 	}
-	if err := s.each("unhealthy", func(name string, after *time.Duration) error {
-		return s.addFate("unhealthy", name, false, func(f *simulate.Fate) {
-			f.UnhealthyAfter = after
-			f.NeverReady = after == nil
-		})
-	}); err != nil {
+	if err := s.eachTarget("unhealthy", s.addUnhealthy); err != nil {
 		return err
 	}
-	if err := s.each("crash", func(name string, after *time.Duration) error {
-		if node, ok := strings.CutPrefix(name, "node:"); ok {
-			return s.nodeDown(node, after)
-		}
-		return s.addFate("crash", name, false, func(f *simulate.Fate) {
-			f.Crash, f.CrashesBeforeReady = after, after == nil
-			if f.CrashesBeforeReady {
-				f.Crash = new(time.Duration)
-			}
-		})
-	}); err != nil {
+	if err := s.eachTarget("crash", s.addCrash); err != nil {
 		return err
 	}
-	if err := s.responses(); err != nil {
+	if err := s.readResponses(); err != nil {
 		return err
 	}
 	if len(s.rules) > 0 {
 		s.play.Fate = s.fate
 	}
 	return nil
+}
+
+func (s *scenario) addStartTime(target string, d *time.Duration) error {
+	if d == nil {
+		return nil // None means the default
+	}
+	return s.addFate("start", target, allTasks, func(f *simulate.Fate) { f.Start = *d })
+}
+
+func (s *scenario) addUnhealthy(target string, after *time.Duration) error {
+	return s.addFate("unhealthy", target, freshTasks, func(f *simulate.Fate) {
+		f.UnhealthyAfter = after
+		f.NeverReady = after == nil
+	})
+}
+
+func (s *scenario) addCrash(target string, after *time.Duration) error {
+	if node, ok := strings.CutPrefix(target, "node:"); ok {
+		return s.nodeDown(node, after)
+	}
+	return s.addFate("crash", target, freshTasks, func(f *simulate.Fate) {
+		f.Crash = after
+		f.CrashesBeforeReady = after == nil
+		if f.CrashesBeforeReady {
+			f.Crash = new(time.Duration)
+		}
+	})
 }
 
 // fate returns the fate of a task.
@@ -79,7 +95,7 @@ func (s *scenario) fate(t *api.Task, is simulate.Version, fresh bool) (f simulat
 		if x.service != service {
 			continue
 		}
-		if !fresh && !x.always {
+		if !fresh && x.scope == freshTasks {
 			continue // the task is from before the release
 		}
 		matchesSlot := x.slot == "" || x.slot == slot
@@ -92,8 +108,8 @@ func (s *scenario) fate(t *api.Task, is simulate.Version, fresh bool) (f simulat
 	return f
 }
 
-// each reads a list of names, or a dict of them with durations.
-func (s *scenario) each(arg string, do func(name string, after *time.Duration) error) error {
+// eachTarget reads a list of names, or a dict of them with durations.
+func (s *scenario) eachTarget(arg string, do func(name string, after *time.Duration) error) error {
 	v, given := s.call.args[arg]
 	if !given {
 		return nil
@@ -129,13 +145,13 @@ func (s *scenario) durations(arg string, do func(name string, d *time.Duration) 
 }
 
 // addFate adds a fate for the tasks that target names: "web@new", "web.2@old", or, with
-// always, also "web".
-func (s *scenario) addFate(arg, target string, always bool, apply func(*simulate.Fate)) error {
+// allTasks, also "web".
+func (s *scenario) addFate(arg, target string, scope fateScope, apply func(*simulate.Fate)) error {
 	tasks, where, placed := strings.Cut(target, " on ")
 	name, version, hasVersion := strings.Cut(tasks, "@")
-	x := fateRule{service: name, version: simulate.Version(version), always: always, apply: apply}
+	x := fateRule{service: name, version: simulate.Version(version), scope: scope, apply: apply}
 	if placed {
-		if err := s.where(arg, target, where, &x); err != nil {
+		if err := s.readNodeLabel(arg, target, where, &x); err != nil {
 			return err
 		}
 	}
@@ -145,7 +161,7 @@ func (s *scenario) addFate(arg, target string, always bool, apply func(*simulate
 	if err := s.checkService(arg, x.service); err != nil {
 		return err
 	}
-	if hasVersion || !always {
+	if hasVersion || scope == freshTasks { // unhealthy and crash require a version
 		if err := s.checkVersion(arg, target, name, x); err != nil {
 			return err
 		}
@@ -175,8 +191,8 @@ func (s *scenario) checkVersion(arg, target, name string, x fateRule) error {
 	return nil
 }
 
-// where reads the label of the nodes that a target is restricted to.
-func (s *scenario) where(arg, target, where string, x *fateRule) error {
+// readNodeLabel reads the label of the nodes that a target is restricted to.
+func (s *scenario) readNodeLabel(arg, target, where string, x *fateRule) error {
 	var known bool
 	x.label, x.value, known = strings.Cut(where, "=")
 	if !known {
@@ -204,14 +220,14 @@ func (s *scenario) checkSlot(arg, target string, x fateRule) error {
 	if err != nil {
 		return nil // a slot of a global service, or all slots
 	}
-	most := int32(0)
+	maxReplicas := int32(0)
 	for _, svc := range s.services() {
 		if svc.Name == x.service {
-			most = max(most, spec.MaxReplicas(svc))
+			maxReplicas = max(maxReplicas, spec.MaxReplicas(svc))
 		}
 	}
-	if n < 1 || n > 2*int(most) {
-		return s.call.errorf(arg, "names %q, but service %q has only %d slots", target, x.service, most)
+	if n < 1 || n > 2*int(maxReplicas) { // a surge can double the number of slots
+		return s.call.errorf(arg, "names %q, but service %q has only %d slots", target, x.service, maxReplicas)
 	}
 	return nil
 }
@@ -257,8 +273,8 @@ func (s *scenario) checkService(arg, service string) error {
 	return hinted(err, service, slices.Compact(names))
 }
 
-// probes reads the results of probes.
-func (s *scenario) probes() error {
+// readProbes reads the results of probes.
+func (s *scenario) readProbes() error {
 	s.play.Probes = map[string][]bool{}
 	return s.call.entries("probes", func(name string, given starlark.Value) error {
 		if err := s.checkProbed(name); err != nil {

@@ -138,7 +138,7 @@ func (t *tester) simulate(c *call) (starlark.Value, error) {
 	}
 	ctx, cancel := eval.WithTimeLimit(t.ctx, t.o.MaxTime)
 	defer cancel()
-	strategies := &eval.Resumer{Strategies: t.ask}
+	strategies := &eval.Resumer{Strategies: t.strategies}
 	defer strategies.Close()
 	play.Strategy = strategies
 	played, err := playThrough(ctx, play, every)
@@ -200,11 +200,13 @@ func (c *call) start() (time.Time, error) {
 	if err != nil || text == "" {
 		return time.Time{}, err
 	}
+	// time.Parse checks the weekday's spelling, but ignores its value. So the day is found by its name.
 	for day := range 7 {
 		at := simulate.Epoch.AddDate(0, 0, 1+day).Truncate(24 * time.Hour)
 		clock, err := time.Parse("Mon 15:04", text)
 		if err == nil && strings.HasPrefix(text, at.Format("Mon ")) {
-			return at.Add(clock.Sub(clock.Truncate(24 * time.Hour))), nil
+			sinceMidnight := clock.Sub(clock.Truncate(24 * time.Hour))
+			return at.Add(sinceMidnight), nil
 		}
 	}
 	return time.Time{}, c.errorf("at", `must be a day and a time such as "Fri 16:30", not %q`, text)
@@ -252,8 +254,9 @@ func (t *tester) play(c *call) (*simulate.Play, error) {
 		}
 	}
 	s := &scenario{call: c, play: play}
-	// traffic comes first, because fates and capacity check which services have requests.
-	return play, errors.Join(s.traffic(t.ctx), s.fates(), s.probes(), s.moves(), s.capacity(), s.values())
+	// readTraffic comes first, because readFates and readCapacity check which services have requests.
+	return play, errors.Join(
+		s.readTraffic(t.ctx), s.readFates(), s.readProbes(), s.readMoves(), s.readCapacity(), s.readValues())
 }
 
 // others returns the other stacks that a call names, in its order.

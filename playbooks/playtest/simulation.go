@@ -24,10 +24,10 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		"moves":         movesValue(p.Moves),
 		"volumes":       builtins.DictOf(p.Volumes, builtins.StringList),
 	}
-	of := func(name string, more []param, do func(*call, *simulate.ServicePlayed) (starlark.Value, error)) {
+	addMethod := func(name string, more []param, do func(*call, *simulate.ServicePlayed) (starlark.Value, error)) {
 		m := &method{name: name, params: append([]param{{name: "service", position: true}}, more...)}
 		m.do = func(_ *tester, c *call) (starlark.Value, error) {
-			s, err := c.served(p)
+			s, err := c.playedService(p)
 			if err != nil {
 				return nil, err
 			}
@@ -35,25 +35,25 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		}
 		d[name] = m.builtin(nil)
 	}
-	plain := func(name string, value func(*simulate.ServicePlayed) starlark.Value) {
-		of(name, nil, func(_ *call, s *simulate.ServicePlayed) (starlark.Value, error) { return value(s), nil })
+	addGetter := func(name string, value func(*simulate.ServicePlayed) starlark.Value) {
+		addMethod(name, nil, func(_ *call, s *simulate.ServicePlayed) (starlark.Value, error) { return value(s), nil })
 	}
-	plain("outcome", func(s *simulate.ServicePlayed) starlark.Value { return starlark.String(s.Outcome) })
-	plain("ops", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(opsValue(s.Ops)) })
-	plain("tasks", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(tasksValue(s.Tasks)) })
-	plain("alerts", func(s *simulate.ServicePlayed) starlark.Value {
+	addGetter("outcome", func(s *simulate.ServicePlayed) starlark.Value { return starlark.String(s.Outcome) })
+	addGetter("ops", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(opsValue(s.Ops)) })
+	addGetter("tasks", func(s *simulate.ServicePlayed) starlark.Value { return builtins.Frozen(tasksValue(s.Tasks)) })
+	addGetter("alerts", func(s *simulate.ServicePlayed) starlark.Value {
 		all := starlark.NewDict(len(s.Alerts))
 		for _, a := range s.Alerts {
 			_ = all.SetKey(starlark.String(a.Name), starlark.String(a.Reason)) // it isn't frozen yet
 		}
 		return builtins.Frozen(all)
 	})
-	plain("max_unavailable", func(s *simulate.ServicePlayed) starlark.Value {
+	addGetter("max_unavailable", func(s *simulate.ServicePlayed) starlark.Value {
 		return starlark.MakeInt(s.Unavailable)
 	})
-	plain("max_surge", func(s *simulate.ServicePlayed) starlark.Value { return starlark.MakeInt(s.Surge) })
-	of("running", []param{{name: "version", text: "None", position: true}}, running)
-	of("scaling", nil, func(c *call, s *simulate.ServicePlayed) (starlark.Value, error) {
+	addGetter("max_surge", func(s *simulate.ServicePlayed) starlark.Value { return starlark.MakeInt(s.Surge) })
+	addMethod("running", []param{{name: "version", text: "None", position: true}}, running)
+	addMethod("scaling", nil, func(c *call, s *simulate.ServicePlayed) (starlark.Value, error) {
 		return scalingValue(c, s.Scaled, p.Started())
 	})
 	reason := &method{name: "reason", params: []param{{name: "service", text: "None", position: true}}}
@@ -61,7 +61,7 @@ func simulationValue(p *simulate.Played) starlark.Value {
 		if c.value("service") == starlark.None {
 			return releasedText(p.Reason), nil
 		}
-		s, err := c.served(p)
+		s, err := c.playedService(p)
 		if err != nil {
 			return nil, err
 		}
@@ -71,8 +71,8 @@ func simulationValue(p *simulate.Played) starlark.Value {
 	return builtins.Frozen(starlarkstruct.FromStringDict(starlark.String("simulation"), d))
 }
 
-// served returns the service that a call names.
-func (c *call) served(p *simulate.Played) (*simulate.ServicePlayed, error) {
+// playedService returns the service that a call names.
+func (c *call) playedService(p *simulate.Played) (*simulate.ServicePlayed, error) {
 	name, err := c.text("service")
 	if err != nil {
 		return nil, err

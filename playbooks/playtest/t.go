@@ -17,11 +17,11 @@ import (
 
 // tester is the state of t in a test.
 type tester struct {
-	ctx    context.Context
-	module *eval.Module
-	o      Options
-	ask    *eval.Strategies
-	read   map[string]bool // absolute paths of the files that playbooks have read
+	ctx        context.Context
+	module     *eval.Module
+	o          Options
+	strategies *eval.Strategies
+	read       map[string]bool // absolute paths of the files that playbooks have read
 }
 
 // methods are the functions of t. They are set in init, as their implementation

@@ -63,7 +63,7 @@ func (e *lineEditor) statement(ctx context.Context) (string, error) {
 			return "", err
 		}
 		e.pending += line + "\n"
-		if eval.Complete(e.pending) {
+		if eval.IsComplete(e.pending) {
 			return e.pending, nil
 		}
 	}

@@ -25,15 +25,15 @@ func (c *Client) cached(r packages.Requirement) packages.Content {
 	if err != nil {
 		return nil
 	}
-	content, err := packages.Unpack(bytes.NewReader(b), false)
+	content, err := packages.Unpack(bytes.NewReader(b), packages.AtTop)
 	if err != nil {
 		return nil
 	}
 	return content
 }
 
-// keep writes a package to the cache. Without one, the next Fetch only takes longer, so it ignores errors.
-func (c *Client) keep(r packages.Requirement, content packages.Content) {
+// writeCache writes a package to the cache. Without one, the next Fetch only takes longer, so it ignores errors.
+func (c *Client) writeCache(r packages.Requirement, content packages.Content) {
 	if c.Cache != "" && os.MkdirAll(c.Cache, 0o700) == nil {
 		_ = atomicfile.WriteCache(c.file(r), packages.Pack(content), 0o600)
 	}

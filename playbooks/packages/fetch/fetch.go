@@ -54,7 +54,7 @@ func (c *Client) Fetch(ctx context.Context, r packages.Requirement, pinned strin
 	if got := content.Hash(); pinned != "" && got != pinned {
 		return nil, packages.TamperedError{Package: r, Want: pinned, Got: got}
 	}
-	c.keep(r, content)
+	c.writeCache(r, content)
 	return content, nil
 }
 

@@ -32,9 +32,9 @@ func ReadFolder(dir string) (packages.Content, error) {
 			return err
 		case name == ".":
 			return nil
-		case e.IsDir() && packages.Ignored(name+"/"):
+		case e.IsDir() && packages.IsIgnored(name+"/"):
 			return fs.SkipDir
-		case e.IsDir() || packages.Ignored(name):
+		case e.IsDir() || packages.IsIgnored(name):
 			return nil
 		case !e.Type().IsRegular():
 			return fmt.Errorf("%s is a link or a special file: a package has only regular files",

@@ -65,7 +65,7 @@ func gitContent(ctx context.Context, address, version string) (packages.Content,
 	if err != nil {
 		return nil, err
 	}
-	return packages.Unpack(bytes.NewReader(files), false)
+	return packages.Unpack(bytes.NewReader(files), packages.AtTop)
 }
 
 // noTag returns the error for a missing version, with the newest one that there is.

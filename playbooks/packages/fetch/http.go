@@ -57,7 +57,7 @@ func (c *Client) archiveContent(ctx context.Context, address, version string) (p
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET %s: %s%s", url, response.Status, afterRetries(response.StatusCode))
 	}
-	return packages.Unpack(response.Body, true)
+	return packages.Unpack(response.Body, packages.MaybeWrapped)
 }
 
 // afterRetries completes an error if requests with this status were repeated.

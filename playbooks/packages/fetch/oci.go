@@ -127,7 +127,7 @@ func pull(ctx context.Context, repo *remote.Repository, version string) (package
 	if err != nil {
 		return nil, err
 	}
-	return packages.Unpack(bytes.NewReader(archive), false)
+	return packages.Unpack(bytes.NewReader(archive), packages.AtTop)
 }
 
 // ErrPublished reports that a registry has the same content as that version already.

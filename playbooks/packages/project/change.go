@@ -49,7 +49,9 @@ func (p *Project) apply(ctx context.Context, f *packages.File, o options) (*Resu
 			return nil, err
 		}
 		if need.Source == "" {
-			if o.repin || !sums.Copy(need.Name, p.sums) {
+			// A package without a source keeps its pins until `orch mod tidy`, so that edits are noticed.
+			keepsOldPins := !o.repin && sums.Copy(need.Name, p.sums)
+			if !keepsOldPins {
 				sums.Add(need.Name, c)
 			}
 			continue

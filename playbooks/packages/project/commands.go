@@ -21,14 +21,7 @@ func (p *Project) Get(ctx context.Context, name, version, source string) (*Resul
 		return nil, fmt.Errorf("%q can't be the name of a package: use up to 63 of a-z, 0-9, ., - and _", name)
 	}
 	version = strings.TrimPrefix(version, "v")
-	// The address of one version's archive, such as acme-1.4.0.tar.gz, becomes the pattern for all versions.
-	if version != "" && strings.Contains(source, "://") {
-		if archive := strings.ReplaceAll(source, version, packages.Placeholder); archive != source {
-			if kind, err := packages.KindOf(archive); err == nil && kind == packages.Archive {
-				source = archive
-			}
-		}
-	}
+	source = withVersionPlaceholder(source, version)
 	f := p.file.Clone()
 	need, known := f.Find(name)
 	if source == "" {
@@ -61,6 +54,19 @@ func (p *Project) Get(ctx context.Context, name, version, source string) (*Resul
 	}
 	f.Set(need)
 	return p.apply(ctx, f, options{})
+}
+
+// withVersionPlaceholder turns the address of one version's archive, such as acme-1.4.0.tar.gz, into the pattern for
+// all versions. It leaves other sources as they are.
+func withVersionPlaceholder(source, version string) string {
+	if version == "" || !strings.Contains(source, "://") {
+		return source
+	}
+	pattern := strings.ReplaceAll(source, version, packages.Placeholder)
+	if kind, err := packages.KindOf(pattern); err != nil || kind != packages.Archive {
+		return source
+	}
+	return pattern
 }
 
 // sourceOf returns the source of a package that only others need, or "".

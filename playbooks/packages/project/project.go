@@ -96,7 +96,7 @@ func (p *Project) vendor(name string) string { return filepath.Join(p.Dir, "vend
 
 // content returns the files of a package: from vendor/ if they are what orch.sum pins, or else from its source.
 func (p *Project) content(ctx context.Context, r packages.Requirement) (packages.Content, error) {
-	r.Override = false
+	r.Override = false // it doesn't affect the content, so it must not be part of the cache's key
 	if c := p.read[r]; c != nil {
 		return c, nil
 	}

@@ -54,7 +54,7 @@ func (p *Project) Publish(ctx context.Context, target string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if inside, err := filepath.Rel(p.Dir, abs); err == nil && filepath.IsLocal(inside) && !packages.Ignored(inside) {
+	if inside, err := filepath.Rel(p.Dir, abs); err == nil && filepath.IsLocal(inside) && !packages.IsIgnored(inside) {
 		return "", fmt.Errorf("%s would be a part of the package itself: write it elsewhere, such as ../%s",
 			target, filepath.Base(target))
 	}

@@ -43,7 +43,7 @@ func TestPublish(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	packed, err := packages.Unpack(f, true)
+	packed, err := packages.Unpack(f, packages.MaybeWrapped)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,8 +19,11 @@ type transaction struct {
 	dir   string
 	lock  *os.File
 	stage string // the folder for new and old packages, in vendor/ so that renames work
-	steps []func() (undo func() error, err error)
+	steps []step
 }
+
+// step makes one change, and returns how to undo it. undo is nil if there was nothing to change.
+type step func() (undo func() error, err error)
 
 // stagePrefix is the start of the names of staging folders. They are hidden, so no playbook loads from them.
 const stagePrefix = ".orch-"
@@ -82,10 +85,9 @@ func (t *transaction) remove(name string) {
 	})
 }
 
-func (t *transaction) move(from, to string) func() (func() error, error) {
-	return func() (func() error, error) {
-		return func() error { return os.Rename(to, from) }, os.Rename(from, to)
-	}
+func (t *transaction) move(from, to string) step {
+	undo := func() error { return os.Rename(to, from) }
+	return func() (func() error, error) { return undo, os.Rename(from, to) }
 }
 
 // write replaces a file in the folder.
@@ -95,11 +97,13 @@ func (t *transaction) write(name string, text []byte) {
 		old, err := os.ReadFile(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return func() error { return os.Remove(path) }, atomicfile.WriteFile(path, text, 0o644)
+			undo := func() error { return os.Remove(path) }
+			return undo, atomicfile.WriteFile(path, text, 0o644)
 		case err != nil || string(old) == string(text):
 			return nil, err
 		}
-		return func() error { return atomicfile.WriteFile(path, old, 0o644) }, atomicfile.WriteFile(path, text, 0o644)
+		undo := func() error { return atomicfile.WriteFile(path, old, 0o644) }
+		return undo, atomicfile.WriteFile(path, text, 0o644)
 	})
 }
 

@@ -7,8 +7,8 @@ import (
 	"orch/engine/api"
 )
 
-// answerRest has the parts of a Result that are no messages.
-type answerRest struct {
+// resultTrailer has the parts of a Result that are no messages.
+type resultTrailer struct {
 	Params   string
 	Warnings []Diagnostic
 }
@@ -16,7 +16,7 @@ type answerRest struct {
 // MarshalBinary returns the spec, the bundle, the params that were set and the warnings,
 // for UnmarshalBinary in the process that asked for them.
 func (r *Result) MarshalBinary() ([]byte, error) {
-	rest, err := json.Marshal(answerRest{r.ParamsJSON, r.Warnings})
+	rest, err := json.Marshal(resultTrailer{r.ParamsJSON, r.Warnings})
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (r *Result) UnmarshalBinary(b []byte) error {
 	if err == nil {
 		rest, err = unframe(rest, r.Bundle)
 	}
-	var a answerRest
+	var a resultTrailer
 	if err == nil {
 		err = json.Unmarshal(rest, &a)
 	}
