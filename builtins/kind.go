@@ -45,7 +45,7 @@ func show(v starlark.Value) string {
 	case starlark.String, starlark.Int, starlark.Float, starlark.Bool:
 		s := v.String()
 		if len(s) > 40 {
-			s = s[:37] + "..."
+			s = strings.ToValidUTF8(s[:37], "") + "..." // the cut may split a character
 		}
 		return s + " (" + v.Type() + ")"
 	}

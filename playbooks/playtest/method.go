@@ -187,7 +187,7 @@ func (c *call) list(name string) ([]string, error) {
 func show(v starlark.Value) string {
 	s := v.String()
 	if len(s) > 40 {
-		s = s[:37] + "..."
+		s = strings.ToValidUTF8(s[:37], "") + "..." // the cut may split a character
 	}
 	return s + " (" + v.Type() + ")"
 }
