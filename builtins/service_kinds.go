@@ -110,7 +110,8 @@ func readLog(v starlark.Value) (any, error) {
 		return nil, wrong(want, v)
 	}
 	log := &api.LogPolicy{}
-	for name, x := range fields {
+	for _, name := range sortedKeys(fields) {
+		x := fields[name]
 		switch name {
 		case "driver":
 			s, err := textKind.read(x)

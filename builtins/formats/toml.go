@@ -3,7 +3,9 @@ package formats
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/BurntSushi/toml"
@@ -24,9 +26,9 @@ func TOML(text []byte) (map[string]any, error) {
 		}
 		return nil, err
 	}
-	for name, x := range all {
+	for _, name := range slices.Sorted(maps.Keys(all)) { // so that the error is always the same
 		var err error
-		if all[name], err = plainTOML(x); err != nil {
+		if all[name], err = plainTOML(all[name]); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -38,9 +40,9 @@ func plainTOML(x any) (any, error) {
 	case time.Time:
 		return x.Format(tomlLayout(x)), nil
 	case map[string]any:
-		for k, e := range x {
+		for _, k := range slices.Sorted(maps.Keys(x)) {
 			var err error
-			if x[k], err = plainTOML(e); err != nil {
+			if x[k], err = plainTOML(x[k]); err != nil {
 				return nil, err
 			}
 		}
