@@ -15,6 +15,7 @@ const stubTail = `
 class result_:
     ok: bool
     reason: str
+    requests: int
     slots: list[str]
     failed: list[str]
     removed: list[str]
