@@ -1,6 +1,7 @@
 package builtins
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -135,6 +136,6 @@ func kindOf(kind string) Kind {
 		if x, ok := v.(*Value); ok && x.kind == kind {
 			return x, nil
 		}
-		return nil, wrongHint(want, v, "write it as in "+constructors[kind])
+		return nil, wrongHint(want, v, "write it as in "+cmp.Or(constructors[kind], kind+"(...)"))
 	}}
 }
