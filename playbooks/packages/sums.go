@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,6 +29,9 @@ type Pin struct {
 // noVersion stands for the version of folders.
 const noVersion = "-"
 
+// spacedFilePin matches the line of a file even if its path contains spaces.
+var spacedFilePin = regexp.MustCompile(`^(@.+) ([0-9a-f]{64})$`)
+
 // ParseSums reads an orch.sum.
 func ParseSums(text []byte) (*Sums, error) {
 	text, err := textfile.Lenient(text)
@@ -42,9 +46,12 @@ func ParseSums(text []byte) (*Sums, error) {
 		if len(words) == 0 {
 			continue
 		}
+		filePin := spacedFilePin.FindStringSubmatch(strings.TrimSpace(line))
 		switch {
 		case len(words) == 2 && strings.HasPrefix(words[0], "@"):
 			s.Files[words[0]] = words[1]
+		case filePin != nil:
+			s.Files[filePin[1]] = filePin[2]
 		case len(words) == 3 && ValidName(words[0]) && strings.HasPrefix(words[2], "h1:"):
 			s.Packages[words[0]] = Pin{strings.TrimPrefix(words[1], noVersion), words[2]}
 		default:
