@@ -71,7 +71,9 @@ func (two *http2) sendCopy(ctx context.Context, d *duplicate, r *http.Request) (
 		}
 		if !hasHTTP2 {
 			w := &copyHTTP1{
-				head: headAsHTTP1(r, len(d.body)), toHead: r.Method == http.MethodHead, safe: len(d.body) == 0,
+				head:   headAsHTTP1(r, len(d.body)),
+				toHead: r.Method == http.MethodHead,
+				safe:   len(d.body) == 0 && isSafeMethod(r.Method),
 			}
 			return w.roundTrip(ctx, d)
 		}

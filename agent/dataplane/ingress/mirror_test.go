@@ -235,3 +235,33 @@ func TestMirrorsThatFail(t *testing.T) {
 		}
 	}
 }
+
+// The task may have acted on a POST before its connection broke, even on one without a body.
+func TestAMirroredPostIsNotSentTwice(t *testing.T) {
+	for name, client := range map[string]*http.Client{"HTTP/1": http.DefaultClient, "HTTP/2": over2(t)} {
+		t.Run(name, func(t *testing.T) {
+			var posts atomic.Int32
+			dark := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodPost && posts.Add(1)%2 == 0 {
+					panic(http.ErrAbortHandler) // on the connection that the previous copy has left open
+				}
+			})
+			p, at := start(t), free(t)
+			route := mirrored(at, 100, served(t, "live", false, new(recorder)), served(t, "dark", false, dark))
+			route.MirrorMethods = []string{http.MethodPost}
+			dialable(t, p, route)
+			const sent = 10
+			for i := range uint64(sent) {
+				response, err := client.Post("http://"+at, "", nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				outcome(response)
+				awaitCopies(t, p, i+1)
+			}
+			if got := posts.Load(); got != sent {
+				t.Errorf("the task got %d copies of %d requests", got, sent)
+			}
+		})
+	}
+}
