@@ -35,13 +35,29 @@ func (r *run) execute(
 			return fmt.Errorf("the cluster could not be created on %s, so no other host can join: %w", first, err)
 		}
 	}
-	each(ctx, r.Parallel, rest, func(s *HostState) { r.executeOn(ctx, s, plans[s]) })
+	r.executeInParallel(ctx, rest, plans)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	r.setPublicAddresses(ctx, good, plans)
 	// A restore goes on even if no context could be saved, because it reaches the cluster over SSH.
 	return errors.Join(r.saveCredentials(ctx, good), r.finishRestore(ctx))
+}
+
+// executeInParallel executes the plans of hosts. Engines that become workers go last, because the cluster refuses to
+// give up its only engine before the successor has that role.
+func (r *run) executeInParallel(ctx context.Context, hosts []*HostState, plans map[*HostState][]Op) {
+	var demoted, others []*HostState
+	for _, s := range hosts {
+		if s.isEngine(r.id) && s.Role != api.RoleEngine {
+			demoted = append(demoted, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	executePlan := func(s *HostState) { r.executeOn(ctx, s, plans[s]) }
+	each(ctx, r.Parallel, others, executePlan)
+	each(ctx, r.Parallel, demoted, executePlan)
 }
 
 // saveCredentials has the caller save an operator's credentials.

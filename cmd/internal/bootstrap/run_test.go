@@ -558,3 +558,19 @@ func TestAnEngineThatIsDemotedRestartsAlone(t *testing.T) {
 		t.Error("another engine may restart before this one is back")
 	}
 }
+
+func TestDemotionsComeLast(t *testing.T) {
+	host := func(name, from, to string) *HostState {
+		facts := &Facts{Status: &api.HostStatus{ClusterId: "c", Role: from}}
+		return &HostState{Host: &Host{Name: name, Role: to}, Facts: facts}
+	}
+	var order []string
+	r := &run{id: "c", Options: &Options{Parallel: 1, Report: func(e Event) { order = append(order, e.Host) }}}
+	hosts := []*HostState{host("old", api.RoleEngine, api.RoleAgent), host("new", api.RoleAgent, api.RoleEngine)}
+	if err := r.execute(t.Context(), hosts, nil, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"new", "old"}; !slices.Equal(order, want) {
+		t.Errorf("got %v, want %v", order, want)
+	}
+}
