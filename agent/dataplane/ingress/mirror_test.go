@@ -247,7 +247,7 @@ func TestAMirroredPostIsNotSentTwice(t *testing.T) {
 				}
 			})
 			p, at := start(t), free(t)
-			route := mirrored(at, 100, served(t, "live", false, new(recorder)), served(t, "dark", false, dark))
+			route := mirrored(at, 100, served(t, "live", true, new(recorder)), served(t, "dark", false, dark))
 			route.MirrorMethods = []string{http.MethodPost}
 			dialable(t, p, route)
 			const sent = 10
