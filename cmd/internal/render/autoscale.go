@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
@@ -26,8 +27,8 @@ func Policy(a *api.AutoscaleSpec) string {
 	return a.Policy + " with " + Params(a.ParamsJson)
 }
 
-// Pinned says that the count of a service is pinned, and how to end that.
-func Pinned(id string, count int32) string {
+// PinnedText says that the count of a service is pinned, and how to end that.
+func PinnedText(id string, count int32) string {
 	return fmt.Sprintf("pinned at %s until `orch service scale %s --auto`", cli.Counted(int(count), "task"), id)
 }
 
@@ -36,7 +37,7 @@ func autoscaleText(stack string, s *api.ServiceStatus) string {
 	text := "autoscales from " + Bounds(s.Autoscale)
 	switch {
 	case s.Pinned:
-		return Pinned(stack+"/"+s.Name, s.Want)
+		return PinnedText(stack+"/"+s.Name, s.Want)
 	case IsAsleep(s):
 		return "asleep; " + text
 	}
@@ -45,16 +46,19 @@ func autoscaleText(stack string, s *api.ServiceStatus) string {
 
 // printAutoscale prints the bounds and policies of the services that a plan creates or updates.
 func printAutoscale(out io.Writer, p *api.Plan) {
-	head := "\nAutoscaling:\n"
+	var lines []string
 	for _, svc := range p.Spec.GetServices() {
 		isChange := func(c *api.Change) bool { return c.Kind == api.KindService && c.Name == svc.Name }
-		if a := svc.Autoscale; a != nil && slices.ContainsFunc(p.Changes, isChange) {
-			text := Bounds(a)
-			if a.Policy != "" {
-				text += ", by " + Policy(a)
-			}
-			fmt.Fprintf(out, "%s  %s: %s\n", head, svc.Name, term.Line(text))
-			head = ""
+		if svc.Autoscale == nil || !slices.ContainsFunc(p.Changes, isChange) {
+			continue
 		}
+		text := Bounds(svc.Autoscale)
+		if svc.Autoscale.Policy != "" {
+			text += ", by " + Policy(svc.Autoscale)
+		}
+		lines = append(lines, "  "+svc.Name+": "+term.Line(text))
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(out, "\nAutoscaling:\n%s\n", strings.Join(lines, "\n"))
 	}
 }

@@ -75,7 +75,9 @@ func FollowBackupRuns(cmd *cobra.Command, client clients.Cluster, runs []*api.Ba
 		} else if err != nil {
 			return cli.Exit(1, fmt.Sprintf("orch: %s\nStopped waiting: %s", clients.Explain(err), runContinues(run)))
 		}
-		if len(last.Run.Work.GetRemaining()) > 0 {
+		// A backup only lists the snapshots that remain in its repository if it has found some to be missing.
+		hasLostBackups := len(last.Run.Work.GetRemaining()) > 0
+		if hasLostBackups {
 			fmt.Fprintf(term.To(cmd.ErrOrStderr()), "Warning: target %s has lost earlier backups of %s; "+
 				"`orch backup ls %[2]s` lists those that are left.\n", run.Target, run.Subject)
 		}

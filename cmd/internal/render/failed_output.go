@@ -51,14 +51,17 @@ func failedAttempts(tasks []*api.Task) []*api.Task {
 	newest := map[string]*api.Task{}
 	for _, t := range tasks {
 		isRetrying := t.Failures > 1 && state.Live(t) && !t.Status.GetReady()
-		if n := newest[t.SlotId]; t.Status.GetStartedAt() != nil && !isRetrying && t.Attempt >= n.GetAttempt() {
+		if t.Status.GetStartedAt() == nil || isRetrying {
+			continue
+		}
+		if t.Attempt >= newest[t.SlotId].GetAttempt() {
 			newest[t.SlotId] = t
 		}
 	}
 	var all []*api.Task
 	for _, t := range newest {
-		switch s := t.Status; {
-		case s.State == api.TaskState_TASK_STATE_FAILED, s.State < api.TaskState_TASK_STATE_STOPPING && !s.Ready:
+		isStuck := t.Status.State < api.TaskState_TASK_STATE_STOPPING && !t.Status.Ready
+		if hasFailed(t) || isStuck {
 			all = append(all, t)
 		}
 	}

@@ -22,61 +22,114 @@ func PrintLeftovers(ctx context.Context, out io.Writer, client clients.Cluster, 
 	if len(patterns) == 0 {
 		return
 	}
-	var lines, running []string
-	only := "" // spares the nodes from listing their images
-	if len(patterns) == 1 && !strings.ContainsAny(patterns[0], `*?[\`) {
-		only = patterns[0]
-	}
-	add := func(id, format string, args ...any) {
-		stack, _, _ := strings.Cut(id, "/")
-		line := fmt.Sprintf(format, args...)
-		if access.Covers(patterns, stack) && !slices.Contains(running, stack) && !slices.Contains(lines, line) {
-			lines = append(lines, line)
-		}
-	}
-	for _, s := range listed(ctx, out, client.ListStacks, &api.ListStacksRequest{}).GetStacks() {
-		if !s.Removed {
-			add(s.Stack, "stack %s, with its secrets and data: `orch stack rm %[1]s`", s.Stack)
-			running = append(running, s.Stack)
-		}
-	}
-	for _, s := range listed(ctx, out, client.ListSecrets, &api.ListSecretsRequest{}).GetSecrets() {
-		if s.External && s.Current {
-			add(s.Stack, "secret %s/%s: `orch secret rm %[1]s/%[2]s`", s.Stack, s.Name)
-		}
-	}
-	for _, trash := range []bool{false, true} {
-		request := &api.ListVolumesRequest{Stack: only, Trash: trash, RowsOnly: true}
-		for _, v := range listed(ctx, out, client.ListVolumes, request).GetVolumes() {
-			row := v.GetRow()
-			purge := fmt.Sprintf("`orch volume purge %s --node %s --generation %d`", v.Id, v.Node, row.GetGeneration())
-			switch {
-			case row.GetKind() != api.VolumeManaged || row.Trash.GetPurge(): // other kinds need a grant
-			case trash:
-				add(v.Id, "volume %s, in the trash: %s", v.Id, purge)
-			default:
-				add(v.Id, "volume %s: `orch volume rm %[1]s --node %s`, then %s", v.Id, v.Node, purge)
-			}
-		}
-	}
-	for _, b := range listed(ctx, out, client.ListBackups, &api.ListBackupsRequest{Stack: only}).GetStatuses() {
-		if b.Count > 0 && b.Subject != api.ClusterSubject {
-			add(b.Subject, "backups of %s: `orch backup rm %[1]s --all`", b.Subject)
-		}
-	}
-	for _, i := range listed(ctx, out, client.ListImages, &api.ListImagesRequest{Stack: only}).GetImages() {
-		add(i.Image.Stack, "built images of %s: `orch image prune --recent`, which covers all stacks", i.Image.Stack)
-	}
-	for _, l := range listed(ctx, out, client.ListRegistryLogins, &api.ListRegistryLoginsRequest{}).GetLogins() {
-		add(l.Stacks, "login for %s: `orch registry logout %[1]s --stack %s`", l.Host, shellwords.Quote(l.Stacks))
-	}
-	if len(lines) > 0 {
-		fmt.Fprintf(out, "%s\n  %s\n", heading, strings.Join(lines, "\n  "))
+	l := &leftovers{client: client, warnings: out, patterns: patterns}
+	l.findStacks(ctx) // comes first, because the other steps leave out what belongs to these stacks
+	l.findSecrets(ctx)
+	l.findVolumes(ctx)
+	l.findBackups(ctx)
+	l.findImages(ctx)
+	l.findLogins(ctx)
+	if len(l.lines) > 0 {
+		fmt.Fprintf(out, "%s\n  %s\n", heading, strings.Join(l.lines, "\n  "))
 	}
 }
 
-// listed returns the response to a request, or nil. A failure is only a warning, as the command has done its work.
-func listed[Q, R any](ctx context.Context, out io.Writer, list clients.Method[Q, R], q *Q) *R {
+// leftovers collects a line for each object whose stack matches one of some patterns.
+type leftovers struct {
+	client   clients.Cluster
+	warnings io.Writer
+	patterns []string
+
+	existingStacks []string
+	lines          []string
+}
+
+// add adds a line about the object with an id, which starts with the name of its stack.
+func (l *leftovers) add(id, format string, args ...any) {
+	stack, _, _ := strings.Cut(id, "/")
+	if !access.Covers(l.patterns, stack) || slices.Contains(l.existingStacks, stack) {
+		return
+	}
+	line := fmt.Sprintf(format, args...)
+	if !slices.Contains(l.lines, line) { // all images of a stack have the same line, for example
+		l.lines = append(l.lines, line)
+	}
+}
+
+// stackFilter returns the only stack that the patterns can match, or "". A request with that filter spares the nodes
+// from listing their images.
+func (l *leftovers) stackFilter() string {
+	if len(l.patterns) == 1 && !strings.ContainsAny(l.patterns[0], `*?[\`) {
+		return l.patterns[0]
+	}
+	return ""
+}
+
+func (l *leftovers) findStacks(ctx context.Context) {
+	for _, s := range listOrWarn(ctx, l.warnings, l.client.ListStacks, &api.ListStacksRequest{}).GetStacks() {
+		if !s.Removed {
+			l.add(s.Stack, "stack %s, with its secrets and data: `orch stack rm %[1]s`", s.Stack)
+			l.existingStacks = append(l.existingStacks, s.Stack)
+		}
+	}
+}
+
+func (l *leftovers) findSecrets(ctx context.Context) {
+	for _, s := range listOrWarn(ctx, l.warnings, l.client.ListSecrets, &api.ListSecretsRequest{}).GetSecrets() {
+		if s.External && s.Current {
+			l.add(s.Stack, "secret %s/%s: `orch secret rm %[1]s/%[2]s`", s.Stack, s.Name)
+		}
+	}
+}
+
+func (l *leftovers) findVolumes(ctx context.Context) {
+	for _, inTrash := range []bool{false, true} {
+		request := &api.ListVolumesRequest{Stack: l.stackFilter(), Trash: inTrash, RowsOnly: true}
+		for _, v := range listOrWarn(ctx, l.warnings, l.client.ListVolumes, request).GetVolumes() {
+			row := v.GetRow()
+			if row.GetKind() != api.VolumeManaged {
+				continue // the name of the stack gives no access to other kinds, which need a grant
+			}
+			if row.Trash.GetPurge() {
+				continue // it is already being deleted
+			}
+			purge := fmt.Sprintf("`orch volume purge %s --node %s --generation %d`", v.Id, v.Node, row.GetGeneration())
+			if inTrash {
+				l.add(v.Id, "volume %s, in the trash: %s", v.Id, purge)
+			} else {
+				l.add(v.Id, "volume %s: `orch volume rm %[1]s --node %s`, then %s", v.Id, v.Node, purge)
+			}
+		}
+	}
+}
+
+func (l *leftovers) findBackups(ctx context.Context) {
+	request := &api.ListBackupsRequest{Stack: l.stackFilter()}
+	for _, b := range listOrWarn(ctx, l.warnings, l.client.ListBackups, request).GetStatuses() {
+		if b.Count > 0 && b.Subject != api.ClusterSubject {
+			l.add(b.Subject, "backups of %s: `orch backup rm %[1]s --all`", b.Subject)
+		}
+	}
+}
+
+func (l *leftovers) findImages(ctx context.Context) {
+	request := &api.ListImagesRequest{Stack: l.stackFilter()}
+	for _, i := range listOrWarn(ctx, l.warnings, l.client.ListImages, request).GetImages() {
+		l.add(i.Image.Stack, "built images of %s: `orch image prune --recent`, which covers all stacks", i.Image.Stack)
+	}
+}
+
+func (l *leftovers) findLogins(ctx context.Context) {
+	request := &api.ListRegistryLoginsRequest{}
+	for _, login := range listOrWarn(ctx, l.warnings, l.client.ListRegistryLogins, request).GetLogins() {
+		l.add(login.Stacks, "login for %s: `orch registry logout %[1]s --stack %s`",
+			login.Host, shellwords.Quote(login.Stacks))
+	}
+}
+
+// listOrWarn returns the response to a request, or nil. A failure is only a warning, as the command has done its work.
+// A stack that is unknown, or a method that an older engine lacks, just means that there is nothing to list.
+func listOrWarn[Q, R any](ctx context.Context, out io.Writer, list clients.Method[Q, R], q *Q) *R {
 	r, err := clients.Call(ctx, list, q)
 	if err == nil {
 		return r

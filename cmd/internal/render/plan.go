@@ -83,18 +83,25 @@ func changeCounts(changes []*api.Change) string {
 		count[api.ChangeCreate], count[api.ChangeUpdate], count[api.ChangeDelete])
 }
 
-// AfterFailure returns the plan to print, and a note to print after it, or "". If the newest release was undone, a
+// PlanAfterFailure returns the plan to print, and a note to print after it, or "". If the newest release was undone, a
 // plan without changes names the release that serves instead.
-func AfterFailure(ctx context.Context, client clients.Cluster, p *api.Plan) (shown *api.Plan, note string, err error) {
-	if len(p.Changes) > 0 || p.BaseRelease < 2 {
+func PlanAfterFailure(
+	ctx context.Context, client clients.Cluster, p *api.Plan,
+) (shown *api.Plan, note string, err error) {
+	hasEarlierRelease := p.BaseRelease > 1
+	if len(p.Changes) > 0 || !hasEarlierRelease {
 		return p, "", nil
 	}
 	r, err := clients.Call(ctx, client.ListServices, &api.ListServicesRequest{Stack: p.Stack})
 	if err != nil {
 		return nil, "", err
 	}
-	st := cmp.Or(r.Stacks...)
-	if st.GetRelease() != p.BaseRelease || !IsRestored(st) {
+	if len(r.Stacks) == 0 {
+		return p, "", nil
+	}
+	st := r.Stacks[0]
+	isPlanCurrent := st.GetRelease() == p.BaseRelease // nobody has deployed since the plan was made
+	if !isPlanCurrent || !IsRestored(st) {
 		return p, "", nil
 	}
 	shown = proto.CloneOf(p)

@@ -32,16 +32,12 @@ func printBuilds(out io.Writer, builds []*api.PlannedBuild) {
 
 // storedImage returns the id, uncompressed size and age of an image.
 func storedImage(image *api.Image) string {
-	var size uint64
-	for _, l := range image.Layers {
-		size += l.Size
-	}
 	age := "pushed " + cli.Ago(image.PushedAt)
 	if image.BuiltAt.GetSeconds() > 24*60*60 { // reproducible builds are dated January 1, 1970
 		age = "built " + cli.Ago(image.BuiltAt)
 	}
 	return fmt.Sprintf("%s, %s, %s ago",
-		cli.ShortID(strings.TrimPrefix(image.Id, "sha256:")), bytesize.Format(int64(size)), age)
+		cli.ShortID(strings.TrimPrefix(image.Id, "sha256:")), bytesize.Format(int64(ImageSize(image))), age)
 }
 
 // withoutImageIDs leaves out the changed ids of a task's stored images if its image changes too, which shows one.

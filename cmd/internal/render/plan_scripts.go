@@ -15,16 +15,19 @@ func foldScripts(changes []*api.Change) (all []*api.Change) {
 	folders := map[string]*api.Change{}
 	for _, c := range changes {
 		folder := spec.ScriptFolder(c.Name, c.Origin)
-		switch one := folders[folder]; {
-		case c.Kind != api.KindConfig || folder == "":
-			all = append(all, proto.CloneOf(c))
-		case one == nil:
+		if c.Kind != api.KindConfig || folder == "" {
+			all = append(all, proto.CloneOf(c)) // a copy, because its fields are filtered below
+			continue
+		}
+		folded := folders[folder]
+		if folded == nil {
 			folders[folder] = &api.Change{Action: c.Action, Kind: c.Kind, Name: folder + "/*", Origin: c.Origin}
 			all = append(all, folders[folder])
-		case one.Action != c.Action:
-			one.Action = api.ChangeUpdate
+		} else if folded.Action != c.Action {
+			folded.Action = api.ChangeUpdate // for example, one script is added and another is removed
 		}
 	}
+	// A service that mounts the scripts would list each of them again, as a changed field.
 	for _, c := range all {
 		c.Fields = slices.DeleteFunc(c.Fields, func(f *api.FieldChange) bool {
 			name, isConfig := strings.CutPrefix(f.Path, "task.configs[")

@@ -49,7 +49,8 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 		}
 		p.status(last)
 		switch r := last.Rollout; r.GetOutcome() {
-		case "", api.OutcomeSuperseded: // a newer rollout follows
+		case "", api.OutcomeSuperseded:
+			continue // it is in progress, or the stream goes on with the rollout that has replaced it
 		case api.OutcomeSucceeded:
 			return nil
 		default:

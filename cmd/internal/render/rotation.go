@@ -28,7 +28,8 @@ func WatchRotation(ctx context.Context, client clients.Cluster, name string) *Ro
 	open := clients.BindStream(client.WatchSecretRotation, &api.WatchSecretRotationRequest{Name: name})
 	go func() {
 		defer close(r.statuses)
-		if r.err = forwardStream(ctx, open, r.statuses); r.err == nil {
+		r.err = forwardStream(ctx, open, r.statuses)
+		if r.err == nil {
 			r.err = connect.NewError(connect.CodeNotFound, fmt.Errorf("secret %q was removed", name))
 		}
 	}()

@@ -16,20 +16,7 @@ import (
 
 // StackState returns the state of a stack and the reason for it.
 func StackState(s *api.StackStatus) (state, why string) {
-	for _, svc := range s.Services {
-		if !svc.Converged && svc.Reason != "" && why == "" {
-			why = svc.Name + ": " + status.Why(svc, svc.Reason)
-		}
-	}
-	symptom := ""
-	for _, svc := range s.Services {
-		if text := status.Symptom(svc); text != "" && symptom == "" {
-			symptom = svc.Name + ": " + text
-		}
-		if svc.Warning != "" && why == "" {
-			why = svc.Name + ": " + svc.Warning
-		}
-	}
+	why = firstServiceReason(s)
 	switch {
 	case s.Removed:
 		return "removing", why
@@ -44,9 +31,34 @@ func StackState(s *api.StackStatus) (state, why string) {
 	case s.Failed:
 		return "failed", rollout.Readable(cmp.Or(s.Reason, why))
 	case s.Converged:
-		return "running", cmp.Or(s.Reason, symptom)
+		return "running", cmp.Or(s.Reason, firstSymptom(s))
 	}
 	return "converging", why
+}
+
+// firstServiceReason returns why the first service that has not converged waits, or else the first warning, or "".
+func firstServiceReason(s *api.StackStatus) string {
+	for _, svc := range s.Services {
+		if !svc.Converged && svc.Reason != "" {
+			return svc.Name + ": " + status.Why(svc, svc.Reason)
+		}
+	}
+	for _, svc := range s.Services {
+		if svc.Warning != "" {
+			return svc.Name + ": " + svc.Warning
+		}
+	}
+	return ""
+}
+
+// firstSymptom returns the first failure that the clients of a service see, or "".
+func firstSymptom(s *api.StackStatus) string {
+	for _, svc := range s.Services {
+		if text := status.Symptom(svc); text != "" {
+			return svc.Name + ": " + text
+		}
+	}
+	return ""
 }
 
 // IsRestored reports whether the newest release of a stack was undone, so that its services run the stable one.

@@ -86,8 +86,9 @@ func StartVolumeMove(
 	cmd *cobra.Command, client clients.Cluster, request *api.MoveVolumeRequest, plan *api.VolumeMove, output string,
 ) (*api.VolumeMove, error) {
 	move := plan
-	// To follow a move needs no right to change anything.
-	if plan.Operation == "" || request.MaxStop != nil || request.Force {
+	// A move in progress is only requested again to change it, so that an operator with read access can follow it.
+	changesMove := request.MaxStop != nil || request.Force
+	if plan.Operation == "" || changesMove {
 		r, err := clients.Call(cmd.Context(), client.MoveVolume, &api.MoveVolumeRequest{
 			Volume: request.Volume, From: cmp.Or(request.From, plan.From), To: plan.To, MaxStop: request.MaxStop,
 			Force: request.Force,
@@ -110,6 +111,11 @@ func StartVolumeMove(
 	if move.Operation == "" {
 		return move, cli.Report(cmd, nil, "Volume %s is already on %s.", request.Volume, move.To)
 	}
+	printMoveStart(cmd, move)
+	return move, nil
+}
+
+func printMoveStart(cmd *cobra.Command, move *api.VolumeMove) {
 	with := ""
 	if len(move.Slots) > 0 {
 		with = ", with " + strings.Join(move.Slots, ", ")
@@ -123,7 +129,6 @@ func StartVolumeMove(
 		fmt.Fprintf(cmd.OutOrStdout(), "The unused copy of %s on %s is in the trash until you purge it; "+
 			"`orch volume export %[1]s --node %[2]s --generation %d` saves it.\n", row.Id, move.To, row.Generation)
 	}
-	return move, nil
 }
 
 // TrashState returns until when a row stays in the trash, and why it is there.
@@ -136,7 +141,9 @@ func TrashState(row *api.Volume) (until, why string) {
 			why += " (incomplete)"
 		}
 	}
-	if trash.GetPurge() && (row.Kind == api.VolumeFolder || row.Kind == api.VolumeExternal) {
+	// orch doesn't delete the data of a folder or an external volume, so it is never "being deleted".
+	isUnmanaged := row.GetKind() == api.VolumeFolder || row.GetKind() == api.VolumeExternal
+	if trash.GetPurge() && isUnmanaged {
 		until = "its node responds"
 	} else if trash.GetPurge() {
 		until = "being deleted"

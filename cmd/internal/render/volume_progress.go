@@ -101,22 +101,33 @@ func VolumeStepText(s *api.VolumeOperationStatus, step string) string {
 
 // PassBytes returns how far the current pass of an operation has got, or zeros if no pass runs.
 func PassBytes(s *api.VolumeOperationStatus) (done, size uint64) {
-	seq := operationOf(s).GetSeq()
-	for _, v := range s.Volumes {
-		isCurrent := func(w *api.VolumeWork) bool { return w.Key == v.Key() && w.Seq == seq }
-		isOfRun := func(w *api.BackupWork) bool { return w.Run == v.Operation.GetRun() }
-		if w := v.Operation.GetWork(); w != nil {
-			done, size = done+w.Size, size+w.Size
-		} else if i := slices.IndexFunc(s.Progress, isCurrent); i >= 0 {
-			done, size = done+s.Progress[i].Done, size+s.Progress[i].Size
-		} else if i := slices.IndexFunc(s.BackupProgress, isOfRun); i >= 0 {
-			done, size = done+s.BackupProgress[i].Done, size+s.BackupProgress[i].Size
-		}
-	}
 	if !volumeop.Steps[operationOf(s).GetStep()].HasBytes {
 		return 0, 0
 	}
+	for _, v := range s.Volumes {
+		volumeDone, volumeSize := volumePassBytes(s, v)
+		done += volumeDone
+		size += volumeSize
+	}
 	return done, size
+}
+
+// volumePassBytes is PassBytes for one of the operation's volumes.
+func volumePassBytes(s *api.VolumeOperationStatus, v *api.Volume) (done, size uint64) {
+	if finished := v.Operation.GetWork(); finished != nil {
+		return finished.Size, finished.Size
+	}
+	for _, w := range s.Progress {
+		if w.Key == v.Key() && w.Seq == operationOf(s).GetSeq() { // not the progress of an earlier pass
+			return w.Done, w.Size
+		}
+	}
+	for _, w := range s.BackupProgress { // a backup run does the work of a restore
+		if w.Run == v.Operation.GetRun() {
+			return w.Done, w.Size
+		}
+	}
+	return 0, 0
 }
 
 // bytes returns how far the current pass has got, as the end of a line: ": 1 GiB of 4 GiB, 30s left". It returns ""
@@ -169,15 +180,22 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 		printLeftBehind(p.out, s)
 	}
 	for _, v := range s.Volumes {
-		// Tasks write until they have stopped, and the commit follows that at once.
-		if op := v.Operation; op.Kind == api.OperationRestore && op.StoppedAt != nil && op.RunSubject == v.Id {
-			from, until := op.TakenAt.AsTime().Local(), v.ChosenAt.AsTime().Local()
-			fmt.Fprintf(p.out, "%s has lost %s of writes: from %s until %s.\n", v.Id,
-				span.Format(until.Sub(from).Round(time.Second)),
-				from.Format(time.DateTime), until.Format(time.DateTime))
-		}
+		printLostWrites(p.out, v)
 	}
 	return nil
+}
+
+// printLostWrites prints the period whose writes a restore has discarded. There is only such a period if tasks were
+// using the volume, and if the backup was taken from the same volume.
+func printLostWrites(out io.Writer, v *api.Volume) {
+	op := v.Operation
+	if op.Kind != api.OperationRestore || op.StoppedAt == nil || op.RunSubject != v.Id {
+		return
+	}
+	from := op.TakenAt.AsTime().Local()
+	until := v.ChosenAt.AsTime().Local() // tasks write until they have stopped, and the commit follows that at once
+	fmt.Fprintf(out, "%s has lost %s of writes: from %s until %s.\n", v.Id,
+		span.Format(until.Sub(from).Round(time.Second)), from.Format(time.DateTime), until.Format(time.DateTime))
 }
 
 // VolumeFailureText returns why an operation on some volumes failed or was cancelled, and where their data is now.
@@ -190,7 +208,9 @@ func VolumeFailureText(s *api.VolumeOperationStatus, what string) string {
 	if op.Reason != "" {
 		text += ": " + term.Line(op.Reason)
 	}
-	if v := s.Volumes[0]; v.NodeId == op.Target && v.Generation == op.Generation && op.Committed() {
+	v := s.Volumes[0]
+	isNewCopy := v.NodeId == op.Target && v.Generation == op.Generation
+	if isNewCopy && op.Committed() {
 		return fmt.Sprintf("%s\nThe tasks use the new copy on %s: `orch ps %s` shows them.", text, s.Target, v.Stack())
 	}
 	if volumeop.Of(op).Restores {

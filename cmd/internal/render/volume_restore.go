@@ -30,7 +30,7 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 		}
 	}
 	for i, note := range notes {
-		if slices.Index(notes, note) == i {
+		if !slices.Contains(notes[:i], note) { // the plans for one stack or one lost node have notes in common
 			text += note
 		}
 	}
@@ -87,7 +87,10 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 		return "all data that " + v.Id + " has now"
 	}
 	lost := max(v.WrittenUntil.AsTime().Sub(v.Backup.TakenAt.AsTime()), 0).Round(time.Second)
-	if op := m.Volumes[0].Row.Operation; !volumeop.Of(op).Fences && !op.GetStackStopped() && len(m.Slots) > 0 {
+	op := m.Volumes[0].Row.Operation
+	isRecovery := volumeop.Of(op).Fences
+	tasksStillWrite := !isRecovery && !op.GetStackStopped() && len(m.Slots) > 0
+	if tasksStillWrite {
 		return span.Format(lost) + " of writes so far, and all that follow until the tasks stop for the switch"
 	}
 	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost),

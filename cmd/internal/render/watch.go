@@ -46,10 +46,11 @@ func watchStack(
 	defer stop()
 	open := clients.BindStream(client.WatchStack, &api.WatchStackRequest{Stack: stack, Release: release})
 	statuses, ended := receive(streaming, open) // ends with streaming, or with the stack
-	var reported, last *api.StackStatus
+
+	var reported *api.StackStatus // the engine's newest status
+	var last *api.StackStatus     // what judge has made of it
 	refresh := time.NewTicker(time.Second)
 	defer refresh.Stop()
-watching:
 	for {
 		select {
 		case <-refresh.C:
@@ -60,7 +61,13 @@ watching:
 			p.refresh(last)
 		case s, ok := <-statuses:
 			if !ok {
-				break watching
+				if ctx.Err() == nil {
+					return <-ended
+				}
+				if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+					return p.reportTimeout(stack, last, timeout)
+				}
+				return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 			}
 			isFirst := reported == nil
 			reported = s
@@ -84,28 +91,25 @@ watching:
 			return nil
 		}
 	}
-	isLate := errors.Is(context.Cause(ctx), context.DeadlineExceeded)
-	switch {
-	case isLate && last != nil:
-		p.printFailed(last)
-		text := failureText(last,
-			fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
-		if !p.Ephemeral {
-			text += "\n" + followText(last)
-		}
-		return cli.Exit(1, text)
-	case isLate:
+}
+
+// reportTimeout returns the error for a stack that has not converged in time. last is nil if no status has arrived.
+func (p *Progress) reportTimeout(stack string, last *api.StackStatus, timeout time.Duration) error {
+	if last == nil {
 		return fmt.Errorf("the cluster reported nothing about stack %s within %s",
 			stack, span.Format(max(timeout, firstStatusTimeout)))
-	case ctx.Err() != nil:
-		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
 	}
-	return <-ended
+	p.printFailed(last)
+	text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
+	if !p.Ephemeral {
+		text += "\n" + followText(last)
+	}
+	return cli.Exit(1, text)
 }
 
 // followText returns how to follow a release that this command no longer waits for.
 func followText(s *api.StackStatus) string {
-	if s.Release == 0 { // see Pins
+	if s.Release == 0 { // Pins or WatchStart has judged only the tasks
 		return fmt.Sprintf("The cluster keeps trying: `orch ps %s` shows the tasks", s.Stack)
 	}
 	text := fmt.Sprintf("Release %d continues in the cluster: `orch ps %s` shows its tasks", s.Release, s.Stack)
@@ -142,7 +146,7 @@ func failureText(s *api.StackStatus, head string) string {
 	case a != nil:
 		lines = append(lines, "  "+a.Failure+": "+term.Line(a.Reason))
 	case s.Outcome == api.OutcomeSuperseded, s.Outcome == api.OutcomeStopped, s.Outcome == api.OutcomeRemoved:
-		if s.Release == 0 { // see Pins
+		if s.Release == 0 { // Pins or WatchStart has judged only the tasks
 			return head + " " + why
 		}
 		return fmt.Sprintf("orch: release %d of stack %s did not complete: %s", s.Release, s.Stack, why)

@@ -53,14 +53,14 @@ func cancellableRuns(subject string, statuses ...*api.BackupStatus) (runs []*api
 // cancelBackupsButton returns the button in the row of s that cancels runs.
 func cancelBackupsButton(s *api.BackupStatus, runs []*api.BackupRun) button {
 	count := cli.Counted(len(runs), "run")
-	ask := &question{Title: "Cancel " + count + " in progress?", Confirm: "Stop " + count}
+	dialog := &question{Title: "Cancel " + count + " in progress?", Confirm: "Stop " + count}
 	var ids []string
 	for _, run := range runs {
 		ids = append(ids, run.Id)
-		ask.Text = append(ask.Text, asSentence(render.BackupActivity(run)))
+		dialog.Text = append(dialog.Text, asSentence(render.BackupActivity(run)))
 	}
-	ask.Text = append(ask.Text, "Existing backups are kept.")
-	return button{Label: "Cancel", Style: danger, Action: "cancel-backup", Ask: ask, Fields: map[string]string{
+	dialog.Text = append(dialog.Text, "Existing backups are kept.")
+	return button{Label: "Cancel", Style: danger, Action: "cancel-backup", Dialog: dialog, Fields: map[string]string{
 		"subject": s.Subject, "runs": strings.Join(ids, " "),
 		"row": backupID(s), // only tells the dialogs of a subject's rows apart
 	}}
@@ -89,13 +89,18 @@ func backupButtons(s *api.BackupStatus, statuses []*api.BackupStatus) (all []but
 	if len(cancellableRuns(s.Subject, s)) > 0 {
 		return []button{cancelBackupsButton(s, cancellableRuns(s.Subject, statuses...))}
 	}
-	run, verify := map[string]string{"subject": s.Subject}, map[string]string{"subject": s.Subject}
+	// The fields limit a run to this row. The cluster's state has a row for each target, and a volume for each copy.
+	run := map[string]string{"subject": s.Subject}
+	verify := map[string]string{"subject": s.Subject}
 	if s.Subject == api.ClusterSubject {
-		run["target"], verify["target"] = s.Target, s.Target
+		run["target"] = s.Target
+		verify["target"] = s.Target
 	} else if s.Copy != "" {
-		run["node"], verify["backup"] = s.Node, s.Last.GetId()
+		run["node"] = s.Node
+		verify["backup"] = s.Last.GetId()
 	}
-	if s.State != api.BackupOff && (s.Spec != nil || s.Count > 0) { // or only its deletion is left
+	onlyAwaitsDeletion := s.Spec == nil && s.Count == 0
+	if s.State != api.BackupOff && !onlyAwaitsDeletion {
 		all = append(all, button{Label: "Back up now", Action: "run-backup", Fields: run})
 	}
 	if s.Count > 0 {

@@ -25,7 +25,7 @@ type backupRuns struct {
 func (b *backupRuns) schedule(
 	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values,
 ) []*tree.Element {
-	return append(backupProblems(all), b.table(ctx, cs, all, q, "Backup schedule"))
+	return append(backupProblems(all), b.table(ctx, cs, all, q, oneSubject))
 }
 
 // backupsTable returns the backups of one subject, or nil if it has none.
@@ -40,7 +40,7 @@ func backupsTable(cs *clusterState, all []*api.Backup, q url.Values) *tree.Eleme
 			buttons = cs.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
 		}
 		return row{b.Id, []cell{
-			{Text: dayAndSecond(b.TakenAt), Note: strings.TrimSuffix(ageOf(b.TakenAt)+" by "+b.By, " by ")},
+			{Text: dayAndSecond(b.TakenAt), Note: withOperator(ageOf(b.TakenAt), b.By)},
 			{Text: b.ShortID(), IsCode: true, Note: "target " + b.Target},
 			{Text: sizeText(b.Size), Note: sizeText(b.Added) + " added"},
 			{Links: nodeLinks(cs, cmp.Or(b.NodeName, "the leader")), Note: b.Copy}, backupCheckCell(b.Check),
@@ -49,32 +49,44 @@ func backupsTable(cs *clusterState, all []*api.Backup, q url.Values) *tree.Eleme
 	})
 }
 
-// table returns how well some subjects are protected: first those with a problem. The page of one subject gives it a
-// title.
+// backupScope is what the page around a table of backup statuses is about.
+type backupScope int
+
+const (
+	allSubjects backupScope = iota
+	oneSubject              // a volume, or the cluster's state
+)
+
+// table returns how well some subjects are protected: first those with a problem.
 func (b *backupRuns) table(
-	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values, title string,
+	ctx context.Context, cs *clusterState, all []*api.BackupStatus, q url.Values, scope backupScope,
 ) *tree.Element {
 	all = slices.SortedStableFunc(slices.Values(all), func(a, b *api.BackupStatus) int {
 		return trueFirst(hasBackupProblem(a), hasBackupProblem(b))
 	})
 	t := table{
-		card: card{Title: title}, Columns: []string{"Data", "State", "Last good backup", "Last verified", ""},
+		Columns: []string{"Data", "State", "Last good backup", "Last verified", ""},
 		Empty: empty{
 			Title: "Nothing is backed up", Code: "orch backup target add offsite s3:HOST/BUCKET",
 			Text: "An admin adds a target. The cluster's state is backed up there, as is each volume that names it.",
 		},
 	}
-	if title != "" && !q.Has(api.ClusterSubject) {
+	if scope == oneSubject {
+		t.Title = "Backup schedule"
+	}
+	isVolumePage := scope == oneSubject && !q.Has(api.ClusterSubject)
+	if isVolumePage {
 		t.Empty = empty{
 			Title: "This volume isn't backed up", Code: `volume("data", backup = backup("offsite", every = "1h"))`,
 			Text: "Its data is on a single node. If orch manages the volume, its playbook can name a backup target:",
 		}
 	}
 	return pagedTable(t, "subjects", all, q, func(s *api.BackupStatus) row {
-		name, last := backupName(s), cell{Text: ageOf(s.Last.GetTakenAt())}
-		if title != "" {
-			name.Address = ""
+		name := backupName(s)
+		if scope == oneSubject {
+			name.Address = "" // it would link to this page
 		}
+		last := cell{Text: ageOf(s.Last.GetTakenAt())}
 		if s.Last != nil {
 			last.Note = sizeText(s.Last.Size) + ", " + cli.Counted(int(s.Count), "backup") + " kept"
 		}

@@ -1,11 +1,9 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -24,36 +22,48 @@ const (
 
 // backups returns the page of all that is backed up and of the targets, or with ?cluster, of the cluster's backups.
 func (s *session) backups(q url.Values) content {
+	if q.Has(api.ClusterSubject) {
+		return s.clusterBackups(q)
+	}
 	var listed polled[api.ListBackupsResponse]
 	var targets polled[api.ListBackupTargetsResponse]
-	runs, subject := &backupRuns{client: s.client}, ""
-	if q.Has(api.ClusterSubject) {
-		subject = api.ClusterSubject
-	}
+	runs := &backupRuns{client: s.client}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := listed.get(ctx, backupsEvery, firstPatience, backupsOf(s.client, subject))
+		r, err := listed.get(ctx, backupsEvery, firstWait, backupsOf(s.client, ""))
 		head := heading{Title: "Backups", Text: "A volume is only backed up if its playbook names a target."}
-		if subject != "" {
-			head = heading{
-				Title: "Backups of the cluster", Buttons: linkButton("All backups", "/backups"),
-				Text: "Use them with the target's recovery key to restore the cluster's state and images on new hosts.",
-			}
-		}
 		items := []*tree.Element{failedPart("backups", err)}
-		switch {
-		case r != nil && subject != "":
-			items = append(runs.schedule(ctx, cs, r.Statuses, q), backupsTable(cs, r.Backups, q))
-		case r != nil:
+		if r != nil {
 			head.Facts = backupFacts(r.Statuses)
-			items = append(backupProblems(r.Statuses), runs.table(ctx, cs, r.Statuses, q, ""))
+			items = append(backupProblems(r.Statuses), runs.table(ctx, cs, r.Statuses, q, allSubjects))
 		}
-		if subject == "" {
-			list := clients.Bind(s.client.ListBackupTargets, &api.ListBackupTargetsRequest{})
-			t, err := targets.get(ctx, targetsEvery, firstPatience, list)
-			items = append(items, cmp.Or(failedPart("targets", err),
-				backupTargetsTable(t, q)))
+		list := clients.Bind(s.client.ListBackupTargets, &api.ListBackupTargetsRequest{})
+		t, err := targets.get(ctx, targetsEvery, firstWait, list)
+		if err != nil {
+			items = append(items, failedPart("targets", err))
+		} else {
+			items = append(items, backupTargetsTable(t, q))
 		}
 		return pageOf(append([]*tree.Element{head.element()}, items...)...), nil
+	}
+}
+
+// clusterBackups returns the page with the backups of the cluster's state.
+func (s *session) clusterBackups(q url.Values) content {
+	var listed polled[api.ListBackupsResponse]
+	runs := &backupRuns{client: s.client}
+	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		r, err := listed.get(ctx, backupsEvery, firstWait, backupsOf(s.client, api.ClusterSubject))
+		head := heading{
+			Title: "Backups of the cluster", Buttons: linkButton("All backups", "/backups"),
+			Text: "Use them with the target's recovery key to restore the cluster's state and images on new hosts.",
+		}
+		if r == nil {
+			return pageOf(head.element(), failedPart("backups", err)), nil
+		}
+		items := []*tree.Element{head.element()}
+		items = append(items, runs.schedule(ctx, cs, r.Statuses, q)...)
+		items = append(items, backupsTable(cs, r.Backups, q))
+		return pageOf(items...), nil
 	}
 }
 
@@ -88,7 +98,7 @@ func backupFacts(all []*api.BackupStatus) (facts []fact) {
 // backupProblems returns a notice for each of the first few problems. The table has the others.
 func backupProblems(all []*api.BackupStatus) (notices []*tree.Element) {
 	const few = 3
-	all = slices.DeleteFunc(slices.Clone(all), func(s *api.BackupStatus) bool { return !hasBackupProblem(s) })
+	all = filtered(all, hasBackupProblem)
 	for _, s := range all[:min(len(all), few)] {
 		name := backupName(s)
 		notices = append(notices, notice{

@@ -13,7 +13,7 @@ type button struct {
 	Address string            // if set, the button is a link, and Action and Fields say what that page is for
 	Action  string            // see actionNamed
 	Fields  map[string]string // of its form. "back" is the page that follows; by default it is the current one.
-	Ask     *question         // nil: it acts at once
+	Dialog  *question         // nil: it acts at once
 }
 
 // style is how a button looks. A page has one primary button at most, and each dangerous one has a question.

@@ -14,8 +14,8 @@ import (
 const (
 	// recentTimeout is how long a view waits for a response that it can do without.
 	recentTimeout = 5 * time.Second
-	// firstPatience is how long a page waits for the nodes before it is shown without their response.
-	firstPatience = time.Second
+	// firstWait is how long a page waits for the nodes before it is shown without their response.
+	firstWait = time.Second
 	// pollTimeout ends a request that the cluster doesn't answer.
 	pollTimeout = 30 * time.Second
 	// pollRetry is the longest time until a request that has failed is repeated.
@@ -51,8 +51,8 @@ type polled[T any] struct {
 }
 
 // get returns the newest result, or two nils if there is none yet, and repeats the request in the background if that
-// is older than every. Only the first call waits, for patience at most. The request ends with the page.
-func (p *polled[T]) get(ctx context.Context, every, patience time.Duration, fetch clients.Bound[T]) (*T, error) {
+// is older than every. Only the first call waits, for maxWait at most. The request ends with the page.
+func (p *polled[T]) get(ctx context.Context, every, maxWait time.Duration, fetch clients.Bound[T]) (*T, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
@@ -72,7 +72,7 @@ func (p *polled[T]) get(ctx context.Context, every, patience time.Duration, fetc
 		p.mu.Unlock()
 		select {
 		case <-done:
-		case <-time.After(patience):
+		case <-time.After(maxWait):
 		}
 		p.mu.Lock()
 	}

@@ -105,7 +105,7 @@ func (s *clusterState) tasksByNode() map[string][]*api.Task {
 
 // tasksOf returns tasks, sorted by id.
 func (s *clusterState) tasksOf(wanted func(*api.Task) bool) []*api.Task {
-	all := slices.DeleteFunc(slices.Clone(s.tasks.Tasks), func(t *api.Task) bool { return !wanted(t) })
+	all := filtered(s.tasks.Tasks, wanted)
 	slices.SortFunc(all, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })
 	return all
 }

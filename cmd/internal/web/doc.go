@@ -11,6 +11,9 @@
 // There are two kinds of rollback. A rollout that fails turns around and enters api.PhaseRollback. An operator's
 // rollback is a rollout of its own, whose new version is the earlier one; if it turns around, it is "undone".
 //
+// The subject of a backup is a volume or the cluster's state. A copy is a volume's data on one node, and its row is
+// the engine's record of it. A node is silent if it has not responded to a request that went to all nodes.
+//
 // The package has four layers:
 //
 //   - Serving: server.go and login.go admit operators, each to a session. addresses.go maps URLs to views, page.go and

@@ -117,7 +117,7 @@ type listedEvent struct {
 
 // apply returns the events that match, newest first.
 func (f eventFilter) apply(events []*api.Event) (all []listedEvent) {
-	seen := map[uint64]int{}
+	seen := map[uint64]int{} // counts identical events, which would otherwise get the same id
 	for _, e := range events {
 		if f.matches(e) {
 			h := fnv.New64a()
@@ -202,8 +202,9 @@ func (s *clusterState) eventSubject(e *api.Event) cell {
 	}
 	service := s.linkToService(spec.ServiceID(e.Stack, e.Service))
 	switch {
-	case e.Task != "" && slices.ContainsFunc(s.tasks.Tasks, func(t *api.Task) bool { return t.Id == e.Task }),
-		e.Task != "" && e.Type == "task.failed" && s.stack(e.Stack) != nil: // its log outlives it
+	case e.Task != "" && taskNamed(s.tasks.Tasks, e.Task) != nil:
+		return linked("task", e.Task, true)
+	case e.Task != "" && e.Type == "task.failed" && s.stack(e.Stack) != nil: // its log outlives it
 		return linked("task", e.Task, true)
 	case e.Task != "":
 		return cell{Links: []link{service, {Text: taskName(e.Task)}}}

@@ -23,7 +23,7 @@ func (s *session) prunePlan(q url.Values) content {
 	var planned polled[api.ImagePrune]
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head := planHeading("Prune images")
-		plan, err := planned.get(ctx, planEvery, firstPatience, func(ctx context.Context) (*api.ImagePrune, error) {
+		plan, err := planned.get(ctx, planEvery, firstWait, func(ctx context.Context) (*api.ImagePrune, error) {
 			return planPrune(ctx, s.client)
 		})
 		if plan == nil {
@@ -39,7 +39,7 @@ func (s *session) prunePlan(q url.Values) content {
 			p.Buttons = []button{{
 				Label: "Prune", Style: danger, Action: "prune-images",
 				Fields: map[string]string{"plan": pruneDigest(plan)},
-				Ask: &question{Title: p.Title + "?", Confirm: "Remove them", Text: []string{
+				Dialog: &question{Title: p.Title + "?", Confirm: "Remove them", Text: []string{
 					"An image that is needed later has to be built, loaded or pulled again.",
 				}},
 			}}

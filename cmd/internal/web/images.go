@@ -33,7 +33,7 @@ func (s *session) images(q url.Values) content {
 	var listed polled[api.ListImagesResponse]
 	list := clients.Bind(s.client.ListImages, &api.ListImagesRequest{})
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		r, err := listed.get(ctx, imagesEvery, firstPatience, list)
+		r, err := listed.get(ctx, imagesEvery, firstWait, list)
 		head := heading{Title: "Images"}
 		if r == nil {
 			return pageOf(head.element(), pendingPart("images", err)), nil
@@ -116,22 +116,27 @@ func pulledImagesTable(cs *clusterState, all []*api.NodeImage, users map[string]
 	return pagedTable(t, "pulled", slices.Sorted(maps.Keys(byKey)), q, func(key string) row {
 		var nodes []string
 		var size uint64
-		use := cell{Note: "nothing"}
 		for _, image := range byKey[key] {
 			nodes = append(nodes, image.Node)
 			size = max(size, image.Size)
-			if image.Kept {
-				use = cell{Links: users[spec.ShortImage(key)]}
-			}
 		}
-		if use.IsEmpty() {
-			use.Note = "a container or a recent release"
-		}
+		use := pulledImageUse(byKey[key], users[spec.ShortImage(key)])
 		return row{key, []cell{
 			nodeImageCell(key), use, {Text: sizeText(size)},
 			{Links: nodeLinks(cs, slices.Compact(nodes)...)},
 		}}
 	})
+}
+
+// pulledImageUse says what uses an image, given its copies on the nodes and the services that name it.
+func pulledImageUse(copies []*api.NodeImage, services []link) cell {
+	if !slices.ContainsFunc(copies, (*api.NodeImage).GetKept) {
+		return cell{Note: "nothing"}
+	}
+	if len(services) == 0 {
+		return cell{Note: "a container or a recent release"}
+	}
+	return cell{Links: services}
 }
 
 // nodeImageCell returns the name of an image on a node, with the start of its digest.

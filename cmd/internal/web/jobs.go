@@ -84,14 +84,14 @@ func jobButtons(cs *clusterState, j *api.JobStatus, start style) []offered {
 	case cs.stack(stack).GetStopped():
 		return nil
 	case j.Active == nil:
-		return cs.offer(button{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Ask: &question{
+		return cs.offer(button{Label: "Run now", Style: start, Action: "run-job", Fields: fields, Dialog: &question{
 			Title:   "Run " + j.Id + " now?",
 			Text:    []string{"The job runs once, as its playbook declares it. Its schedule doesn't change."},
 			Confirm: "Run now",
 		}})
 	}
 	fields["run"] = fmt.Sprint(j.Active.Number)
-	return cs.offer(button{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Ask: &question{
+	return cs.offer(button{Label: "Cancel run", Style: danger, Action: "cancel-job", Fields: fields, Dialog: &question{
 		Title:   fmt.Sprintf("Cancel run %d of %s?", j.Active.Number, j.Id),
 		Text:    []string{"Its tasks will be stopped. What they have done so far is not undone."},
 		Confirm: "Stop the run",

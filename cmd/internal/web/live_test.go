@@ -29,7 +29,7 @@ func problemsOf(t *testing.T, s *session, show content) <-chan string {
 func TestLiveWaitsForTheFirstAnswer(t *testing.T) {
 	c := newFake(1)
 	c.down = errors.New("no engine answers")
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b := visit(t, listen(t, logins))
 	b.get("/login?key=" + key)
 	next := b.events("/")
@@ -95,7 +95,7 @@ func (c leaderlessCluster) Info(
 }
 
 func TestEveryPageWarnsWithoutALeader(t *testing.T) {
-	logins, key := Own(leaderlessCluster{newFake(1)})
+	logins, key := SingleUseLogins(leaderlessCluster{newFake(1)})
 	b := visit(t, listen(t, logins))
 	b.get("/login?key=" + key)
 	_, text := b.get("/nodes")

@@ -37,8 +37,8 @@ type Finish func(context.Context, url.Values) (clients.Cluster, error)
 // CallbackPath is where a provider sends browsers back to.
 const CallbackPath = "/callback"
 
-// Own returns the logins of a page that lets one browser use client, and the key for its link.
-func Own(client clients.Cluster) (l Logins, key string) {
+// SingleUseLogins returns the logins of a page that lets one browser use client, and the key for its link.
+func SingleUseLogins(client clients.Cluster) (l Logins, key string) {
 	var used atomic.Bool
 	key = rand.Text()
 	return Logins{LinkCommand: "orch ui", Link: func(_ context.Context, given string) (clients.Cluster, error) {

@@ -45,7 +45,7 @@ func TestCallback(t *testing.T) {
 func TestLoginIsRateLimited(t *testing.T) {
 	for _, isProxied := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			logins, key := Own(newFake(1))
+			logins, key := SingleUseLogins(newFake(1))
 			logins.IsProxied = isProxied
 			ended, end := context.WithCancel(t.Context())
 			end() // no session starts

@@ -133,9 +133,9 @@ func (s *clusterState) nodeCharts(n *api.Node, history recent[api.GetUsageRespon
 		draw("memory", "Memory, last hour", chart.Bytes, memory), now)
 }
 
-func (s *clusterState) nodeTasks(tasks []*api.Task, isFull bool, address string) *tree.Element {
+func (s *clusterState) nodeTasks(tasks []*api.Task, showAll bool, address string) *tree.Element {
 	tasks = urgentFirst(tasks, shownOnNode, func(t *api.Task) tone { return taskBadge(t).Tone })
-	shown, more := firstOf(tasks, shownOnNode, isFull, address)
+	shown, more := firstOf(tasks, shownOnNode, showAll, address)
 	used := map[string]*load.Task{}
 	if s.previousUsage != nil && s.at.Sub(s.usageAt) <= usageLife {
 		for _, u := range load.Between(s.previousUsage, s.usage).Tasks {
@@ -160,8 +160,8 @@ func (s *clusterState) nodeTasks(tasks []*api.Task, isFull bool, address string)
 	}.element("tasks", rows)
 }
 
-func nodeVolumeTable(v *listedVolumes, isFull bool, address string) *tree.Element {
-	shown, more := firstOf(v.response.GetVolumes(), shownOnNode, isFull, address)
+func nodeVolumeTable(v *listedVolumes, showAll bool, address string) *tree.Element {
+	shown, more := firstOf(v.response.GetVolumes(), shownOnNode, showAll, address)
 	t := table{
 		card: card{Title: "Volumes", More: more, Class: "span-4"}, Columns: []string{"Volume", "State", "Used by"},
 		Empty: empty{Title: "No volumes are stored here"},

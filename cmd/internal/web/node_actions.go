@@ -34,14 +34,14 @@ func (s *clusterState) nodeButtons(n *api.Node, tasks []*api.Task, volumes *list
 	if n.Availability == api.NodeDrain {
 		return s.offer(activate)
 	}
-	empty := button{Label: "Drain", Style: danger, Action: "drain-node", Fields: fields, Ask: &question{
+	drainButton := button{Label: "Drain", Style: danger, Action: "drain-node", Fields: fields, Dialog: &question{
 		Title: "Drain node " + n.Name + "?", Text: s.drainEffects(n, tasks, volumes), Confirm: "Drain",
 	}}
 	if n.Availability == api.NodePause {
-		return s.offer(activate, empty)
+		return s.offer(activate, drainButton)
 	}
 	pause := button{Label: "Pause", Title: "Place no new tasks here", Action: "pause-node", Fields: fields}
-	return s.offer(pause, empty)
+	return s.offer(pause, drainButton)
 }
 
 // drainEffects says what a drain would do to the tasks of a node.

@@ -93,11 +93,11 @@ func (s *clusterState) summary(used nodeLoads) heading {
 // shownNetworks is how many networks the overview lists at first.
 const shownNetworks = 5
 
-func (s *clusterState) networkTable(isFull bool) *tree.Element {
+func (s *clusterState) networkTable(showAll bool) *tree.Element {
 	if len(s.networks) == 0 {
 		return nil
 	}
-	shown, more := firstOf(s.networks, shownNetworks, isFull, "/?all=networks#networks")
+	shown, more := firstOf(s.networks, shownNetworks, showAll, "/?all=networks#networks")
 	var rows []row
 	for _, n := range shown {
 		traffic := "not encrypted"

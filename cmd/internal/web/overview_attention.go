@@ -20,13 +20,13 @@ const (
 
 // attention returns what needs a person: the rollouts that wait, then the problems. Other rollouts come last.
 func (s *session) attention(
-	ctx context.Context, cs *clusterState, d diagnosis, canaries canaryTraffic, isFull bool,
+	ctx context.Context, cs *clusterState, d diagnosis, canaries canaryTraffic, showAll bool,
 ) *tree.Element {
 	open := cs.openRollouts()
 	if len(open) == 0 {
 		clear(canaries)
 	}
-	fetched, _ := firstOf(open, maxFetchedRollouts, isFull, "")
+	fetched, _ := firstOf(open, maxFetchedRollouts, showAll, "")
 	rollouts := s.rolloutNotices(ctx, cs, fetched)
 	problems := cs.problems(cs.findingsToShow(d.findings, rollouts))
 	if d.err != nil {
@@ -37,8 +37,8 @@ func (s *session) attention(
 	}
 
 	var items, advancing []*tree.Element
-	byUrgency := urgentFirst(rollouts, 0, func(r serviceNotice) tone { return r.Tone })
-	first, _ := firstOf(byUrgency, shownNotices, isFull, "")
+	byUrgency := sortedByUrgency(rollouts, func(r serviceNotice) tone { return r.Tone })
+	first, _ := firstOf(byUrgency, shownNotices, showAll, "")
 	for _, r := range first {
 		r.Comparison = canaries.compare(ctx, s.client, cs.service(r.service).GetRollout())
 		if r.Tone == busy {
@@ -47,9 +47,9 @@ func (s *session) attention(
 			items = append(items, r.element("rollout:"+r.service))
 		}
 	}
-	shown, _ := firstOf(problems, shownNotices, isFull, "")
+	shown, _ := firstOf(problems, shownNotices, showAll, "")
 	for _, n := range shown {
-		n.Consequences, n.More = firstOf(n.Consequences, shownNotices, isFull, "/?all=attention")
+		n.Consequences, n.More = firstOf(n.Consequences, shownNotices, showAll, "/?all=attention")
 		items = append(items, n.element("problem:"+n.Title.Text))
 	}
 	items = append(items, advancing...)

@@ -23,6 +23,7 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 			findings = slices.Insert(findings, 0, f)
 		}
 	}
+	// Each finding is inserted at the front, so the lost leader ends up first, followed by the nodes in order.
 	for _, n := range slices.Backward(s.sortedNodes()) {
 		if n.Status == api.NodeDown {
 			ensure(problem.NodeDown(n, time.Now()).For(s.info))
@@ -40,7 +41,7 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 		}
 		all[places[key]] = s.withFindings(all[places[key]], same...)
 	}
-	return urgentFirst(all, 0, func(n notice) tone { return n.Tone })
+	return sortedByUrgency(all, func(n notice) tone { return n.Tone })
 }
 
 // byCause groups the findings of nodes that have the same problem; other findings stay alone.
@@ -88,7 +89,8 @@ func (s *clusterState) withFindings(n notice, same ...problem.Finding) notice {
 		} else if n.Tone == "" {
 			n.Tone = warn
 		}
-		if f.Summary != "" {
+		isFailedRelease := f.Summary != ""
+		if isFailedRelease {
 			n.Buttons = append(n.Buttons, failedLogButton(s.stack(f.Subject.ID))...)
 		}
 		b := s.findingButton(f)

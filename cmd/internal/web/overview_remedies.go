@@ -60,7 +60,7 @@ func remedyButton(f problem.Finding) button {
 	case problem.RemedyRebalance:
 		b := call("Rebalance", "rebalance", "service") // this field only tells the dialogs of a stack's services apart
 		b.Fields["stack"] = f.Subject.Stack
-		b.Ask = &question{Title: "Rebalance stack " + f.Subject.Stack + "?", Confirm: "Rebalance", Text: []string{
+		b.Dialog = &question{Title: "Rebalance stack " + f.Subject.Stack + "?", Confirm: "Rebalance", Text: []string{
 			"Its tasks move from full nodes to empty ones, one per service at a time. Tasks with volumes stay.",
 		}}
 		return b

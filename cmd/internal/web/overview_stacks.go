@@ -36,12 +36,12 @@ type stackCardService struct {
 	Image, Count string // Count is its ready tasks, or its state if that says more
 }
 
-func (s *clusterState) stackCards(isFull bool) *tree.Element {
+func (s *clusterState) stackCards(showAll bool) *tree.Element {
 	if len(s.stacks) == 0 {
 		return card{}.element("no-stacks", noStacks.element("welcome"))
 	}
 	all := urgentFirst(s.stacks, shownStacks, func(st *api.StackStatus) tone { return s.stackBadge(st).Tone })
-	shown, more := firstOf(all, shownStacks, isFull, stacksSection.Address)
+	shown, more := firstOf(all, shownStacks, showAll, stacksSection.Address)
 	items := make([]*tree.Element, len(shown))
 	for i, st := range shown {
 		items[i] = element("stack:"+st.Stack, "overview-stack", s.stackCard(st))

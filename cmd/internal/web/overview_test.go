@@ -23,7 +23,7 @@ import (
 
 // overviewBrowser returns a browser that has logged in to the page of a cluster.
 func overviewBrowser(t *testing.T, c clients.Cluster) *browser {
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b := visit(t, listen(t, logins))
 	code, _ := b.get("/login?key=" + key)
 	require.Equal(t, http.StatusOK, code)
@@ -99,7 +99,7 @@ func TestOverviewAttention(t *testing.T) {
 		spoil      func(*clusterState)
 		findings   []problem.Finding
 		err        error
-		isFull     bool
+		showAll    bool
 		has, lacks string
 	}{
 		"healthy": {has: "Nothing needs you", lacks: "notice"},
@@ -113,12 +113,12 @@ func TestOverviewAttention(t *testing.T) {
 		},
 		"down since":   {spoil: kill, has: "down for 7h", lacks: "Nothing needs you"},
 		"down once":    {spoil: kill, findings: []problem.Finding{down}, has: "Show all 5", lacks: "down for 7h"},
-		"consequences": {findings: []problem.Finding{down}, isFull: true, has: `value="shop/v4"`, lacks: "Show all"},
+		"consequences": {findings: []problem.Finding{down}, showAll: true, has: `value="shop/v4"`, lacks: "Show all"},
 		"starting":     {findings: []problem.Finding{{Severity: problem.Transient}}, lacks: "notice"},
 		"critical":     {findings: []problem.Finding{{Severity: problem.Critical}}, has: "notice bad", lacks: "warn"},
 		"removed":      {findings: []problem.Finding{{About: "stack gone", Subject: gone}}, lacks: "/stack/gone"},
 		"capped":       {findings: late(5), has: "Show 2 more", lacks: "shop/v3"},
-		"all":          {findings: late(5), isFull: true, has: "shop/v4", lacks: "more"},
+		"all":          {findings: late(5), showAll: true, has: "shop/v4", lacks: "more"},
 		"viewer": {
 			spoil: func(s *clusterState) { s.info.Role = api.RoleView }, findings: late(1),
 			has: "Run <code>orch backup run", lacks: "<form",
@@ -129,7 +129,7 @@ func TestOverviewAttention(t *testing.T) {
 			if c.spoil != nil {
 				c.spoil(cs)
 			}
-			text := s.attention(t.Context(), cs, diagnosis{time.Now(), c.findings, c.err}, nil, c.isFull).Render()
+			text := s.attention(t.Context(), cs, diagnosis{time.Now(), c.findings, c.err}, nil, c.showAll).Render()
 			require.Contains(t, text, c.has)
 			require.NotContains(t, text, c.lacks)
 		})

@@ -59,9 +59,9 @@ func pagedTable[T any](t table, id string, all []T, q url.Values, rowOf func(T) 
 	return e
 }
 
-// firstOf returns the first n entries of a list, or all if isFull. If it leaves some out, the link leads to address.
-func firstOf[T any](all []T, n int, isFull bool, address string) ([]T, link) {
-	if isFull || len(all) <= n {
+// firstOf returns the first n entries of a list, or all if showAll. If it leaves some out, the link leads to address.
+func firstOf[T any](all []T, n int, showAll bool, address string) ([]T, link) {
+	if showAll || len(all) <= n {
 		return all, link{}
 	}
 	return all[:n], link{fmt.Sprintf("Show all %d", len(all)), address}
@@ -73,6 +73,11 @@ func urgentFirst[T any](all []T, n int, toneOf func(T) tone) []T {
 	if len(all) <= n {
 		return all
 	}
+	return sortedByUrgency(all, toneOf)
+}
+
+// sortedByUrgency returns a copy of a list with the most urgent entries first.
+func sortedByUrgency[T any](all []T, toneOf func(T) tone) []T {
 	return slices.SortedStableFunc(slices.Values(all), func(a, b T) int {
 		return urgency(toneOf(a)) - urgency(toneOf(b))
 	})

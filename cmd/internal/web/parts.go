@@ -174,3 +174,13 @@ func mapped[T, R any](all []T, f func(T) R) []R {
 	}
 	return made
 }
+
+// filtered returns the entries that are wanted, in a new slice.
+func filtered[T any](all []T, isWanted func(T) bool) (wanted []T) {
+	for _, entry := range all {
+		if isWanted(entry) {
+			wanted = append(wanted, entry)
+		}
+	}
+	return wanted
+}

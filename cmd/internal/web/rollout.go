@@ -31,6 +31,7 @@ func (s *session) rollout(id string) content {
 				Text:  "The service still runs its first version. Deploy a change to its tasks to start a rollout.",
 			}.element("none:why"))), nil
 		}
+		// The calls below only add details to the page, and share one deadline.
 		ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 		defer cancel()
 		preview.update(ctx, s.client, r)

@@ -49,19 +49,19 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 		if !rolloutResumes(r.Rollout) {
 			b.Style = primary
 		}
-		b.Ask = &question{Title: "Retry " + subject + "?", Confirm: "Retry", Text: []string{
+		b.Dialog = &question{Title: "Retry " + subject + "?", Confirm: "Retry", Text: []string{
 			fmt.Sprintf("The change to %s starts again at its first step.", names.new),
 		}}
 	case api.SignalAbort:
 		b.Style = danger
-		b.Ask = &question{Title: "Abort " + subject + "?", Confirm: "Abort and roll back"}
-		b.Ask.Text = []string{
+		b.Dialog = &question{Title: "Abort " + subject + "?", Confirm: "Abort and roll back"}
+		b.Dialog.Text = []string{
 			fmt.Sprintf("The new tasks stop, and the service goes back to %s.", names.old),
 			fmt.Sprintf("Release %d fails, which can roll back its other services too.", r.Rollout.Release),
 		}
 		b.Title = "Return to " + names.old
 		if render.IsOperatorRollback(r.Rollout) {
-			b.Ask.Confirm, b.Ask.Text = "Abort the rollback", []string{"The service then runs " + names.old + "."}
+			b.Dialog.Confirm, b.Dialog.Text = "Abort the rollback", []string{"The service then runs " + names.old + "."}
 		}
 	default: // a signal that the strategy waits for
 		b.Style, b.Title = primary, "Continue with the next step"

@@ -21,6 +21,7 @@ func rolloutCharts(
 		if !step.begun.IsZero() {
 			s.Marks = append(s.Marks, chart.Mark{At: step.begun, Label: strconv.Itoa(step.Number), Title: step.Text})
 		}
+		// now is the time of the cached usage, so the mark of a newer step would be outside the chart.
 		if step.begun.After(now) {
 			now = step.begun
 		}
@@ -28,11 +29,10 @@ func rolloutCharts(
 	s.From, s.To = rolloutSpan(r, now)
 	old, new := byVersion[r.FromVersion], byVersion[r.ToVersion]
 	if r.FromVersion == r.ToVersion {
-		old = load.TrafficHistory{}
+		old = load.TrafficHistory{} // both lines would show the same traffic
 	}
-	if !slices.ContainsFunc(slices.Concat(old.Requests, new.Requests), func(p load.Sample) bool {
-		return p.Value > 0 && !p.At.Before(s.From) && !p.At.After(s.To)
-	}) {
+	isVisibleTraffic := func(p load.Sample) bool { return p.Value > 0 && !p.At.Before(s.From) && !p.At.After(s.To) }
+	if !slices.ContainsFunc(slices.Concat(old.Requests, new.Requests), isVisibleTraffic) {
 		return nil
 	}
 	draw := func(id, title string, unit chart.Unit, old, new []load.Sample) *tree.Element {
@@ -50,11 +50,14 @@ func rolloutCharts(
 
 // rolloutSpan returns the time that a rollout's charts cover: the rollout with a margin, and an hour at most.
 func rolloutSpan(r *api.Rollout, now time.Time) (from, to time.Time) {
+	const marginAfter = 5 * time.Minute
 	from, to = r.CreatedAt.AsTime(), now
-	if end := r.EndedAt.AsTime().Add(5 * time.Minute); r.EndedAt != nil && !isRolloutOpen(r) && end.Before(now) {
+	hasEnded := r.EndedAt != nil && !isRolloutOpen(r)
+	if end := r.EndedAt.AsTime().Add(marginAfter); hasEnded && end.Before(now) {
 		to = end
 	}
-	from = from.Add(-max(time.Minute, to.Sub(from)/5))
+	marginBefore := max(time.Minute, to.Sub(from)/5) // shows the traffic of the old version alone
+	from = from.Add(-marginBefore)
 	if to.Sub(from) > time.Hour {
 		from = to.Add(-time.Hour)
 	}

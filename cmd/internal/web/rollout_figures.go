@@ -19,18 +19,22 @@ type trafficFigure struct {
 
 // trafficFigures returns the requests, errors and latency of a service or a version. Every page gets them from here.
 func trafficFigures(h load.TrafficHistory) []trafficFigure {
-	all := []trafficFigure{{"Requests", "–", ""}, {"Errors", "–", ""}, {"Latency (p99)", "–", ""}}
+	const badErrorPercent = 1
+	requests := trafficFigure{Label: "Requests", Value: "–"}
+	errorRate := trafficFigure{Label: "Errors", Value: "–"}
+	latency := trafficFigure{Label: "Latency (p99)", Value: "–"}
 	s := h.LastMinute
 	if len(h.Requests) > 0 {
-		all[0].Value = chart.PerSecond.Format(s.Requests)
+		requests.Value = chart.PerSecond.Format(s.Requests)
 	}
-	if s.Requests > 0 {
-		all[1].Value, all[2].Value = chart.Percent.Format(s.Errors), chart.Seconds.Format(s.P99)
+	if s.Requests > 0 { // without requests, these are undefined and not zero
+		errorRate.Value = chart.Percent.Format(s.Errors)
+		latency.Value = chart.Seconds.Format(s.P99)
 	}
-	if s.Errors >= 1 { // percent
-		all[1].Tone = bad
+	if s.Errors >= badErrorPercent {
+		errorRate.Tone = bad
 	}
-	return all
+	return []trafficFigure{requests, errorRate, latency}
 }
 
 // comparison is the traffic of both versions of a rollout.
@@ -65,7 +69,7 @@ type canaryTraffic map[string]*polled[api.GetUsageResponse]
 
 // compare is compareVersions with the newest usage. r may be nil.
 func (t canaryTraffic) compare(ctx context.Context, c clients.Cluster, r *api.Rollout) *comparison {
-	id, patience := r.GetServiceId(), firstPatience
+	id, maxWait := r.GetServiceId(), firstWait
 	if !rolloutAwaitsSignal(r) {
 		delete(t, id)
 		return nil
@@ -74,9 +78,9 @@ func (t canaryTraffic) compare(ctx context.Context, c clients.Cluster, r *api.Ro
 		t[id] = &polled[api.GetUsageResponse]{}
 	}
 	if len(t) > shownNotices {
-		patience = 0 // the waits for many canaries would add up
+		maxWait = 0 // the waits for many canaries would add up
 	}
 	request := &api.GetUsageRequest{Service: id, History: true}
-	usage, err := t[id].get(ctx, historyEvery, patience, clients.Bind(c.GetUsage, request))
+	usage, err := t[id].get(ctx, historyEvery, maxWait, clients.Bind(c.GetUsage, request))
 	return compareVersions(r, usage, err)
 }

@@ -117,7 +117,7 @@ func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 		s.State, s.Tone = stepInterrupted, warn
 		s.Result = capitalized(badgeOf(r.Outcome).Text)
 		return
-	case !last.Ok && reason == phrase.Reason(&api.Op{ReasonPhrase: phrase.RolloutRolledBack}):
+	case !last.Ok && isRollbackReason(reason):
 		s.State, s.Tone = stepInterrupted, warn
 		s.Result = "Interrupted by the rollback"
 	case !last.Ok || last.Kind == api.OpFail:
@@ -137,6 +137,11 @@ func (s *rolloutStep) record(r *api.Rollout, first, last *api.Op) {
 	s.Took = briefDuration(end.AsTime().Sub(s.begun))
 }
 
+// isRollbackReason reports whether a reason is the one with which the engine ends the current op for a rollback.
+func isRollbackReason(reason string) bool {
+	return reason == phrase.Reason(&api.Op{ReasonPhrase: phrase.RolloutRolledBack})
+}
+
 // samplesSoFar returns the progress of an analysis, or "".
 func samplesSoFar(op *api.Op) string {
 	if len(op.Samples) == 0 {
@@ -146,8 +151,8 @@ func samplesSoFar(op *api.Op) string {
 		return "So far, " + op.Samples[0].Reason
 	}
 	text := fmt.Sprintf("%d of %d samples", len(op.Samples), op.Count)
-	isOK := func(s *api.Sample) bool { return s.Ok }
-	if n := len(slices.DeleteFunc(slices.Clone(op.Samples), isOK)); n > 0 {
+	isBad := func(s *api.Sample) bool { return !s.Ok }
+	if n := len(filtered(op.Samples, isBad)); n > 0 {
 		text += fmt.Sprintf(", %d bad", n)
 	}
 	if last := op.Samples[len(op.Samples)-1].Reason; last != "" {

@@ -389,7 +389,7 @@ func TestRolloutButtonsHaveOnePrimary(t *testing.T) {
 
 func TestSignalReachesOnlyTheStepThatWasShown(t *testing.T) {
 	c := newRolloutCluster(t)
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b := visit(t, listen(t, logins))
 	b.get("/login?key=" + key)
 	_, page := b.get("/rollout/shop/web")

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/load"
@@ -126,8 +125,8 @@ func readyOf(tasks []*api.Task) string {
 func versionTiles(cs *clusterState, id, label string, tasks []*api.Task) []*tree.Element {
 	var more *tree.Element
 	if n := len(tasks) - tilesPerVersion; n > 0 {
-		ready := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !state.Ready(t) })
-		tasks = append(slices.DeleteFunc(slices.Clone(tasks), state.Ready), ready...)[:tilesPerVersion]
+		unready := filtered(tasks, func(t *api.Task) bool { return !state.Ready(t) })
+		tasks = append(unready, filtered(tasks, state.Ready)...)[:tilesPerVersion]
 		more = element(id+":more", "rollout-more",
 			link{cli.Counted(n, "more task"), pathOf("service", tasks[0].ServiceId)})
 	}

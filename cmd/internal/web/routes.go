@@ -55,7 +55,9 @@ func (s *clusterState) routeAddress(r *api.RouteStatus) string {
 	for _, text := range s.service(r.Service).GetUrls() {
 		u, err := url.Parse(text)
 		if err == nil && u.Hostname() == r.Spec.GetHost() && !strings.Contains(r.Host, "*") {
-			u.Host, u.Path = r.Host+strings.TrimPrefix(u.Host, u.Hostname()), strings.TrimRight(r.Path, "/*")
+			port := strings.TrimPrefix(u.Host, u.Hostname()) // with its colon, or ""
+			u.Host = r.Host + port
+			u.Path = strings.TrimRight(r.Path, "/*")
 			return u.String()
 		}
 	}
@@ -72,7 +74,7 @@ func (s *clusterState) routeState(r *api.RouteStatus) cell {
 		return cell{State: badge{"in maintenance", warn}, Note: r.Maintenance.Message}
 	case c != nil && c.ExpiresAt == nil && c.State == api.CertificatePending:
 		return cell{State: badge{"waiting", busy}}
-	case c != nil && !c.ExpiresAt.AsTime().After(s.at):
+	case c != nil && !c.ExpiresAt.AsTime().After(s.at): // it has expired, or was never issued
 		return cell{State: badge{"no certificate", bad}}
 	case r.HandOver != "" && svc.GetState() != api.ServiceStopped:
 		return cell{State: badge{"handing over", busy}}
@@ -94,7 +96,8 @@ func routeCertificate(r *api.RouteStatus, now time.Time) cell {
 	}
 	out := cell{State: badgeOf(c.State), Note: c.Reason}
 	switch {
-	case c.ExpiresAt == nil: // none was issued yet
+	case c.ExpiresAt == nil:
+		out.Text = "" // none was issued yet, so there is no date
 	case !c.ExpiresAt.AsTime().After(now):
 		out.State, out.Text = badge{"expired", bad}, "on "+render.Day(c.ExpiresAt)
 	case c.State == api.CertificateValid:
@@ -135,7 +138,7 @@ func routeButtons(r *api.RouteStatus, stacks []string) (all []button) {
 	case r.Redirect == "" && r.Spec != nil && spec.SeesRequests(r.Spec):
 		all = append(all, button{
 			Label: "Maintenance", Style: danger, Action: "start-maintenance", Fields: host,
-			Ask: &question{
+			Dialog: &question{
 				Title: "Put " + r.Host + " into maintenance?", Confirm: "Start maintenance",
 				Text: []string{"Nodes answer the requests for all routes of this hostname with status 503. Tasks " +
 					"keep running, and releases don't end it."},

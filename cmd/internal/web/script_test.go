@@ -19,7 +19,7 @@ func openInChromium(t testing.TB, c clients.Cluster) (context.Context, string) {
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	address := listen(t, logins)
 	require.NoError(t, chromedp.Do(ctx, chromedp.Navigate(address+"/login?key="+key)))
 	require.NoError(t, chromedp.Do(ctx, chromedp.WaitVisible("#summary")))

@@ -81,7 +81,7 @@ func TestSearchRanksNames(t *testing.T) {
 }
 
 func TestSearchPages(t *testing.T) {
-	logins, key := Own(&searchedCluster{cluster: newFake(150), volumesFail: errors.New(evil)})
+	logins, key := SingleUseLogins(&searchedCluster{cluster: newFake(150), volumesFail: errors.New(evil)})
 	b := visit(t, listen(t, logins))
 	code, _ := b.get("/suggestions?q=web")
 	require.Equal(t, http.StatusUnauthorized, code)

@@ -22,9 +22,9 @@ func (s *session) secrets(q url.Values) content {
 		}
 		values := map[string][]*api.SecretValue{}
 		for _, v := range r.Secrets {
-			name := path.Join(v.Stack, v.Name) // its id has the digest
+			name := path.Join(v.Stack, v.Name) // not v's id, which would reveal the digest in the HTML
 			if v.Stack == "" {
-				name += " " // the name of a cluster's secret may have a slash
+				name += " " // keeps the cluster's secret "shop/key" apart from the secret "key" of stack shop
 			}
 			values[name] = append(values[name], v)
 		}
@@ -71,7 +71,7 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 		users.Links = append(users.Links, user)
 	}
 	if users.IsEmpty() {
-		users.Note = cmp.Or(users.Note, "No service")
+		users.Note = "No service"
 	}
 	return []cell{{Text: values[0].Name}, stack, changed, users}
 }

@@ -53,27 +53,21 @@ func (s *session) service(id string, q url.Values) content {
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
 		if !isRolloutOpen(svc.Rollout) { // otherwise its notice has both sources
-			label := "Source"
-			code := source.cell(ctx, s.client, cs.stack(stack), func(all *api.Source) string {
-				own := spec.ServiceSource(all, svc.Name)
-				label = spec.SourceLabel(own)
-				return spec.SourceText(own)
-			})
-			head.Facts = append(head.Facts, fact{label, code})
+			head.Facts = append(head.Facts, source.serviceFact(ctx, s.client, cs.stack(stack), svc.Name))
 		}
 		// The service is healthy again after the newest release was rolled back. The stack's notice says what serves.
 		if st := cs.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
 			problem = cmp.Or(stackFailure(st).element("problem"), problem)
 		}
-		return pageOf(slices.Concat([]*tree.Element{
-			head.element(),
-			problem,
-			rollout.element("rollout:" + id), noRollback,
-		}, scaling.elements(ctx, s.client, id, svc), []*tree.Element{
+		items := []*tree.Element{head.element(), problem, rollout.element("rollout:" + id), noRollback}
+		items = append(items, scaling.elements(ctx, s.client, id, svc)...)
+		items = append(items,
 			serviceCharts(usage, id, svc.Autoscale != nil),
 			taskList(cs, tasks, usage.response, pathOf("service", id), q),
-			logCard(pathOf("service", id), q, "span-8"),
-		}, serviceConfiguration(details), diagnosisFolds(cs, id, explanation))...), nil
+			logCard(pathOf("service", id), q, "span-8"))
+		items = append(items, serviceConfiguration(details)...)
+		items = append(items, diagnosisFolds(cs, id, explanation)...)
+		return pageOf(items...), nil
 	}
 }
 
@@ -93,7 +87,9 @@ func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serv
 		text := rolloutStateOf(&api.RolloutStatus{Rollout: r}).badge.Text
 		h.Facts = append(h.Facts, fact{"Latest " + termsOf(r).Noun, cell{Text: text, Address: pathOf("rollout", id)}})
 	}
-	knowsGrants := len(cs.info.Stacks) == 0 || details.err == nil // only teams need any
+	// An operator who is limited to some stacks may lack a grant that the service needs. Only its details tell.
+	isLimited := len(cs.info.Stacks) > 0
+	knowsGrants := !isLimited || details.err == nil
 	if why := details.response.GetDeployRefusal(); why != "" {
 		h.Text = "You need a grant to scale or restart it. " + strings.Join(strings.Fields(why), " ")
 	} else if knowsGrants && !cs.stack(stack).Stopped {
@@ -137,14 +133,14 @@ func serviceButtons(id string, svc *api.ServiceStatus) (all []button) {
 	if svc.Autoscale != nil {
 		all = autoscaleButtons(id, svc)
 	} else if svc.Mode == api.ModeReplicated {
-		all = append(all, button{Label: "Scale", Action: "scale", Fields: fields, Ask: &question{
+		all = append(all, button{Label: "Scale", Action: "scale", Fields: fields, Dialog: &question{
 			Title:   "Scale " + id,
 			Text:    []string{"This creates a new release. With 0 replicas, the service stops serving."},
 			Inputs:  []input{{Name: "replicas", Label: "Replicas", Type: "number", Value: strconv.Itoa(int(svc.Want))}},
 			Confirm: "Scale",
 		}})
 	}
-	return append(all, button{Label: "Restart", Style: danger, Action: "restart", Fields: fields, Ask: &question{
+	return append(all, button{Label: "Restart", Style: danger, Action: "restart", Fields: fields, Dialog: &question{
 		Title:   "Restart " + id + "?",
 		Text:    []string{"All of its tasks will be replaced, following the service's update policy."},
 		Confirm: "Restart the service",

@@ -51,12 +51,13 @@ func scaleAction(success string) action {
 
 // autoscaleButtons returns the buttons that pin and unpin the count of a service with autoscale.
 func autoscaleButtons(id string, svc *api.ServiceStatus) (all []button) {
-	fields, count := map[string]string{"service": id}, max(svc.Want, 1)
+	fields := map[string]string{"service": id}
+	count := max(svc.Want, 1) // proposing 0 for a sleeping service would keep it from waking
 	if svc.Pinned {
 		count = svc.Want
 		all = []button{{Label: "Resume autoscaling", Style: primary, Action: "unpin", Fields: fields}}
 	}
-	return append(all, button{Label: "Scale", Action: "pin", Fields: fields, Ask: &question{
+	return append(all, button{Label: "Scale", Action: "pin", Fields: fields, Dialog: &question{
 		Title: "Scale " + id, Confirm: "Pin the count",
 		Text: []string{
 			"This pins the count: the service neither scales nor sleeps until you resume autoscaling. It creates " +

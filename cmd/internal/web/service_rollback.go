@@ -49,7 +49,7 @@ func (p *serviceRollback) button(
 	return cs.offer(button{
 		Label: "Roll back", Style: danger, Action: "rollback-service",
 		Fields: map[string]string{"service": id, "release": fmt.Sprint(to)},
-		Ask: &question{
+		Dialog: &question{
 			Title: fmt.Sprintf("Roll %s back to its version in release %d?", id, to), Confirm: "Roll back the service",
 			Text: describePreview(p.response),
 		},

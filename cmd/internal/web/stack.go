@@ -77,11 +77,11 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 		start := button{Label: "Start", Style: primary, Action: "start", Fields: fields}
 		h.Buttons = append(h.Buttons, cs.offer(start)...)
 	default:
-		ask := &question{
+		dialog := &question{
 			Title: "Stop stack " + st.Stack + "?", Confirm: "Stop the stack",
 			Text: []string{"All of its tasks stop. Its releases and volumes are kept, and you can start it again."},
 		}
-		stop := button{Label: "Stop", Style: danger, Action: "stop", Fields: fields, Ask: ask}
+		stop := button{Label: "Stop", Style: danger, Action: "stop", Fields: fields, Dialog: dialog}
 		h.Buttons = append(h.Buttons, cs.offer(stop)...)
 	}
 	return h
@@ -144,9 +144,9 @@ func (s *session) stackRoutes(ctx context.Context, cs *clusterState, st *api.Sta
 	if err != nil {
 		return failedPart("routes", err)
 	}
-	own := slices.DeleteFunc(slices.Clone(r.Routes), func(r *api.RouteStatus) bool {
+	own := filtered(r.Routes, func(r *api.RouteStatus) bool {
 		stack, _ := spec.SplitServiceID(r.Service)
-		return stack != st.Stack
+		return stack == st.Stack
 	})
 	return cs.routeTable(card{Title: "Routes", More: link{"All routes", routesSection.Address}}, own, r.Routes)
 }

@@ -76,18 +76,30 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 // runningSource caches the code that a stack runs.
 type runningSource struct{ recent[api.Source] }
 
-// cell returns the source as text describes it, or says that it is unavailable.
-func (r *runningSource) cell(
-	ctx context.Context, c clients.Cluster, st *api.StackStatus, text func(*api.Source) string,
-) cell {
+func (r *runningSource) load(ctx context.Context, c clients.Cluster, st *api.StackStatus) {
 	key := fmt.Sprintln(st.Release, st.Outcome, st.Phase, st.Stopped, st.Ahead)
 	r.refresh(ctx, key, releasesEvery, func(ctx context.Context) (*api.Source, error) {
 		return render.RunningSource(ctx, c, st)
 	})
+}
+
+// commitCell returns the commit that a stack runs.
+func (r *runningSource) commitCell(ctx context.Context, c clients.Cluster, st *api.StackStatus) cell {
+	r.load(ctx, c, st)
 	if r.err != nil {
 		return cell{Text: "unavailable"}
 	}
-	return cell{Text: text(r.response), IsCode: true}
+	return cell{Text: render.CommitCell(r.response), IsCode: true}
+}
+
+// serviceFact returns the source of one service of a stack.
+func (r *runningSource) serviceFact(ctx context.Context, c clients.Cluster, st *api.StackStatus, service string) fact {
+	r.load(ctx, c, st)
+	if r.err != nil {
+		return fact{"Source", cell{Text: "unavailable"}}
+	}
+	source := spec.ServiceSource(r.response, service)
+	return fact{spec.SourceLabel(source), cell{Text: spec.SourceText(source), IsCode: true}}
 }
 
 type releaseItem struct {

@@ -22,7 +22,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	if r.Outcome != api.OutcomeSucceeded && r.Number != st.StableRelease {
 		return nil
 	}
-	origin := strings.TrimSuffix(r.Cause+" by "+r.By, " by ")
+	origin := withOperator(r.Cause, r.By)
 	text := []string{fmt.Sprintf("Release %d (%s) is deployed again as a new release, with the parameters and "+
 		"replica counts that it had. If an operator had scaled a service to 0 in that release, and the service is "+
 		"running now, it keeps its current count.", r.Number, origin)}
@@ -43,7 +43,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	return []button{{
 		Label: "Roll back", Style: danger, Action: "rollback",
 		Fields: map[string]string{"stack": r.Stack, "release": fmt.Sprint(r.Number)},
-		Ask: &question{
+		Dialog: &question{
 			Title: fmt.Sprintf("Roll stack %s back to release %d?", r.Stack, r.Number), Text: text,
 			Confirm: fmt.Sprintf("Roll back to release %d", r.Number),
 		},

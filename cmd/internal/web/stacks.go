@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 
-	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 )
@@ -22,7 +21,7 @@ func (s *session) stacks(q url.Values) content {
 		all := urgentFirst(cs.stacks, rowsPerPage, func(st *api.StackStatus) tone { return cs.stackBadge(st).Tone })
 		list := pagedTable(t, "page", all, q, func(st *api.StackStatus) row {
 			c, source := cs.stackCard(st), cached[st.Stack]
-			commit := source.cell(ctx, s.client, st, render.CommitCell)
+			commit := source.commitCell(ctx, s.client, st)
 			sources[st.Stack] = source
 			return row{st.Stack, []cell{
 				{Text: st.Stack, Address: c.Name.Address}, {State: c.State, Note: c.Why}, {Text: fmt.Sprint(c.Release)},

@@ -40,7 +40,7 @@ func newStorageCluster() *storageCluster {
 }
 
 func (c *storageCluster) browser(t *testing.T) *browser {
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b := visit(t, listen(t, logins))
 	b.get("/login?key=" + key)
 	return b

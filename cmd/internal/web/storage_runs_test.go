@@ -49,7 +49,7 @@ func TestCancelOnlyTheBackupsThatWereShown(t *testing.T) {
 	c := &runsCluster{runs: []string{"a", "b"}}
 	all := c.statuses()
 	b := backupButtons(all[0], all)[0]
-	require.Contains(t, strings.Join(b.Ask.Text, " "), "to-b")
+	require.Contains(t, strings.Join(b.Dialog.Text, " "), "to-b")
 	require.NotEqual(t, b.DialogID(), backupButtons(all[1], all)[0].DialogID())
 	form := url.Values{}
 	for name, value := range b.Fields {
@@ -116,9 +116,9 @@ func TestOperationsShowTheirBytes(t *testing.T) {
 func TestMoveWithoutTasksHasNoDowntime(t *testing.T) {
 	c := newStorageCluster()
 	m := &api.VolumeMove{From: "n1", To: "n2", Volumes: []*api.VolumeStatus{c.volume}}
-	ask := describeMove(newStackPage(t).cs, "shop/data", m).Buttons[0].Ask
-	require.Equal(t, []string{"No task has to stop."}, ask.Text)
-	require.Empty(t, ask.Inputs)
+	dialog := describeMove(newStackPage(t).cs, "shop/data", m).Buttons[0].Dialog
+	require.Equal(t, []string{"No task has to stop."}, dialog.Text)
+	require.Empty(t, dialog.Inputs)
 	_, _, err := replanMove(t.Context(), c, url.Values{"from": {"n1"}, "to": {"n2"}})
 	require.NoError(t, err)
 }

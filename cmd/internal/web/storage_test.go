@@ -219,7 +219,7 @@ func TestThePlanOfAnUndeleteHasItsWarning(t *testing.T) {
 	r := &api.VolumeResponse{Volumes: []*api.Volume{{Id: "shop/data"}}, Warning: "it will wait"}
 	p := describeUndelete(url.Values{}, r, sizes)
 	const want = "It will wait."
-	if !slices.Contains(p.Warnings, want) || !slices.Contains(p.Buttons[0].Ask.Text, want) {
-		t.Errorf("the plan has %q, and its question %q", p.Warnings, p.Buttons[0].Ask.Text)
+	if !slices.Contains(p.Warnings, want) || !slices.Contains(p.Buttons[0].Dialog.Text, want) {
+		t.Errorf("the plan has %q, and its question %q", p.Warnings, p.Buttons[0].Dialog.Text)
 	}
 }

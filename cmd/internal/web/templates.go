@@ -27,7 +27,7 @@ var tokenPlace = rand.Text()
 // proseHTML returns a message as HTML, with what it has in backquotes as code.
 func proseHTML(text string) template.HTML {
 	parts := strings.Split(template.HTMLEscapeString(term.Line(text)), "`")
-	if len(parts)%2 == 0 {
+	if hasUnpairedQuote := len(parts)%2 == 0; hasUnpairedQuote {
 		return template.HTML(strings.Join(parts, "`"))
 	}
 	for i := 1; i < len(parts); i += 2 {

@@ -187,7 +187,7 @@ type browser struct {
 
 // serve serves the page of a cluster, and returns a browser that has logged in with key.
 func serve(t testing.TB, c *cluster) (key string, b *browser) {
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b = visit(t, listen(t, logins))
 	if code, text := b.get("/login?key=" + key); code != http.StatusOK {
 		t.Fatalf("cannot log in: %d %s", code, text)

@@ -47,7 +47,7 @@ func (v *volumeView) show(ctx context.Context, cs *clusterState) (*tree.Element,
 		return nil, unknown
 	}
 	l, listErr := v.list(ctx, cs, stack)
-	backups, err := v.backups.get(ctx, backupsEvery, firstPatience, backupsOf(v.client, v.id))
+	backups, err := v.backups.get(ctx, backupsEvery, firstWait, backupsOf(v.client, v.id))
 	var items []*tree.Element
 	if l == nil {
 		items = append(items, heading{Title: v.id}.element(), pendingPart("copies", listErr))

@@ -62,11 +62,8 @@ func fetchVolumeList(
 
 // only returns the copies of one volume.
 func (l *volumeList) only(id string) *volumeList {
-	isOther := func(v *api.VolumeStatus) bool { return v.Id != id }
-	own := &volumeList{
-		copies: slices.DeleteFunc(slices.Clone(l.copies), isOther),
-		trash:  slices.DeleteFunc(slices.Clone(l.trash), isOther),
-	}
+	isOwn := func(v *api.VolumeStatus) bool { return v.Id == id }
+	own := &volumeList{copies: filtered(l.copies, isOwn), trash: filtered(l.trash, isOwn)}
 	for _, v := range own.copies {
 		if slices.Contains(l.silent, v.Node) {
 			own.silent = append(own.silent, v.Node)

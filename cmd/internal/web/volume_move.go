@@ -38,7 +38,7 @@ func (s *session) movePlan(id string, q url.Values) content {
 	var planned polled[api.VolumeMove]
 	request := &api.MoveVolumeRequest{Volume: id, From: q.Get("from"), To: q.Get("move")}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
-		m, err := planned.get(ctx, planEvery, firstPatience, clients.Bind(s.client.PlanVolumeMove, request))
+		m, err := planned.get(ctx, planEvery, firstWait, clients.Bind(s.client.PlanVolumeMove, request))
 		plan := noPlan(pathOf("volume", id), err)
 		if m != nil {
 			plan = describeMove(cs, id, m).element(cs, pathOf("volume", id))
@@ -75,21 +75,21 @@ func describeMove(cs *clusterState, id string, m *api.VolumeMove) storagePlan {
 		}})
 	}
 	effect := "No task has to stop."
-	ask := &question{
+	dialog := &question{
 		Title: fmt.Sprintf("Move %s from %s to %s?", id, m.From, m.To), Text: []string{effect},
 		Confirm: "Start the move",
 	}
 	if len(m.Slots) > 0 {
 		effect = "These tasks keep running while the data is copied, and then stop briefly to switch nodes: " +
 			strings.Join(m.Slots, ", ") + "."
-		ask.Text = []string{effect, "If the downtime would exceed this limit, the move waits, and you can raise it."}
-		ask.Inputs = []input{maxStopInput(durationpb.New(defaultDowntime))}
+		dialog.Text = []string{effect, "If the downtime would exceed this limit, the move waits, and you can raise it."}
+		dialog.Inputs = []input{maxStopInput(durationpb.New(defaultDowntime))}
 	}
 	p.Text = []string{effect, "If the move fails before it is committed, the data stays on " + m.From + "."}
 	p.Buttons = []button{{
 		Label: "Move to " + m.To, Style: primary, Action: "move-volume",
 		Fields: map[string]string{"volume": id, "from": m.From, "to": m.To, "plan": planDigest(moveIdentities(m))},
-		Ask:    ask,
+		Dialog: dialog,
 	}}
 	return p
 }

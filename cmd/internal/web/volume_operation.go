@@ -67,7 +67,7 @@ func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperat
 	}
 	return element("operation:"+op.Id, "volume-operation", heading{
 		Title: title, Buttons: cs.offer(operationButtons(c, s)...),
-		Text: strings.TrimSuffix("Started at "+dayAndSecond(op.StartedAt)+" by "+op.By, " by "),
+		Text: withOperator("Started at "+dayAndSecond(op.StartedAt), op.By),
 	}, steps...)
 }
 
@@ -99,7 +99,7 @@ func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []
 		all = append(all, button{
 			Label: "Allow more downtime", Action: "limit-move",
 			Fields: map[string]string{"volume": c.Id, "from": s.Source, "to": s.Target, "operation": op.Id},
-			Ask: &question{
+			Dialog: &question{
 				Title: "Allow more downtime?", Text: []string{asSentence(op.Wait.Reason)},
 				Inputs: []input{maxStopInput(op.MaxStop)}, Confirm: "Allow it",
 			},
@@ -109,7 +109,7 @@ func operationButtons(c *api.VolumeStatus, s *api.VolumeOperationStatus) (all []
 	return append(all, button{
 		Label: "Cancel the " + noun, Style: danger, Action: "cancel-operation",
 		Fields: map[string]string{"volume": c.Id, "node": s.Target, "operation": op.Id},
-		Ask: &question{
+		Dialog: &question{
 			Title: fmt.Sprintf("Cancel the %s of %s?", noun, c.Id), Confirm: "Cancel the " + noun,
 			Text: []string{"The volume keeps its data, and stays where it is. What was copied so far is discarded."},
 		},
@@ -123,9 +123,11 @@ func cancelVolumeOperation(ctx context.Context, c clients.Cluster, f url.Values)
 	if err != nil {
 		return "", err
 	}
-	if !slices.ContainsFunc(listed.Volumes, func(v *api.VolumeStatus) bool {
+	// The request can't name an operation, so an old page would cancel one that has started since.
+	hasShownOperation := func(v *api.VolumeStatus) bool {
 		return v.Id == request.Volume && v.Row.Busy() && v.Row.Operation.Id == f.Get("operation")
-	}) {
+	}
+	if !slices.ContainsFunc(listed.Volumes, hasShownOperation) {
 		return "", fmt.Errorf("nothing was cancelled: that operation on %s has already ended", request.Volume)
 	}
 	_, err = clients.Call(ctx, c.CancelVolumeOperation, request)

@@ -25,7 +25,7 @@ func (s *session) restorePlan(id string, q url.Values) content {
 		if !r.Recover && r.Backup == "" {
 			return pageOf(head, noPlan(back, errors.New("the URL doesn't specify a backup"))), nil
 		}
-		plan, err := planned.get(ctx, planEvery, firstPatience, restorePlanOf(s.client, r))
+		plan, err := planned.get(ctx, planEvery, firstWait, restorePlanOf(s.client, r))
 		if plan == nil {
 			return pageOf(head, noPlan(back, err)), nil
 		}
@@ -75,57 +75,76 @@ func restorePlanOf(c clients.Cluster, r *api.RestoreVolumeRequest) func(context.
 }
 
 func describeRestore(r *api.RestoreVolumeRequest, plan *api.VolumeRestore) storagePlan {
-	m, verb := plan.Move, restoreVerb(r)
+	m := plan.Move
 	if m.Operation != "" {
 		return storagePlan{Title: fmt.Sprintf("Volume %s is being %s on %s", r.Volume, restoredWord(r), m.To)}
 	}
-	p := storagePlan{Title: verb + " on " + m.To}
-	ask := &question{Title: fmt.Sprintf("%s %s on %s?", verb, r.Volume, m.To), Confirm: verb}
-	var expected []string
+	p := storagePlan{Title: restoreVerb(r) + " on " + m.To, Text: restoreEffects(r, m)}
 	for _, v := range plan.Volumes {
-		b := v.Backup
-		expected = append(expected, b.GetId())
-		p.Entries = append(p.Entries, planEntry{v.Id, []fact{
-			{"Data loss", cell{Text: render.RestoreLoss(v, m)}},
-			{"Backup", cell{Text: b.ShortID(), IsCode: true, Note: sizeText(b.Size) + ", target " + b.Target}},
-			{"Taken", cell{Text: dayAndSecond(b.TakenAt), Note: ageOf(b.TakenAt) + " on " + b.NodeName}},
-			{"Verification", backupCheckCell(b.Check)},
-		}})
-		ask.Text = append(ask.Text, fmt.Sprintf("Volume %s will be %s from backup %s, taken at %s. %s",
-			v.Id, restoredWord(r), b.ShortID(), dayAndSecond(b.TakenAt), describeLoss(v, m)))
+		p.Entries = append(p.Entries, restoreEntry(v, m))
 	}
 	warnings := plan.WarningDetails
 	if len(warnings) == 0 {
 		warnings = legacyRestoreWarnings(plan.Warnings)
 	}
+	var alternatives []button
 	for _, w := range warnings {
 		p.Warnings = append(p.Warnings, asSentence(w.Text))
-		if w.OtherBackup != "" && len(plan.Volumes) == 1 {
-			p.Buttons = append(p.Buttons, otherBackupButton(r, w.OtherBackup))
+		if w.OtherBackup != "" && len(plan.Volumes) == 1 { // with several, it may be a backup of another volume
+			alternatives = append(alternatives, otherBackupButton(r, w.OtherBackup))
 		}
 	}
+	start := restoreButton(r, plan, slices.Concat(p.Text, p.Warnings))
+	p.Buttons = append([]button{start}, alternatives...)
+	return p
+}
+
+func restoreEntry(v *api.RestoredVolume, m *api.VolumeMove) planEntry {
+	b := v.Backup
+	return planEntry{v.Id, []fact{
+		{"Data loss", cell{Text: render.RestoreLoss(v, m)}},
+		{"Backup", cell{Text: b.ShortID(), IsCode: true, Note: sizeText(b.Size) + ", target " + b.Target}},
+		{"Taken", cell{Text: dayAndSecond(b.TakenAt), Note: ageOf(b.TakenAt) + " on " + b.NodeName}},
+		{"Verification", backupCheckCell(b.Check)},
+	}}
+}
+
+// restoreEffects returns the paragraphs about what happens to the tasks and to the current data.
+func restoreEffects(r *api.RestoreVolumeRequest, m *api.VolumeMove) (text []string) {
 	if effect := strings.Join(strings.Fields(render.RestoreEffect(m)), " "); effect != "" {
-		p.Text = []string{effect}
+		text = append(text, effect)
 	}
 	if row := m.Volumes[0].Row; !r.Recover && row.Exists && !row.Missing {
-		p.Text = append(p.Text, fmt.Sprintf("The current data goes to the trash. To undo the restore, undelete "+
+		text = append(text, fmt.Sprintf("The current data goes to the trash. To undo the restore, undelete "+
 			"that copy within %.0f hours.", api.TrashFor.Hours()))
 	}
-	ask.Text = append(append(ask.Text, p.Text...), p.Warnings...)
+	return text
+}
+
+// restoreButton returns the button that runs a plan. Its dialog names each backup, and ends with the notes.
+func restoreButton(r *api.RestoreVolumeRequest, plan *api.VolumeRestore, notes []string) button {
+	m, verb := plan.Move, restoreVerb(r)
+	dialog := &question{Title: fmt.Sprintf("%s %s on %s?", verb, r.Volume, m.To), Confirm: verb}
+	var backupIDs []string
+	for _, v := range plan.Volumes {
+		backupIDs = append(backupIDs, v.Backup.GetId())
+		dialog.Text = append(dialog.Text, fmt.Sprintf("Volume %s will be %s from backup %s, taken at %s. %s",
+			v.Id, restoredWord(r), v.Backup.ShortID(), dayAndSecond(v.Backup.TakenAt), describeLoss(v, m)))
+	}
+	dialog.Text = append(dialog.Text, notes...)
 	fields := map[string]string{
 		"volume": r.Volume, "from": r.From, "backup": r.Backup, "node": m.To, "recover": fmt.Sprint(r.Recover),
-		"expected": strings.Join(expected, " "), "plan": restoreDigest(plan),
+		"expected": strings.Join(backupIDs, " "), "plan": restoreDigest(plan),
 	}
-	p.Buttons = slices.Insert(p.Buttons, 0,
-		button{Label: verb, Style: danger, Action: "restore-volume", Fields: fields, Ask: ask})
-	return p
+	return button{Label: verb, Style: danger, Action: "restore-volume", Fields: fields, Dialog: dialog}
 }
 
 // restoreDigest identifies the copies and the backups of a plan. A backup that is refuted meanwhile changes it.
 func restoreDigest(plan *api.VolumeRestore) string {
 	all := moveIdentities(plan.Move)
 	for _, v := range plan.Volumes {
-		all = append(all, v.Id, v.Backup.GetId(), fmt.Sprint(v.Backup.GetCheck() != nil && !v.Backup.Check.Ok))
+		isRefuted := v.Backup.GetCheck() != nil && !v.Backup.Check.Ok
+		all = append(all, v.Id, v.Backup.GetId(), fmt.Sprint(isRefuted))
 	}
 	return planDigest(all)
 }

@@ -51,7 +51,7 @@ func (s *session) undeletePlan(id string, q url.Values) content {
 		if !cs.may("undelete-volume", api.StackOfSubject(id)) { // the cluster would refuse even the dry run
 			return pageOf(head, noPlan(back, errNotAllowed)), nil
 		}
-		r, err := planned.get(ctx, time.Hour, firstPatience, func(ctx context.Context) (*api.VolumeResponse, error) {
+		r, err := planned.get(ctx, time.Hour, firstWait, func(ctx context.Context) (*api.VolumeResponse, error) {
 			return requestUndelete(ctx, s.client, fields, true)
 		})
 		if r == nil {
@@ -69,7 +69,7 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 	p := storagePlan{Title: "Restore from the trash on node " + f.Get("node")}
 	for i, row := range rows {
 		fate := "becomes the volume's data"
-		if i >= len(r.Volumes) {
+		if isForgotten := i >= len(r.Volumes); isForgotten {
 			fate = "is no longer tracked; nothing is deleted"
 		} else if row.InTrash() {
 			fate = "goes to the trash"
@@ -82,8 +82,10 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 	}
 	p.Text = []string{"Tasks that use the volume restart on the copy from the trash. Their images do not change."}
 	style := primary
-	if len(rows) > 1 {
-		style, p.Text = danger, append(p.Text, "They no longer see what was written since that copy was replaced.")
+	replacesData := len(rows) > 1 // the plan affects more than the copy from the trash
+	if replacesData {
+		style = danger
+		p.Text = append(p.Text, "They no longer see what was written since that copy was replaced.")
 	}
 	if r.Warning != "" {
 		p.Warnings = []string{asSentence(r.Warning)}
@@ -94,7 +96,7 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 			"volume": f.Get("volume"), "node": f.Get("node"), "generation": f.Get("generation"),
 			"plan": undeleteDigest(r),
 		},
-		Ask: &question{
+		Dialog: &question{
 			Title: fmt.Sprintf("Undelete %s on %s?", f.Get("volume"), f.Get("node")),
 			Text:  slices.Concat(p.Text, p.Warnings), Confirm: "Undelete",
 		},

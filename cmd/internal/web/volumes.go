@@ -32,7 +32,7 @@ func (s *session) volumes(q url.Values) content {
 		if l == nil {
 			return pageOf(head.element(), pendingPart("volumes", err)), nil
 		}
-		backups, err := v.backups.get(ctx, backupsEvery, firstPatience, backupsOf(s.client, ""))
+		backups, err := v.backups.get(ctx, backupsEvery, firstWait, backupsOf(s.client, ""))
 		sizes := s.volumeSizes(cs, l.copies...)
 		if len(l.copies) > 0 {
 			head.Facts = []fact{
@@ -52,7 +52,7 @@ func (s *session) volumes(q url.Values) content {
 }
 
 func (v *volumesView) list(ctx context.Context, cs *clusterState, stack string) (*volumeList, error) {
-	return v.listed.get(ctx, volumesEvery, firstPatience, func(ctx context.Context) (*volumeList, error) {
+	return v.listed.get(ctx, volumesEvery, firstWait, func(ctx context.Context) (*volumeList, error) {
 		return fetchVolumeList(ctx, v.client, cs, stack, false)
 	})
 }
@@ -97,11 +97,10 @@ func lastBackupCell(backups *api.ListBackupsResponse, c *api.VolumeStatus) cell 
 	if backups == nil {
 		return cell{Note: "unknown"}
 	}
-	isOther := func(s *api.BackupStatus) bool { return s.Subject != c.Id }
-	own := slices.DeleteFunc(slices.Clone(backups.Statuses), isOther)
+	own := filtered(backups.Statuses, func(s *api.BackupStatus) bool { return s.Subject == c.Id })
 	i := slices.IndexFunc(own, func(s *api.BackupStatus) bool { return s.Node == c.Node })
-	if i < 0 {
-		i = slices.IndexFunc(own, func(s *api.BackupStatus) bool { return s.Node == "" && len(own) == 1 })
+	if len(own) == 1 && own[0].Node == "" {
+		i = 0 // the volume's only status names no node, so it can't belong to another copy
 	}
 	if i < 0 {
 		return cell{Note: "not backed up"}

@@ -142,57 +142,75 @@ func (w *watcher) refresh(ctx context.Context) {
 	w.changed = make(chan struct{})
 }
 
-// fetch requests the state of the cluster. The networks and the usage change slowly or are costly, so it carries them
-// over from last, which may be nil, until they are due. The concurrent calls each write their own fields.
+// fetch requests the state of the cluster. last is the previous state, or nil.
 func (w *watcher) fetch(ctx context.Context, last *clusterState) (*clusterState, error) {
 	s := &clusterState{at: time.Now()}
-	if last != nil {
-		s.networks = last.networks
-	}
-	// A rate since an old answer would be the average of the time without viewers.
-	hasUsage := last != nil && s.at.Sub(last.usageAt) <= usageLife
-	if hasUsage {
-		s.usage, s.usageAt = last.usage, last.usageAt
-		s.previousUsage = last.previousUsage
-		s.history = last.history
+	hasUsage := s.carryOver(last)
+
+	// These calls run concurrently with each other and with fetchOptional. Each writes its own fields of s.
+	required := []func() error{
+		func() (err error) {
+			s.info, err = clients.Call(ctx, w.client.Info, &api.InfoRequest{})
+			return err
+		},
+		func() error {
+			r, err := clients.Call(ctx, w.client.ListServices, &api.ListServicesRequest{})
+			s.stacks = r.GetStacks()
+			if !hasUsage && err == nil {
+				// This request needs the stacks. If it fails, only the CPU is missing until the next response.
+				s.history, _ = clients.Call(ctx, w.client.GetUsage, s.nodeHistoryRequest())
+			}
+			return err
+		},
+		func() (err error) {
+			s.nodes, err = clients.Call(ctx, w.client.ListNodes, &api.ListNodesRequest{})
+			return err
+		},
+		func() (err error) {
+			s.tasks, err = clients.Call(ctx, w.client.ListTasks, &api.ListTasksRequest{})
+			return err
+		},
 	}
 	var work sync.WaitGroup
-	defer work.Wait()
-	errs := make([]error, 4)
-	start := func(i int, call func() error) { work.Go(func() { errs[i] = guarded(call) }) }
-	start(0, func() (err error) {
-		s.info, err = clients.Call(ctx, w.client.Info, &api.InfoRequest{})
-		return err
-	})
-	start(1, func() error {
-		r, err := clients.Call(ctx, w.client.ListServices, &api.ListServicesRequest{})
-		s.stacks = r.GetStacks()
-		if !hasUsage && err == nil { // if this fails, only the CPU is missing until the next answer
-			s.history, _ = clients.Call(ctx, w.client.GetUsage, s.nodeHistoryRequest())
-		}
-		return err
-	})
-	start(2, func() (err error) {
-		s.nodes, err = clients.Call(ctx, w.client.ListNodes, &api.ListNodesRequest{})
-		return err
-	})
-	start(3, func() (err error) {
-		s.tasks, err = clients.Call(ctx, w.client.ListTasks, &api.ListTasksRequest{})
-		return err
-	})
+	defer work.Wait() // in case fetchOptional panics
+	errs := make([]error, len(required))
+	for i, call := range required {
+		work.Go(func() { errs[i] = guarded(call) })
+	}
 	if time.Since(s.usageAt) >= usageEvery {
-		if r, err := clients.Call(ctx, w.client.ListNetworks, &api.ListNetworksRequest{}); err == nil {
-			s.networks = r.Networks
-		}
-		u, err := clients.Call(ctx, w.client.GetUsage, &api.GetUsageRequest{})
-		if err == nil { // without a leader, nobody asks the nodes
-			s.previousUsage = s.usage
-			s.usage, s.usageAt = u, time.Now()
-		}
+		w.fetchOptional(ctx, s)
 	}
 	work.Wait()
 	s.indexServices()
 	return s, errors.Join(errs...)
+}
+
+// carryOver copies the networks and the usage from last, which may be nil, because not every refresh fetches them. It
+// reports whether the usage was recent enough.
+func (s *clusterState) carryOver(last *clusterState) (hasUsage bool) {
+	if last == nil {
+		return false
+	}
+	s.networks = last.networks
+	if s.at.Sub(last.usageAt) > usageLife {
+		return false // a rate since an old response would be the average of the time without viewers
+	}
+	s.usage, s.usageAt = last.usage, last.usageAt
+	s.previousUsage = last.previousUsage
+	s.history = last.history
+	return true
+}
+
+// fetchOptional updates the networks and the usage. It ignores errors: the usage is unavailable without a leader, and
+// the pages must still work then.
+func (w *watcher) fetchOptional(ctx context.Context, s *clusterState) {
+	if r, err := clients.Call(ctx, w.client.ListNetworks, &api.ListNetworksRequest{}); err == nil {
+		s.networks = r.Networks
+	}
+	if usage, err := clients.Call(ctx, w.client.GetUsage, &api.GetUsageRequest{}); err == nil {
+		s.previousUsage = s.usage
+		s.usage, s.usageAt = usage, time.Now()
+	}
 }
 
 // addViewer counts a viewer until the returned function is called.

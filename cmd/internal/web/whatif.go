@@ -177,7 +177,7 @@ func (s *session) planned(ctx context.Context, request *api.PlanRequest) (*tree.
 	if err != nil {
 		return nil, err
 	}
-	shown, note, err := render.AfterFailure(ctx, s.client, plan.Plan)
+	shown, note, err := render.PlanAfterFailure(ctx, s.client, plan.Plan)
 	if err != nil {
 		return nil, err
 	}

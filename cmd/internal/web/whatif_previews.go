@@ -7,16 +7,16 @@ import (
 	"orch/cmd/internal/web/tree"
 )
 
-// keptPreviews is how many results a session keeps. A page whose result was dropped simulates again.
-const keptPreviews = 8
+// maxPreviews is how many results a session keeps. A page whose result was dropped simulates again.
+const maxPreviews = 8
 
 // previews has the newest results of simulations, because a page connects again whenever its tab is shown.
 type previews struct {
 	mu  sync.Mutex
-	all []keptPreview // oldest first
+	all []cachedPreview // oldest first
 }
 
-type keptPreview struct {
+type cachedPreview struct {
 	query  string
 	result *tree.Element
 }
@@ -24,9 +24,9 @@ type keptPreview struct {
 func (p *previews) keep(query string, result *tree.Element) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.all = slices.DeleteFunc(p.all, func(k keptPreview) bool { return k.query == query })
-	p.all = append(p.all, keptPreview{query, result})
-	p.all = p.all[max(0, len(p.all)-keptPreviews):]
+	p.all = slices.DeleteFunc(p.all, func(k cachedPreview) bool { return k.query == query })
+	p.all = append(p.all, cachedPreview{query, result})
+	p.all = p.all[max(0, len(p.all)-maxPreviews):]
 }
 
 // find returns the result for a query, or nil.

@@ -37,7 +37,7 @@ func (c *simulatingCluster) PreviewLoss(
 
 func TestWhatIfSimulatesOncePerPageLoad(t *testing.T) {
 	c := &simulatingCluster{cluster: newFake(1)}
-	logins, key := Own(c)
+	logins, key := SingleUseLogins(c)
 	b := visit(t, listen(t, logins))
 	b.get("/login?key=" + key)
 	b.get("/what-if?node=a")

@@ -34,6 +34,14 @@ func asSentence(text string) string {
 	return strings.TrimSuffix(capitalized(text), ".") + "."
 }
 
+// withOperator appends who has done something, if that is known: "5m ago by alice".
+func withOperator(text, operator string) string {
+	if operator == "" {
+		return text
+	}
+	return text + " by " + operator
+}
+
 // someIDs is like prose.FirstFew for ids in any order, which may be repeated.
 func someIDs(ids []string) string {
 	return prose.FirstFew(slices.Compact(slices.SortedFunc(slices.Values(ids), cli.CompareIDs)))

@@ -149,7 +149,7 @@ func printPlanAs(cmd *cobra.Command, client clients.Cluster, plan *api.Plan, out
 	if output == "json" {
 		return cli.PrintMessages(cmd, []*api.Plan{plan})
 	}
-	plan, note, err := render.AfterFailure(cmd.Context(), client, plan)
+	plan, note, err := render.PlanAfterFailure(cmd.Context(), client, plan)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func printPins(cmd *cobra.Command, client clients.Cluster, plan *api.Plan) error
 		for _, s := range stack.Services {
 			if next := spec.Find(plan.Spec.Services, s.Name); s.Pinned && hasAutoscale(next) {
 				id, count := spec.ServiceID(plan.Stack, s.Name), min(s.Want, next.Autoscale.Max)
-				fmt.Fprintf(cmd.OutOrStdout(), "%sService %s stays %s.\n", gap, id, render.Pinned(id, count))
+				fmt.Fprintf(cmd.OutOrStdout(), "%sService %s stays %s.\n", gap, id, render.PinnedText(id, count))
 				gap = ""
 			}
 		}

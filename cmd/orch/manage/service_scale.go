@@ -125,7 +125,7 @@ func scaleStack(
 	for _, name := range slices.Sorted(maps.Keys(autoscaled)) {
 		switch id := spec.ServiceID(r.Stack, name); {
 		case !request.Auto:
-			fmt.Fprintf(out, "Service %s is %s.\n", id, render.Pinned(id, counts[id]))
+			fmt.Fprintf(out, "Service %s is %s.\n", id, render.PinnedText(id, counts[id]))
 		case autoscaled[name].Status.GetPinned():
 			fmt.Fprintf(out, "Service %s is no longer pinned.\n", id)
 		default:

@@ -79,7 +79,7 @@ func printScaling(out io.Writer, id string, r *api.GetScalingResponse, now time.
 	facts.Row("policy", cmp.Or(render.Policy(r.Spec), "none: it only sleeps and wakes"))
 	switch count := r.Scale.GetCount(); {
 	case r.Scale.GetPinned():
-		facts.Row("count", render.Pinned(id, count))
+		facts.Row("count", render.PinnedText(id, count))
 	case count == 0:
 		facts.Row("count", "0, asleep")
 	case r.Now == nil:

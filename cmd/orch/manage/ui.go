@@ -27,7 +27,7 @@ one-time link. ` + "`orch cluster ui`" + ` serves it to all operators.`,
 		if err != nil {
 			return fmt.Errorf("cannot serve the web UI: %w", err)
 		}
-		logins, key := web.Own(client)
+		logins, key := web.SingleUseLogins(client)
 		link := fmt.Sprintf("http://%s/login?key=%s", l.Addr(), key)
 		fmt.Fprintf(cmd.OutOrStdout(), "The web UI is at %s until Ctrl-C\n", link)
 		if !quiet {

@@ -43,7 +43,8 @@ func (u Unit) Format(v float64) string {
 // size returns a number of bytes with a decimal only below 10 of its unit.
 func size(bytes float64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
-	for ; bytes >= 1023.5 && len(units) > 1; units = units[1:] {
+	for len(units) > 1 && math.Round(bytes) >= 1024 { // rounded, so that the result is never "1024 KiB"
+		units = units[1:]
 		bytes /= 1024
 	}
 	if bytes >= 10 {
