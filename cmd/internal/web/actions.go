@@ -65,8 +65,17 @@ func (s *session) do(w http.ResponseWriter, r *http.Request) {
 	message := messageOf(act(r.Context(), s.client, r.PostForm))
 	s.tell(message.Text, message.Tone)
 	back := r.PostFormValue("back")
-	if !strings.HasPrefix(back, "/") || strings.HasPrefix(back, "//") || strings.ContainsRune(back, '\\') {
-		back = "/" // not to another site
+	if !isLocalPath(back) {
+		back = "/"
 	}
 	http.Redirect(w, r, back, http.StatusSeeOther)
+}
+
+// isLocalPath reports whether a browser that is sent to an address stays on this site. It reads "//host" as another
+// site, after it has turned backslashes into slashes and removed tabs and line breaks (https://url.spec.whatwg.org).
+func isLocalPath(address string) bool {
+	if !strings.HasPrefix(address, "/") || strings.HasPrefix(address, "//") {
+		return false
+	}
+	return !strings.ContainsAny(address, "\\\t\r\n")
 }

@@ -3,6 +3,8 @@ package web
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"testing"
 
@@ -76,5 +78,22 @@ func TestActionsReportWhatHappened(t *testing.T) {
 		got := messageOf(actionNamed(test.action)(t.Context(), &applyCluster{response: test.response}, form))
 		require.Contains(t, got.Text, test.says)
 		require.Equal(t, test.tone, got.Tone, got.Text)
+	}
+}
+
+func TestActionRedirectsOnlyWithinTheSite(t *testing.T) {
+	s := newSession(t.Context(), newFake(1))
+	for back, want := range map[string]string{
+		"/service/shop/web?grep=a%09b": "/service/shop/web?grep=a%09b",
+		"https://other.test/":          "/",
+		"//other.test/":                "/",
+		`/\other.test/`:                "/",
+		"/\t/other.test/":              "/",
+	} {
+		request := httptest.NewRequest(http.MethodPost, "/do", nil)
+		request.PostForm = url.Values{"action": {"restart"}, "service": {"shop/web"}, "back": {back}}
+		response := httptest.NewRecorder()
+		s.do(response, request)
+		require.Equal(t, want, response.Header().Get("Location"), "%q", back)
 	}
 }
