@@ -149,7 +149,7 @@ def postgres(
         image = image,
         user = "postgres",
         constraints = constraints,
-        # Tasks keep running when a newer library changes a script, and use it from their next start.
+        # Tasks keep running when a newer library changes the scripts; see engine/clusterapi/draft/scripts.go.
         configs = [config(name + "-scripts", dir = "postgres/scripts", path = _SCRIPTS, on_change = "file")],
         stop_signal = "SIGINT",
         drain = "0s",  # a pool never closes its connections, so waiting would only prolong the outage

@@ -53,7 +53,7 @@ take_base_backup() {
 }
 
 # back_up_if_due N takes a base backup unless the history has a recent one.
-# Deletes: incomplete base backups, including its own after a failure.
+# Deletes: incomplete base backups, including its own after a failure, and its warning once there is a recent one.
 back_up_if_due() {
 	local number="$1" history="$ARCHIVE/$1" recent size second base
 	recent=$(find "$history" -maxdepth 2 -name time -mmin -$base_interval_minutes) ||

@@ -5,6 +5,7 @@
 #   .usable               says that a history has been complete, so that a verification expects one
 #   N/source              the database's system identifier, the time of its last switch by pitr, and its cluster_name
 #   N/base-ID/data/       a base backup
+#   N/base-ID/expired     takes the place of `time` while the base backup waits for its deletion
 #   N/base-ID/time        the earliest time that it can be restored to; without this file, it is incomplete
 #   N/last                the time of a commit that the WAL is known to have
 #   N/open/               hard links to the partial segments, which pg_receivewal may rename during a backup

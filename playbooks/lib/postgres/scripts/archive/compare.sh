@@ -68,10 +68,11 @@ compare_on_timeline() (
 
 # compare_after_failover HISTORY TIMELINE FORK OLDEST SIZE is for a new timeline in the same generation. There, Patroni
 # keeps every acknowledged commit, so what the lost primary has sent to the archive beyond the fork has none.
-# Deletes: the WAL of TIMELINE beyond the fork, and for "same", the segments without a record.
+# Deletes: the WAL of TIMELINE beyond the fork, the file "time" of the base backups that need it, and for "same", the
+# segments without a record.
 compare_after_failover() (
 	history=$1 timeline=$2 fork=$3 oldest=$4 size=$5
-	[ -n "$fork" ] || conclude gap
+	[ -n "$fork" ] || conclude gap # the primary was never on our timeline, so it cannot continue it
 	# The base backups go first, so that none is left without its WAL.
 	invalidate_bases_beyond "$history" "$timeline" "$fork" || exit
 	delete_wal_beyond "$history" "$timeline" "$fork" "$size" || exit
@@ -82,7 +83,7 @@ compare_after_failover() (
 		$found
 	END
 	any_timeline=00000000
-	if is_before "$tail" "$any_timeline$oldest" "$size"; then
+	if is_before "$tail" "$any_timeline$oldest" "$size"; then # the primary has recycled that segment
 		conclude gap
 	fi
 	delete_recordless "$history" "$recordless" || exit

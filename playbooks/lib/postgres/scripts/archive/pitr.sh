@@ -35,12 +35,14 @@ lock() {
 		flock -w 600 9 || refuse "The archive is still deleting old history after ten minutes: see \`$LOGS\`."
 	fi
 	trap 'discard "$WORK"' EXIT
+	# A signal to this shell alone waits for the current command or subshell, such as locate or serve. Nothing after
+	# that is started.
 	trap 'exit 1' HUP INT PIPE TERM
 }
 
 # copy TEXT serves the database as it was at the time that an operator has typed. The copy is a standby without a
 # primary, so it refuses writes, and runs no subscriptions or scheduled jobs.
-# Deletes: the previous copy, once the replay has succeeded.
+# Deletes: the previous $WORK, and once the replay has succeeded, the previous copy.
 copy() {
 	local text="$1" point number base target moment replayed
 	point=$(locate "$text") || exit

@@ -83,6 +83,7 @@ stop_children() {
 can_keep_streaming() { is_running "$receiver_pid" && has_room "$ARCHIVE" 0 && [ ! -e "$RUN/reset" ]; }
 
 # stream N PRIMARY returns when the connection is lost, or leads to another server than the one that resume has checked.
+# Deletes: what record_commit and base.sh do.
 stream() {
 	local number="$1" history="$ARCHIVE/$1" checked_start="${2%% *}"
 	local name response time lsn server_start streaming caught_up misses=0
@@ -120,13 +121,14 @@ admit_archive() {
 }
 
 # follow_primary archives the WAL of the current primary for as long as it can, and then leaves a warning.
-# Deletes: what resume and base.sh do.
+# Deletes: what resume and stream do.
 follow_primary() {
 	local primary number
 	if ! primary=$(describe_primary) || ! admit_archive; then
 		complain "the archive cannot connect to the database" "see \`$LOGS\`"
 		return
 	fi
+	# The newest history stays the one that resume has checked: only this process adds one, and prune spares it.
 	if ! resume "$primary" || ! number=$(newest_history); then
 		complain "the archive has stopped, because it cannot compare its WAL with the database's" \
 			"see \`$LOGS\`; if its files are damaged, delete them and start again with \`$PITR reset\`"
@@ -137,7 +139,7 @@ follow_primary() {
 }
 
 # delete_all_histories carries out `pitr reset`, while nothing streams into them.
-# Deletes: every history, and then the request. The record for `pitr undo` stays.
+# Deletes: .usable, every history, and then the request. The record for `pitr undo` stays.
 delete_all_histories() { rm -rf "$ARCHIVE/.usable" "$ARCHIVE"/[0-9]* && rm "$RUN/reset"; }
 
 main() {

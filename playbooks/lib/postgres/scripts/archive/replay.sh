@@ -204,6 +204,7 @@ verify_history() {
 }
 
 # verify checks all histories. An archive without a usable one only passes if it has never had one.
+# Deletes: the previous $WORK.
 verify() {
 	local numbers number
 	numbers=$(histories) || exit

@@ -3,7 +3,7 @@
 # Part of pitr.sh; switch.sh explains the terms.
 
 # restore TEXT TOKEN CONSENT takes the database back to the time that an operator has typed.
-# Deletes: $WORK, what send_data does, and the notice of the history. The database's current data is only set aside.
+# Deletes: $WORK, what send_data and switch do, and the history's notice. The current data is only set aside.
 restore() {
 	local text="$1" token="$2" consent="$3"
 	local point number base target moment replayed password servers recipient
@@ -52,6 +52,7 @@ send_data() {
 }
 
 # undo TOKEN CONSENT switches to the data that the last switch has set aside.
+# Deletes: what switch does.
 undo() {
 	local token="$1" consent="$2" host name time
 	settle_undo
