@@ -41,7 +41,8 @@ JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 				return err
 			}
 			for _, e := range r.Entries {
-				request.From, request.Most = e.Number+1, 0
+				request.From = e.Number + 1
+				request.Most = 0 // --tail doesn't limit what follows
 				if output == "json" {
 					render.PrintEvent(cmd.OutOrStdout(), "audit", e)
 					continue
@@ -52,6 +53,7 @@ JSON object a line; ` + "`... | logger -t orch`" + ` sends them to syslog.`,
 			if !follow {
 				return nil
 			}
+			// If the log is still empty, 0 would ask for its tail again, and could skip entries.
 			request.From = max(request.From, 1)
 			if !wake.Sleep(cmd.Context(), auditInterval) {
 				return nil

@@ -167,12 +167,8 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 		f.dialer.Ask, f.dialer.Pause = p.ask, p.pause
 	}
 	f.Dial, f.Resolve = f.dialer.Dial, f.dialer.Resolve
-	if password, ok := os.LookupEnv("ORCH_SUDO_PASSWORD"); ok {
-		f.SudoPassword = func() (string, error) { return password, nil }
-	} else if f.dialer.Ask != nil {
-		f.SudoPassword = func() (string, error) { return p.ask("sudo password on the hosts: ") }
-	} else if f.askSudo {
-		return nil, errors.New("--ask-sudo-password: standard input is not a terminal; set ORCH_SUDO_PASSWORD")
+	if err := f.chooseSudoPassword(p); err != nil {
+		return nil, err
 	}
 	f.Report, f.Findings = p.event, p.findings
 	host, _ := os.Hostname()
@@ -189,6 +185,19 @@ func (f *bootstrapFlags) prepare(cmd *cobra.Command, inventory string) (*bootstr
 		f.Join = bootstrapCluster{client}
 	}
 	return p, nil
+}
+
+// chooseSudoPassword sets where the password comes from if a host needs one. A terminal is used even without
+// --ask-sudo-password, which only makes the lack of one an error.
+func (f *bootstrapFlags) chooseSudoPassword(p *bootstrapProgress) error {
+	if password, ok := os.LookupEnv("ORCH_SUDO_PASSWORD"); ok {
+		f.SudoPassword = func() (string, error) { return password, nil }
+	} else if f.dialer.Ask != nil {
+		f.SudoPassword = func() (string, error) { return p.ask("sudo password on the hosts: ") }
+	} else if f.askSudo {
+		return errors.New("--ask-sudo-password: standard input is not a terminal; set ORCH_SUDO_PASSWORD")
+	}
+	return nil
 }
 
 // loadBinaries reads the binary to upload for each architecture. It defaults to the one that belongs to this program.
@@ -322,6 +331,7 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 	text := fmt.Sprintf("# Failed at %s, of %s. Retry: %s\n", time.Now().Format(time.RFC3339), inventory, retry)
 	for _, h := range r.Failed {
 		text += h.Line
+		// A host keeps the role that it was given as part of the whole inventory.
 		if h.Role != "" && !strings.Contains(h.Line, "role=") {
 			text += " role=" + api.RoleName(h.Role)
 		}

@@ -36,7 +36,7 @@ func clusterAt(ctx context.Context, name string) *api.Cluster {
 }
 
 // reachCluster is like clusterAt, and also reports whether the request has timed out instead of being refused.
-func reachCluster(ctx context.Context, name string) (c *api.Cluster, isSilent bool) {
+func reachCluster(ctx context.Context, name string) (c *api.Cluster, timedOut bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	client, err := dialContext(ctx, name)
@@ -93,56 +93,29 @@ func selectedContextOf(ctx context.Context, cluster *api.Cluster, hosts []*boots
 	return name
 }
 
-// saveOperator makes a context for the cluster the default, unless another one for it is in use. It keeps one that
-// works, and doesn't overwrite contexts of other clusters with the same name, or of a fork that still runs. known has
-// the contexts that list an engine of this very cluster: if a firewall is in their way, a new one would fare no better.
+// saveOperator makes sure that the operator has a working context for the cluster, and sets f.context to it. That
+// becomes the default, unless another context for the cluster is in use. known is as for chooseContext.
 func (f *bootstrapFlags) saveOperator(
 	ctx context.Context, cluster *api.Cluster, known []string, sign bootstrap.Sign,
 ) error {
 	selected := selectedContextOf(ctx, cluster, f.Hosts)
-	name := cluster.Name
-	if cluster.Lineage.GetRehearsal() {
-		name += rehearsalSuffix
+	choice := f.chooseContext(ctx, cluster, known)
+	f.context = choice.name
+	if choice.works {
+		if selected != "" && selected != f.context {
+			f.context = selected
+			return nil
+		}
+		return f.useContext()
 	}
-	// Try NAME, NAME-2 and so on, until a name is free, may be overwritten, or has a working context for this cluster.
-	var oldKey string
-	for n := 1; ; n++ {
-		f.context = numbered(name, n)
-		c, err := clients.ReadContext(f.context)
-		if err != nil { // it doesn't exist or is corrupt
-			break
-		}
-		if creds, err := c.ParseCredentials(); c.SSH != "" || err != nil || creds.ClusterId != cluster.Id {
-			continue // the name may belong to another cluster
-		}
-		other := clusterAt(ctx, f.context)
-		if other == nil && slices.Contains(known, f.context) {
-			// If no engine can be reached at all, the network is at fault, so the context counts as working.
-			if names, total := unreached(ctx, f.context); len(names) == total {
-				other = cluster
-			}
-		}
-		if other == nil {
-			if f.Restore != nil { // otherwise the context may fail because its key was revoked
-				oldKey = c.Key
-			}
-			break
-		}
-		if other.Lineage.GetId() == cluster.Lineage.GetId() {
-			if selected != "" && selected != f.context {
-				f.context = selected
-				return nil
-			}
-			return f.useContext()
-		}
-		// The context reaches a fork: a cluster with the same id, from which a restore has separated this one.
-		if !cluster.Lineage.GetRehearsal() && !other.Lineage.GetRehearsal() {
-			f.contextNotes += fmt.Sprintf("Warning: the same cluster still runs at context %s, and both write to its "+
-				"backup targets. Remove one with `orch bootstrap --reset`; to test a restore, use --rehearse.\n",
-				f.context)
-		}
+
+	// After a restore, a context may only fail because its engines are gone. Otherwise its key may have been revoked.
+	var oldKey []byte
+	if f.Restore != nil {
+		oldKey = []byte(choice.oldKey)
 	}
-	creds, key, err := addOperator(ctx, cluster.Lineage != nil || f.Restore != nil, []byte(oldKey), sign)
+	isRestored := cluster.Lineage != nil || f.Restore != nil
+	creds, key, err := addOperator(ctx, isRestored, oldKey, sign)
 	if err != nil {
 		return err
 	}
@@ -154,6 +127,54 @@ func (f *bootstrapFlags) saveOperator(
 		return nil
 	}
 	return f.useContext()
+}
+
+// contextChoice is the name for a cluster's context, and what is saved under that name.
+type contextChoice struct {
+	name   string
+	works  bool   // it has a context for the cluster that needs no new credentials
+	oldKey string // the key of a context for the cluster that has stopped working
+}
+
+// chooseContext tries NAME, NAME-2 and so on. It skips the contexts of other clusters and of forks that still run, so
+// that none of them is overwritten. known has the contexts that list one of the cluster's current engines.
+func (f *bootstrapFlags) chooseContext(ctx context.Context, cluster *api.Cluster, known []string) contextChoice {
+	base := cluster.Name
+	if cluster.Lineage.GetRehearsal() {
+		base += rehearsalSuffix
+	}
+	for n := 1; ; n++ {
+		name := numbered(base, n)
+		c, err := clients.ReadContext(name)
+		if err != nil { // it doesn't exist or is corrupt
+			return contextChoice{name: name}
+		}
+		if creds, err := c.ParseCredentials(); c.SSH != "" || err != nil || creds.ClusterId != cluster.Id {
+			continue // the name may belong to another cluster
+		}
+		other := clusterAt(ctx, name)
+		if other == nil {
+			// If a firewall is in the way, a new context would fare no better.
+			if slices.Contains(known, name) && reachesNoEngine(ctx, name) {
+				return contextChoice{name: name, works: true}
+			}
+			return contextChoice{name: name, oldKey: c.Key}
+		}
+		if other.Lineage.GetId() == cluster.Lineage.GetId() {
+			return contextChoice{name: name, works: true}
+		}
+		// The context reaches a fork: a cluster with the same id, from which a restore has separated this one.
+		if !cluster.Lineage.GetRehearsal() && !other.Lineage.GetRehearsal() {
+			f.contextNotes += fmt.Sprintf("Warning: the same cluster still runs at context %s, and both write to its "+
+				"backup targets. Remove one with `orch bootstrap --reset`; to test a restore, use --rehearse.\n",
+				name)
+		}
+	}
+}
+
+func reachesNoEngine(ctx context.Context, contextName string) bool {
+	names, total := unreached(ctx, contextName)
+	return len(names) == total
 }
 
 // addOperator returns an admin's credentials and their key. A restored cluster has this user as an operator already,

@@ -27,8 +27,14 @@ func isOverSSHTo(url string, hosts []*bootstrap.Host) bool {
 func (f *bootstrapFlags) saveAndTestContext(
 	ctx context.Context, cluster *api.Cluster, engines []*api.Peer, sign bootstrap.Sign,
 ) error {
-	known, _ := contextsOf(cluster.Id) // saving one reports what is wrong with their folder
-	known = slices.DeleteFunc(known, func(name string) bool { return !clients.UpdateEngines(name, engines) })
+	saved, _ := contextsOf(cluster.Id) // if their folder is unreadable, saving a context reports that
+	// The engines may have new addresses, so the saved contexts are updated before they are tested.
+	var known []string
+	for _, name := range saved {
+		if clients.UpdateEngines(name, engines) {
+			known = append(known, name)
+		}
+	}
 	if err := f.saveOperator(ctx, cluster, known, sign); err != nil {
 		return err
 	}

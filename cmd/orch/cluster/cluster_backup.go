@@ -111,7 +111,8 @@ func recoverCluster(cmd *cobra.Command, dir string, yes bool) error {
 	f.Close()
 	if err != nil {
 		if running {
-			_, _ = local.StartAgent(cmd.Context(), dir) // for its tasks; its engine has the same error
+			// Start the daemon again, so that its tasks are supervised. Its error would only repeat this one.
+			_, _ = local.StartAgent(cmd.Context(), dir)
 		}
 		return err
 	}

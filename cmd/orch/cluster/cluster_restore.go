@@ -79,9 +79,10 @@ func restoreFromTarget(cmd *cobra.Command, o *hostOptions, from *backupSource) e
 	if err != nil {
 		return err
 	}
-	earlier, _ := restoredIn(dir) // without one, the restore says what is in its way
+	earlier, _ := restoredIn(dir) // if the folder holds something else, o.start reports that
+	isRepeated := earlier != nil && earlier.Restored.Source == from.source
 	switch {
-	case earlier == nil || earlier.Restored.Source != from.source || o.foreground:
+	case !isRepeated || o.foreground:
 		err = o.start(cmd, from.restorer(cmd, o))
 	case !clients.IsDaemonRunning(dir):
 		err = o.startInBackground(cmd, dir)

@@ -1,6 +1,7 @@
 // Package cluster has the commands that create clusters and maintain their nodes, operators and contexts.
 //
 // A context is a saved way to reach a cluster. A rehearsal is a cluster that was restored only to test a backup.
+// A restored cluster keeps its id and gets a new lineage. Clusters with one id and different lineages are forks.
 // A row is the cluster's record of one copy of a volume (api.Volume).
 package cluster
 

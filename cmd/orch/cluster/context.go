@@ -232,14 +232,17 @@ func removeContext(cmd *cobra.Command, name string) error {
 // contextsOf returns the names of the saved contexts of the clusters with some ids.
 func contextsOf(clusters ...string) ([]string, error) {
 	names, err := clients.ContextNames()
-	return slices.DeleteFunc(names, func(name string) bool {
+	var found []string
+	for _, name := range names {
 		c, err := clients.ReadContext(name)
 		if name == clients.LocalContext || err != nil || c.SSH != "" {
-			return true // without credentials, its cluster is unknown
+			continue // without credentials, its cluster is unknown
 		}
-		creds, err := c.ParseCredentials()
-		return err != nil || !slices.Contains(clusters, creds.ClusterId)
-	}), err
+		if creds, err := c.ParseCredentials(); err == nil && slices.Contains(clusters, creds.ClusterId) {
+			found = append(found, name)
+		}
+	}
+	return found, err
 }
 
 // removeEndedContexts removes the contexts of clusters that refuse requests after their hosts were reset. clusters are
@@ -253,7 +256,8 @@ func removeEndedContexts(cmd *cobra.Command, clusters []string, rehearsal bool) 
 		if rehearsal && !strings.Contains(name, rehearsalSuffix) {
 			continue
 		}
-		if c, isSilent := reachCluster(cmd.Context(), name); isSilent { // its key may be the only one
+		c, timedOut := reachCluster(cmd.Context(), name)
+		if timedOut { // the cluster may run on other hosts, and the context may have its only admin key
 			err = cli.Report(cmd, nil, "Context %s is kept, because its cluster didn't respond in time and may still "+
 				"run. If it doesn't, run `orch context rm %s`.", name, name)
 		} else if c == nil {

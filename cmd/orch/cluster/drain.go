@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -93,7 +92,7 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 			node.Name)
 	}
 	switch {
-	case o.stop && !node.DrainStops:
+	case o.stop && !node.DrainStops: // an older engine ignores the field
 		return fmt.Errorf("node %s is draining, but the cluster is too old for --stop: run `orch upgrade`", node.Name)
 	case o.volumes:
 		err = o.moveVolumesOff(cmd, client, node)
@@ -123,7 +122,7 @@ func waitDrained(cmd *cobra.Command, client clients.Cluster, n *api.Node, timeou
 			if text == "" {
 				return true
 			}
-		case ctx.Err() == nil:
+		case ctx.Err() == nil: // at the timeout, the last list is more useful than the cancelled request's error
 			text = clients.Explain(err)
 		}
 		if text != last {
@@ -150,8 +149,11 @@ func remainingOn(ctx context.Context, client clients.Cluster, n *api.Node) (stri
 	if err != nil {
 		return "", err
 	}
-	if text := remainingTasks(tasks, n.Name); text != "" || n.DrainStops {
+	if text := remainingTasks(tasks, n.Name); text != "" {
 		return text, nil
+	}
+	if n.DrainStops {
+		return "", nil // with --stop, sleeping services don't hold up the drain
 	}
 	stacks, err := clients.Call(ctx, client.ListStacks, &api.ListStacksRequest{})
 	if err != nil {
@@ -195,41 +197,4 @@ func remainingTasks(r *api.ListTasksResponse, node string) string {
 		}
 	}
 	return text
-}
-
-func rebalanceCommand() *cobra.Command {
-	var dryRun bool
-	var output string
-	cmd := &cobra.Command{
-		Use: "rebalance [STACK]", Short: "Spread tasks evenly over the nodes", Args: cli.UpTo(1),
-		Long: `Move tasks from full nodes to empty ones, for example after a node has come
-back. Each task is first replaced, then stopped, one task per service at a time.
-Tasks with local volumes don't move. orch never rebalances by itself.`,
-	}
-	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		request := &api.RebalanceRequest{DryRun: dryRun, Stack: strings.Join(args, "")}
-		r, err := clients.Call(cmd.Context(), client.Rebalance, request)
-		if err != nil {
-			return err
-		}
-		for _, id := range slices.Sorted(maps.Keys(r.Skipped)) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Skipped %s: %s.\n", id, r.Skipped[id])
-		}
-		switch {
-		case output == "json":
-			return cli.PrintMessages(cmd, r.Moves)
-		case len(r.Moves) == 0 && len(r.Skipped) > 0:
-			return cli.Report(cmd, nil, "Nothing to move now: try again once the reasons for skipping are gone.")
-		case len(r.Moves) == 0:
-			return cli.Report(cmd, nil, "Nothing to move: the tasks are spread as well as they can be.")
-		}
-		t := &cli.Table{Header: []string{"TASK", "FROM", "TO", "WHY"}}
-		for _, m := range r.Moves {
-			t.Add(m.TaskId, m.From, m.To, m.Reason)
-		}
-		return t.Print(cmd, output)
-	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would move")
-	cli.OutputFlag(cmd, &output)
-	return cmd
 }

@@ -63,7 +63,7 @@ so do unit files. Tasks keep running when it ends. It logs to standard error.`,
 			if err != nil {
 				return err
 			}
-			if !noAgent && membership(home) != nil && clients.LocalTarget().Cluster == "" { // `orch run` has created it
+			if !noAgent && isStandalone(home) {
 				return runStandalone(cmd.Context(), "")
 			}
 			return runDaemon(cmd.Context(), home, noAgent)
@@ -72,6 +72,11 @@ so do unit files. Tasks keep running when it ends. It logs to standard error.`,
 	cmd.Flags().StringVar(&dir, "dir", "", "data `folder` of this host (default $ORCH_HOME)")
 	cmd.Flags().BoolVar(&noAgent, "no-agent", false, "only run the engine, no tasks")
 	return local.LinuxOnly(cmd)
+}
+
+// isStandalone reports whether the data folder holds a cluster that `orch run` has created, which has no name to show.
+func isStandalone(home string) bool {
+	return membership(home) != nil && clients.LocalTarget().Cluster == ""
 }
 
 // useHome makes dir the data folder of this process, unless it is "".

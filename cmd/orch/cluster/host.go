@@ -49,7 +49,7 @@ func hostPrepare() *cobra.Command {
 		RunE: withDataDir(func(cmd *cobra.Command, dir string) error {
 			f, err := datadir.Open(dir)
 			if _, ok := errors.AsType[*datadir.InUseError](err); ok {
-				f, err = datadir.Read(dir)
+				f, err = datadir.Read(dir) // the daemon has the lock, as when bootstrap runs again
 			}
 			if err != nil {
 				return err
@@ -103,7 +103,7 @@ func hostInit() *cobra.Command {
 			}
 			m := membership(dir)
 			if m != nil && m.ClusterName == cluster && m.Name == o.name {
-				return nil
+				return nil // an earlier run has created it
 			}
 			return o.prepare(dir, func(f *datadir.Folder) error {
 				return local.Create(f, cluster, o.name, o.advertise)

@@ -22,7 +22,7 @@ import (
 
 func loginCommand() *cobra.Command {
 	var name, rule string
-	var quiet, ci bool
+	var noBrowser, ci bool
 	cmd := &cobra.Command{
 		Use: "login [FILE]", Short: "Log in to a cluster with your company's account", Args: cli.UpTo(1),
 		Long: `Log in to a cluster in your browser. The first time, this needs the file that
@@ -39,7 +39,7 @@ the file's ci_audience as its aud.`,
 		if rule != "" && !ci {
 			return cli.Exit(2, "orch: --rule needs --ci")
 		}
-		saved, err := loginContext(args, &name)
+		saved, name, err := loginContext(args, name)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ the file's ci_audience as its aud.`,
 		if ci {
 			creds, key, err = loginAsJob(cmd.Context(), client, info.CiAudience, rule)
 		} else {
-			creds, key, err = loginAsPerson(cmd, client, info.Settings, quiet)
+			creds, key, err = loginAsPerson(cmd, client, info.Settings, noBrowser)
 		}
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ the file's ci_audience as its aud.`,
 			info.ClusterName, creds.Role, name)
 	}
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the context (default: the cluster's name)")
-	cmd.Flags().BoolVar(&quiet, "no-browser", false, "only print the address to open")
+	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address to open")
 	cmd.Flags().BoolVar(&ci, "ci", false, "log in as the CI job that runs this command")
 	cmd.Flags().StringVar(&rule, "rule", "", "`name` of the trust rule to use, if several admit the job")
 	return cmd
@@ -88,12 +88,12 @@ the file's ci_audience as its aud.`,
 
 // loginAsPerson logs in through the browser, and returns the credentials and their key.
 func loginAsPerson(
-	cmd *cobra.Command, cluster clients.Cluster, s *api.LoginSettings, quiet bool,
+	cmd *cobra.Command, cluster clients.Cluster, s *api.LoginSettings, noBrowser bool,
 ) (*api.OperatorCredentials, []byte, error) {
 	if s == nil {
 		return nil, nil, errors.New("this login file is only for CI jobs, which use `orch login --ci FILE`")
 	}
-	login, back, err := inBrowser(cmd, s, quiet)
+	login, back, err := inBrowser(cmd, s, noBrowser)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,33 +101,34 @@ func loginAsPerson(
 	return creds, login.key, err
 }
 
-// loginContext returns the context to log in with: that of a file, or else the one in use. It sets its name, unless
-// that is given.
-func loginContext(args []string, name *string) (*clients.Context, error) {
+// loginContext returns the context to log in with, from a file or else the one in use, and the name to save it under.
+// name is the value of --name.
+func loginContext(args []string, name string) (*clients.Context, string, error) {
 	if len(args) == 0 {
 		current, err := clients.CurrentContext()
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
-		*name = cmp.Or(*name, current)
-		if *name == "" {
-			return nil, cli.Exit(2, "orch: name the file that `orch cluster login file` wrote: orch login FILE")
+		name = cmp.Or(name, current)
+		if name == "" {
+			return nil, "", cli.Exit(2, "orch: name the file that `orch cluster login file` wrote: orch login FILE")
 		}
-		return clients.ReadContext(*name)
+		c, err := clients.ReadContext(name)
+		return c, name, err
 	}
 	b, err := sizelimit.Text.ReadText(args[0])
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the file: %w", err)
+		return nil, "", fmt.Errorf("cannot read the file: %w", err)
 	}
 	c := &clients.Context{}
 	if err := json.Unmarshal(b, c); err != nil {
-		return nil, fmt.Errorf("%s was not written by `orch cluster login file`", args[0])
+		return nil, "", fmt.Errorf("%s was not written by `orch cluster login file`", args[0])
 	}
 	info, err := c.ParseLogin()
 	if err == nil {
-		*name = cmp.Or(*name, info.ClusterName)
+		name = cmp.Or(name, info.ClusterName)
 	}
-	return c, err
+	return c, name, err
 }
 
 // loginTimeout is how long an operator may take at the provider.
@@ -135,7 +136,7 @@ const loginTimeout = 5 * time.Minute
 
 // inBrowser has the operator log in at the provider, and returns the query that the browser comes back with, to a
 // loopback address as in RFC 8252.
-func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerLogin, url.Values, error) {
+func inBrowser(cmd *cobra.Command, s *api.LoginSettings, noBrowser bool) (*providerLogin, url.Values, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), loginTimeout)
 	defer cancel()
 	redirect, err := url.Parse(s.Redirect)
@@ -156,7 +157,7 @@ func inBrowser(cmd *cobra.Command, s *api.LoginSettings, quiet bool) (*providerL
 		return nil, nil, err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "Log in at\n%s\n", login.address)
-	if !quiet {
+	if !noBrowser {
 		cli.OpenBrowser(login.address)
 	}
 	select {

@@ -92,6 +92,7 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 	if apiconnect.ReasonOf(err) != api.ReasonDemote {
 		return err
 	}
+	// The node is an engine, which has to give up its vote first.
 	r, err := clients.Call(ctx, client.UpdateNode, &api.UpdateNodeRequest{Node: name, Role: api.RoleAgent})
 	if err != nil {
 		return err
@@ -99,19 +100,29 @@ func (o *nodeRmOptions) remove(cmd *cobra.Command, client clients.Cluster, name 
 	if err := waitForRole(ctx, client, r.Node, api.RoleAgent); err != nil {
 		return err
 	}
+	return removeDemoted(ctx, client, request)
+}
+
+// engineStopTimeout is how long a demoted engine may take to stop.
+const engineStopTimeout = 15 * time.Second
+
+// removeDemoted removes a node whose engine has just been demoted.
+func removeDemoted(ctx context.Context, client clients.Cluster, request *api.DeleteNodeRequest) error {
+	var err error
 	// The request may still go through the demoted engine, which refuses it while it stops.
-	settling, cancel := context.WithTimeout(ctx, roleTimeout/4)
+	settling, cancel := context.WithTimeout(ctx, engineStopTimeout)
 	defer cancel()
 	_ = cli.WaitUntil(settling, 200*time.Millisecond, func() bool {
 		_, err = clients.Call(ctx, client.DeleteNode, request)
 		if connect.CodeOf(err) == connect.CodeNotFound { // an earlier attempt has lost only its response
 			err = nil
 		}
+		// If this client uses the socket of the demoted host, that is a worker now, and retrying cannot help.
 		return err == nil || apiconnect.ReasonOf(err) == api.ReasonWorker
 	})
 	if err != nil {
 		return fmt.Errorf("node %q is demoted, but not removed: %s; run this command again through another engine, "+
-			"or `orch cluster leave` on its host", name, clients.Explain(err))
+			"or `orch cluster leave` on its host", request.Node, clients.Explain(err))
 	}
 	return nil
 }
@@ -129,8 +140,8 @@ func (o *nodeRmOptions) warn(cmd *cobra.Command, client clients.Cluster, name st
 		return nil // it may have been removed before
 	}
 	n := all[i]
-	retires := n.Status == api.NodeUp && !o.force
-	if retires && n.Availability != api.NodeDrain {
+	couldStay := n.Status == api.NodeUp && !o.force
+	if couldStay && n.Availability != api.NodeDrain {
 		return nil // the cluster refuses
 	}
 	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
@@ -146,7 +157,7 @@ func (o *nodeRmOptions) warn(cmd *cobra.Command, client clients.Cluster, name st
 	for _, w := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+w+".")
 	}
-	return cli.ConfirmInteractive(cmd, o.yes || !retires || len(warnings) == 0,
+	return cli.ConfirmInteractive(cmd, o.yes || !couldStay || len(warnings) == 0,
 		func() (string, error) { return fmt.Sprintf("Remove node %s anyway?", n.Name), nil })
 }
 
@@ -194,6 +205,7 @@ func dnsWarnings(
 	work.SetLimit(maxParallelLookups)
 	for i, r := range routes {
 		work.Go(func() error {
+			// A wildcard can't be looked up, so an arbitrary name that it covers stands for it.
 			found[i], failed[i] = lookup(ctx, strings.Replace(r.Host, "*", "orch-check", 1))
 			return nil
 		})

@@ -146,12 +146,12 @@ func printStillUsed(cmd *cobra.Command, client clients.Cluster, a *api.Allowance
 
 // holderStacks returns the patterns of the stacks that a holder is limited to.
 func holderStacks(ctx context.Context, client clients.Cluster, holder string) ([]string, error) {
-	if group, is := strings.CutPrefix(holder, state.GroupHolder); is {
+	if group, ok := strings.CutPrefix(holder, state.GroupHolder); ok {
 		r, err := clients.Call(ctx, client.GetLogin, &api.GetLoginRequest{})
 		roles := r.GetSettings().GetRoles()
 		return cli.First(roles, func(r *api.LoginRole) bool { return r.Group == group }).GetStacks(), err
 	}
-	if name, is := strings.CutPrefix(holder, state.TrustHolder); is {
+	if name, ok := strings.CutPrefix(holder, state.TrustHolder); ok {
 		r, err := clients.Call(ctx, client.ListCiRules, &api.ListCiRulesRequest{})
 		return cli.First(r.GetRules(), func(r *api.CiRule) bool { return r.Name == name }).GetStacks(), err
 	}

@@ -44,7 +44,8 @@ type recovery struct {
 
 	refillable map[string]bool // by id of a service; see findRefillable
 	emptied    []string        // ids of the replicas that this run has given up
-	// recoveries has the last one that was seen in a row, by its key. The volume's next backup replaces it there.
+	// recoveries has the last recovery that was seen in each row, by the row's key. The summary can't read them from
+	// the rows, where a volume's next backup replaces the operation.
 	recoveries map[string]*api.VolumeOperation
 
 	lateEngines []*api.EngineStatus // that have no vote yet
@@ -56,7 +57,8 @@ func (r *recovery) run(ctx context.Context, client clients.Cluster, record *data
 	r.record = record
 	r.failures = map[string]string{}
 	r.recoveries = map[string]*api.VolumeOperation{}
-	if out := r.cmd.OutOrStdout(); r.json {
+	if r.json { // only the summary is JSON, so the progress goes to standard error
+		out := r.cmd.OutOrStdout()
 		r.cmd.SetOut(r.cmd.ErrOrStderr())
 		defer r.cmd.SetOut(out)
 	}
@@ -97,6 +99,7 @@ func (r *recovery) refresh(ctx context.Context) error {
 	r.volumes = slices.DeleteFunc(volumes.Volumes, func(v *api.VolumeStatus) bool { return v.Row == nil })
 	for _, v := range r.volumes {
 		op := v.Row.Operation
+		// A recovery from before the backup is part of the restored state, and not of this restore.
 		if op.GetKind() == api.OperationRecover && op.StartedAt.AsTime().After(r.record.TakenAt) {
 			r.recoveries[v.Row.Key()] = op
 		}
@@ -222,7 +225,7 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 		for _, key := range op.Rows {
 			tried[key] = true
 		}
-		// The rows keep the reason of a failure.
+		// A failed recovery doesn't stop the others. Its rows keep the reason for the summary.
 		err := render.FollowVolumeOperation(r.cmd, r.client, op.Id, "text")
 		if exit, ok := errors.AsType[*cli.ExitError](err); ok && ctx.Err() == nil {
 			fmt.Fprintln(r.cmd.ErrOrStderr(), exit.Text)

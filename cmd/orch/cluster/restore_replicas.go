@@ -77,20 +77,27 @@ func (r *recovery) isUnsavedReplica(v *api.VolumeStatus) bool {
 	return slices.ContainsFunc(servicesOf(v), func(id string) bool { return r.refillable[id] })
 }
 
-// mayStartEmpty reports whether a replica without a backup can be given up now. The backups of its service have to be
-// back first, or an empty member could found an empty database. A task that also needs a backup waits for it anyway.
+// mayStartEmpty reports whether a replica without a backup can be given up now.
 func (r *recovery) mayStartEmpty(v *api.VolumeStatus) bool {
+	if !r.isUnsavedReplica(v) {
+		return false
+	}
 	awaitsPeer := false
 	for _, other := range r.volumes {
-		if !r.isLost(other) || !r.backedUp[other.Id] {
+		awaitsBackup := r.isLost(other) && r.backedUp[other.Id]
+		if !awaitsBackup {
 			continue
 		}
+		// The task also mounts a volume that comes from a backup, so it can't start before that anyway.
 		if sharesSlot(v, other) {
-			return r.isUnsavedReplica(v)
+			return true
 		}
-		awaitsPeer = awaitsPeer || sharesService(v, other)
+		// A peer's backup has to be back first, or this empty member could initialize an empty database.
+		if sharesService(v, other) {
+			awaitsPeer = true
+		}
 	}
-	return r.isUnsavedReplica(v) && !awaitsPeer
+	return !awaitsPeer
 }
 
 // startEmpty gives up a replica. No peer is ready yet, and its node is known to be gone, so it forces that.

@@ -31,7 +31,7 @@ type backupSource struct {
 	rehearse      bool
 	access        targetaccess.Flags
 
-	source   string // as in datadir.Restored
+	source   string // identifies the backup, so that a second run recognizes its restore
 	state    []byte // the file
 	key      restic.KeyFile
 	location restic.Location
@@ -121,8 +121,9 @@ func (b *backupSource) loadKey(cmd *cobra.Command) (err error) {
 	if b.key.Access, err = b.access.Read(cmd.Context(), b.location, saved); err != nil {
 		return err
 	}
-	if id := saved.Access.Env[restic.AccessKeyID]; id != "" && b.location.Kind == restic.S3 &&
-		id != b.key.Access.Env[restic.AccessKeyID] {
+	savedID := saved.Access.Env[restic.AccessKeyID]
+	isOverridden := savedID != "" && savedID != b.key.Access.Env[restic.AccessKeyID]
+	if b.location.Kind == restic.S3 && isOverridden {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Using the credentials in $%s instead of the key file's.\n", restic.AccessKeyID)
 	}
 	b.source = strings.TrimSpace(fmt.Sprintf("target %s %s", restic.KeyDigest(b.key.Key), b.at.String()+b.id))
@@ -132,7 +133,8 @@ func (b *backupSource) loadKey(cmd *cobra.Command) (err error) {
 // restorer returns what makes this host the engine of the backup's cluster.
 func (b *backupSource) restorer(cmd *cobra.Command, o *hostOptions) func(*datadir.Folder) error {
 	r := local.Restoration{Target: b.key, At: b.at.Time, Node: o.name, Address: o.advertise, Source: b.source}
-	r.Backup, r.Choose = b.id, func(list string) (string, error) { return chooseBackup(cmd, list, false) }
+	r.Backup = b.id
+	r.Choose = func(list string) (string, error) { return chooseBackup(cmd, list, false) }
 	if !b.isTarget() {
 		r.File = bytes.NewReader(b.state)
 	}
