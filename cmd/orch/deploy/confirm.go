@@ -21,7 +21,7 @@ func (o *runOptions) confirm(cmd *cobra.Command, a *api.ApplyResponse) error {
 		refusals = append(refusals, fmt.Sprintf("start services of stack %s without their data:\n%s", a.Stack, &list))
 		questions = append(questions, "This starts services without their data:\n"+list.String())
 	}
-	if len(a.Reverts) > 0 && o.plan == "" {
+	if len(a.Reverts) > 0 && o.plan == "" { // `orch plan` has shown the reverts of a saved plan
 		ways := "To keep a rollback or a removal, change the playbook."
 		if !o.keep {
 			ways = "To keep replica counts and parameters, use --keep. " + ways

@@ -46,18 +46,7 @@ const planFormat = 1
 // writePlan saves a plan for a playbook in a folder, which was evaluated as r. The file holds no values of secrets,
 // but its bundle has the files of private configs.
 func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, prune []string) error {
-	p = proto.CloneOf(p)
-	// The engine evaluates the bundle again and compares hashes. `orch run` needs the sources of secrets, as this
-	// machine has read them: they may be commands.
-	p.Spec = &api.StackSpec{Secrets: r.Spec.Secrets}
-	source := p.Source
-	p.Source, p.BaseSource = nil, nil
-	// Earlier versions refuse unknown fields, which is only right if they would have to ask for a confirmation.
-	p.Detached = draft.EmptyStarts(p.Detached)
-	for _, c := range p.Changes {
-		c.Kept = false
-	}
-	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(p)
+	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(planToSave(p, r.Spec))
 	if err != nil {
 		return err
 	}
@@ -69,7 +58,7 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, pr
 		return err
 	}
 	file := planFile{
-		Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: source, Prune: prune,
+		Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: p.Source, Prune: prune,
 	}
 	if len(r.Projects.Secrets) > 0 {
 		file.Compose = r.Projects.Files
@@ -82,6 +71,24 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, pr
 		return fmt.Errorf("cannot save the plan: %w", err)
 	}
 	return nil
+}
+
+// planToSave returns a copy of a plan without what its deployment doesn't need.
+func planToSave(p *api.Plan, stack *api.StackSpec) *api.Plan {
+	p = proto.CloneOf(p)
+	// The engine evaluates the bundle again and compares hashes, so only the sources of secrets are needed. They may
+	// be commands, so they come from this machine's evaluation and never from the cluster's response.
+	p.Spec = &api.StackSpec{Secrets: stack.Secrets}
+
+	// An earlier orch refuses a plan with fields that it doesn't know, so those that only inform are left out.
+	p.Source = nil
+	p.BaseSource = nil
+	for _, c := range p.Changes {
+		c.Kept = false
+	}
+	// Services that would start without their data stay in: an orch that can't ask about them should refuse the plan.
+	p.Detached = draft.EmptyStarts(p.Detached)
+	return p
 }
 
 // maxPlan is the maximum size of a saved plan, in bytes. It has room for the largest bundle and specification.

@@ -268,7 +268,7 @@ func (o *runOptions) deploy(
 	progress := render.NewProgress(cmd.OutOrStdout(), o.output)
 	progress.Ephemeral, progress.Place = ephemeral, cli.Place(cmd)
 	progress.Unowned = func(v *api.Volume) { offerAdoption(cmd, client, v, o.yes) }
-	if r != nil && o.output != "json" { // Evaluate has printed the others
+	if r != nil && o.output != "json" { // leave out the warnings that the local evaluation has printed
 		applied.Warnings = r.Further(applied.Warnings)
 	}
 	progress.Release(applied)

@@ -77,6 +77,8 @@ func nameWithin(patterns []string, unique string) (string, error) {
 		return unique, nil
 	}
 	for _, pattern := range patterns {
+		// Build a name from the pattern: "ci-[ab]-*-?" gives "ci-a-UNIQUE-0". The result is checked, because a pattern
+		// may have no "*", or a negated class.
 		name := strings.Replace(characterClass.ReplaceAllString(pattern, "$1"), "*", unique, 1)
 		name = compose.StackName(strings.NewReplacer("*", "0", "?", "0").Replace(name))
 		if strings.Contains(name, unique) && grants.Matches(patterns, name) {
@@ -124,8 +126,8 @@ func runOnce(cmd *cobra.Command, p *compose.Playbook, path, job string) error {
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return removedEarly(p.Name, evaluated.Spec.Ttl.AsDuration(), time.Since(started))
 	}
-	if removed := removeStack(ctx, client, p.Name); removed != nil {
-		return errors.Join(err, removed)
+	if removeErr := removeStack(ctx, client, p.Name); removeErr != nil {
+		return errors.Join(err, removeErr)
 	}
 	switch {
 	case ctx.Err() != nil:

@@ -28,28 +28,15 @@ func givenSecrets(
 		return nil, err
 	}
 	for _, s := range all {
-		var value []byte
-		source, where := s.GetSource(), ""
-		switch {
-		case source == nil, source.Encrypted != nil:
-			continue
-		case len(inProjects[s.Name]) > 0:
-			value = inProjects[s.Name]
-		case source.Env != "":
-			value, where = []byte(os.Getenv(source.Env)), "the variable "+source.Env
-		case source.File != "":
-			file := source.File
-			if !filepath.IsAbs(file) {
-				file = filepath.Join(dir, file)
-			}
-			if value, err = draft.SecretLimit.ReadFile(file); errors.Is(err, fs.ErrNotExist) {
-				err = nil
-			}
-			where = "the file " + source.File
-		default:
-			where = "the output of " + shellwords.Join(source.Command)
-			value, err = output(cmd, source.Command, dir)
+		source := s.GetSource()
+		if source == nil || source.Encrypted != nil {
+			continue // the engines have the value, generate it or decrypt it
 		}
+		if value := inProjects[s.Name]; len(value) > 0 {
+			given = append(given, &api.GivenSecret{Name: s.Name, Value: value})
+			continue
+		}
+		value, where, err := readSecretSource(cmd, source, dir)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("cannot get the value of secret %s: %w", s.Name, err)
@@ -65,13 +52,35 @@ func givenSecrets(
 	return given, nil
 }
 
+// readSecretSource returns the value of a secret, and a description of its source for messages. A missing variable or
+// file gives an empty value.
+func readSecretSource(cmd *cobra.Command, source *api.SecretSource, dir string) (value []byte, where string, _ error) {
+	if source.Env != "" {
+		return []byte(os.Getenv(source.Env)), "the variable " + source.Env, nil
+	}
+	if source.File != "" {
+		file := source.File
+		if !filepath.IsAbs(file) {
+			file = filepath.Join(dir, file)
+		}
+		value, err := draft.SecretLimit.ReadFile(file)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+		return value, "the file " + source.File, err
+	}
+	value, err := output(cmd, source.Command, dir)
+	return value, "the output of " + shellwords.Join(source.Command), err
+}
+
 // output runs a program in a folder and returns what it prints.
 func output(cmd *cobra.Command, command []string, dir string) ([]byte, error) {
 	run := exec.CommandContext(cmd.Context(), command[0], command[1:]...)
 	run.Dir, run.Stdin = dir, os.Stdin // it may ask for a password
-	out, problems, err := draft.SecretLimit.Output(run)
-	if problems = bytes.TrimSpace(problems); err != nil && len(problems) > 0 {
-		return nil, fmt.Errorf("%s: %w: %s", shellwords.Join(command), err, problems)
+	out, stderr, err := draft.SecretLimit.Output(run)
+	stderr = bytes.TrimSpace(stderr)
+	if err != nil && len(stderr) > 0 {
+		return nil, fmt.Errorf("%s: %w: %s", shellwords.Join(command), err, stderr)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", shellwords.Join(command), err)
 	}

@@ -173,13 +173,12 @@ func (f *serviceFlags) environment() (all []string, err error) {
 		}
 	}
 	for _, line := range append(lines, f.env...) {
-		name, _, ok := strings.Cut(line, "=")
-		if value, set := os.LookupEnv(name); !ok && set {
-			line = name + "=" + value
-		} else if !ok {
-			continue // as with Docker
+		// As with Docker, a name alone copies the shell's variable, and is dropped if there is none.
+		if strings.Contains(line, "=") {
+			all = append(all, line)
+		} else if value, isSet := os.LookupEnv(line); isSet {
+			all = append(all, line+"="+value)
 		}
-		all = append(all, line)
 	}
 	return all, nil
 }
