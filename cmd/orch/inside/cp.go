@@ -34,16 +34,17 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 			"  orch cp shop/db:/etc - | tar -t",
 		Args: cli.Exactly("a source", "a target"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			from, fromPath, down := cutRemote(args[0])
-			to, toPath, up := cutRemote(args[1])
+			from, fromPath, isDownload := cutRemote(args[0])
+			to, toPath, isUpload := cutRemote(args[1])
 			switch {
-			case down == up:
+			case isDownload == isUpload:
 				return cli.Exit(2,
 					"orch: exactly one of the two paths must be in a task, such as shop/web.1:/etc/hosts")
 			case fromPath+toPath == "" || args[0] == "" || args[1] == "":
 				return cli.Exit(2, "orch: a path is empty: write . for the working folder")
 			}
-			if !signal.Ignored(syscall.SIGHUP) { // a terminal that closes must leave no temporary files
+			// A terminal that closes cancels the copy, so that it leaves no temporary files. Under nohup, it continues.
+			if !signal.Ignored(syscall.SIGHUP) {
 				ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 				defer stop()
 				defer cmd.SetContext(cmd.Context())
@@ -56,10 +57,10 @@ With - instead of a path on this machine, a tar archive is read or written.`,
 			c.cmd, c.client = cmd, client
 			c.progress = newProgress(cmd.ErrOrStderr(), quiet || args[1] == "-")
 			defer c.progress.clear()
-			if down {
-				return failed("copy from", from, c.download(task, fromPath, args[1]))
+			if isDownload {
+				return wrapCopyError("copy from", from, c.download(task, fromPath, args[1]))
 			}
-			return failed("copy to", to, c.upload(args[0], task, toPath))
+			return wrapCopyError("copy to", to, c.upload(args[0], task, toPath))
 		}),
 	}
 	role.addTo(cmd)
@@ -86,7 +87,7 @@ func cutRemote(arg string) (target, name string, ok bool) {
 	return target, name, true
 }
 
-func failed(what, target string, err error) error {
+func wrapCopyError(what, target string, err error) error {
 	if err != nil {
 		return fmt.Errorf("cannot %s %s: %w", what, target, err)
 	}

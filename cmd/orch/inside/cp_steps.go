@@ -23,7 +23,8 @@ import (
 	"orch/engine/api"
 )
 
-// copier runs the steps of a copy. Each has a tunnel, and a command line for agents that can't carry it out themselves.
+// copier runs the steps of a copy: stat, pack and unpack. Each step opens a tunnel, and the node's agent normally
+// carries it out itself. The request also has an equivalent `test` or `tar` command, which runs in the task otherwise.
 type copier struct {
 	cmd                    *cobra.Command
 	client                 clients.Cluster
@@ -36,6 +37,7 @@ const usesTar = "the task's own tar has to copy: the node's agent is too old, or
 
 func (c *copier) download(task, path, to string) error {
 	if c.followLink {
+		// Any path will do: this only finds out whether the agent or tar would copy.
 		at, err := c.stat(task, "/")
 		if err != nil {
 			return err
@@ -64,9 +66,9 @@ func (c *copier) download(task, path, to string) error {
 	}()
 	err = taskcopy.Receive(r, name, to, taskcopy.Owners{Keep: c.keepOwners})
 	select {
-	case remote := <-sent: // the cause, if it failed
+	case remote := <-sent: // if the task has failed, the local error is only a consequence of that
 		return cmp.Or(remote, err)
-	default:
+	default: // unpacking has ended first, and the sender would block on the pipe forever
 		l.Cancel()
 		r.Close()
 		<-sent
@@ -117,11 +119,12 @@ func decompress(w io.Writer, archive io.Reader) (err error) {
 	start, _ := r.Peek(10) // io.Copy reports an error
 	archive = r
 	switch {
-	case bytes.HasPrefix(start, []byte("\x1f\x8b\x08")):
+	case bytes.HasPrefix(start, []byte("\x1f\x8b\x08")): // gzip's magic number
 		if archive, err = gzip.NewReader(r); err != nil {
 			return err
 		}
 	case bytes.HasPrefix(start, []byte("BZh")) && bytes.HasSuffix(start, []byte("1AY&SY")):
+		// These are the magic numbers of a bzip2 stream and its first block. The first alone may start a file name.
 		archive = bzip2.NewReader(r)
 	}
 	_, err = io.Copy(w, archive)

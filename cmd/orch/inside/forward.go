@@ -118,7 +118,7 @@ func (f *forwarder) run(ctx context.Context, ports []forwarded) error {
 	return nil
 }
 
-// check connects to a port once. It only fails if that can't get better.
+// check connects to a port once. It only prints errors that may pass, such as a task that isn't ready yet.
 func (f *forwarder) check(ctx context.Context, port uint16) error {
 	l, err := f.open(ctx, port)
 	switch connect.CodeOf(err) {
@@ -155,16 +155,17 @@ func (f *forwarder) forward(ctx context.Context, c *net.TCPConn, port uint16) {
 	}
 	defer l.Close()
 	f.mu.Lock()
-	other := f.last != l.Task.Id
+	isNewTask := f.last != l.Task.Id
 	f.last = l.Task.Id
 	f.mu.Unlock()
-	if other {
+	if isNewTask {
 		f.say("connected to %s on node %s", l.Task.Id, l.Task.Node)
 	}
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	err = tunnel.Splice(l.Conn, c)
-	var own *net.OpError // of the program on this machine, which knows
-	if err != nil && ctx.Err() == nil && !errors.As(err, &own) {
+	// If the local connection has failed, the program at its other end knows that already.
+	_, isLocalError := errors.AsType[*net.OpError](err)
+	if err != nil && ctx.Err() == nil && !isLocalError {
 		f.say("port %d of %s: %s", port, l.Task.Id, clients.Explain(err))
 	}
 }

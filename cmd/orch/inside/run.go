@@ -2,17 +2,12 @@ package inside
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	xterm "golang.org/x/term"
@@ -23,13 +18,6 @@ import (
 	"orch/cmd/internal/tunnels"
 	"orch/engine/api"
 )
-
-// maxInterrupts is how many times SIGINT or SIGTERM are passed on to a command before orch gives up on it.
-const maxInterrupts = 2
-
-// consoleGrace is how long a console may run after SIGTERM or SIGHUP. The first process of a container ignores signals
-// that it doesn't handle.
-const consoleGrace = 10 * time.Second
 
 // run connects this process's streams with a command in a task, or with the task's own program, and returns the exit
 // code of that as an error.
@@ -44,8 +32,9 @@ func run(cmd *cobra.Command, client clients.Cluster, start *api.TunnelStart) err
 	if attached {
 		c = attachedStreams(cmd, l)
 	}
-	// This comes first: in raw mode, no signal may end orch.
-	interrupted, stop := passSignals(l, c.Terminal != nil || attached, start.GetConsole() != nil)
+	// Signals are caught first, or one could end orch and leave the terminal in raw mode.
+	relay := &signalRelay{link: l, isInteractive: c.Terminal != nil || attached, isConsole: start.GetConsole() != nil}
+	interrupted, stop := relay.start()
 	defer stop()
 	reset := func() {} // cleans up the screen if the program had no chance to
 	if c.Terminal != nil && c.Stdin {
@@ -128,79 +117,3 @@ func openTunnel(cmd *cobra.Command, client clients.Cluster, start *api.TunnelSta
 // leaveScreen undoes what a program that was killed may have set on a terminal: the alternate screen, a hidden cursor,
 // reports of the mouse and of pasted text, and colors.
 const leaveScreen = "\x1b[?1047l\x1b[?25h\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1006l\x1b[?2004l\x1b[0m\r\n"
-
-// linuxSignals has the signals that are passed on, with their numbers in a task. macOS numbers some differently.
-var linuxSignals = map[os.Signal]int32{
-	syscall.SIGHUP: 1, syscall.SIGINT: 2, syscall.SIGQUIT: 3, syscall.SIGUSR1: 10, syscall.SIGUSR2: 12,
-	syscall.SIGTERM: 15,
-}
-
-// passSignals passes signals to the command until stop is called. With a terminal, keys such as Ctrl-C are part of the
-// input, and a signal is for orch itself: it closes interrupted.
-func passSignals(l *tunnels.Link, terminal, isConsole bool) (interrupted <-chan struct{}, stop func()) {
-	gaveUp := make(chan struct{})
-	// This comes before Notify, after which the signal doesn't count as ignored.
-	isUnderNohup := isConsole && !terminal && signal.Ignored(syscall.SIGHUP)
-	signal.Reset(os.Interrupt, syscall.SIGTERM) // main would end this process
-	signals, done := make(chan os.Signal, 16), make(chan struct{})
-	signal.Notify(signals, append(slices.Collect(maps.Keys(linuxSignals)), syscall.SIGWINCH, syscall.SIGPIPE)...)
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		defer close(done)
-		interrupts := 0
-		var graceOver <-chan time.Time // nil until a console is asked to stop
-		for {
-			var s os.Signal
-			select {
-			case s = <-signals:
-			case <-graceOver:
-				close(gaveUp)
-				return
-			case <-ctx.Done():
-				return
-			}
-			if s == syscall.SIGINT || s == syscall.SIGTERM {
-				interrupts++
-			}
-			var err error
-			switch {
-			case s == syscall.SIGWINCH && terminal:
-				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Size{Size: windowSize()}})
-			case s == syscall.SIGWINCH:
-				continue // the command has no terminal to resize
-			case s == syscall.SIGPIPE:
-				continue // the write that has caused it returns an error, too
-			case s == syscall.SIGHUP && isUnderNohup:
-				continue // the operator wants the console to outlive the terminal
-			case terminal, interrupts > maxInterrupts:
-				close(gaveUp)
-				return
-			default:
-				isStopRequest := s == syscall.SIGTERM || s == syscall.SIGHUP
-				if isConsole && isStopRequest && graceOver == nil {
-					graceOver = time.After(consoleGrace)
-				}
-				err = l.Send(&api.TunnelFrame{Kind: &api.TunnelFrame_Signal{Signal: linuxSignals[s]}})
-			}
-			if err != nil {
-				return // the tunnel has ended
-			}
-		}
-	}()
-	return gaveUp, func() {
-		exitOnInterrupt()
-		signal.Stop(signals)
-		cancel()
-		<-done
-	}
-}
-
-// exitOnInterrupt gives a signal that arrives while orch is exiting the same exit code as an earlier one.
-func exitOnInterrupt() {
-	late := make(chan os.Signal, 1)
-	signal.Notify(late, os.Interrupt, syscall.SIGTERM)
-	go func() { // ends with this process
-		<-late
-		os.Exit(130)
-	}()
-}
