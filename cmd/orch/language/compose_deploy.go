@@ -102,6 +102,7 @@ func (in *ParamFlags) NoteKept(ctx context.Context, path string, r *Evaluated, p
 	if ownErr != nil || err != nil || len(kept) == 0 {
 		return
 	}
+	// A stored parameter can't change a fixed variable, and the flags of this command override the stored ones.
 	maps.DeleteFunc(kept, func(name string, _ any) bool { return slices.Contains(r.Projects.Fixed, name) })
 	maps.Copy(kept, own.Values)
 	im := &importer{given: kept, target: r.target}
@@ -113,8 +114,8 @@ func (in *ParamFlags) NoteKept(ctx context.Context, path string, r *Evaluated, p
 	r.Projects.Notes = im.projects.Notes
 }
 
-// answer is what the child process of Evaluate prints.
-type answer struct {
+// childResult is what the child process of Evaluate prints.
+type childResult struct {
 	Result   []byte
 	Projects Projects
 }
@@ -122,7 +123,7 @@ type answer struct {
 // savedTarget is a compose.Target in a file, for the child process.
 type savedTarget struct {
 	Target compose.Target
-	Stack  []byte
+	Stack  []byte // Target.Stack as protobuf
 }
 
 // EvaluateFor evaluates a playbook again, for the cluster that its Compose projects are deployed to. first is the

@@ -37,15 +37,18 @@ func (in *ParamFlags) ComposeFlags(cmd *cobra.Command) {
 // Args checks that a command has a playbook or Compose files. Without an argument or -f, it finds the files as Compose
 // does, provided that COMPOSE_FILE or a flag shows that Compose is meant.
 func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
-	isSelected := len(in.Selection.flags()) > 0
+	// This comes first, as the files that the shell's variables add below don't count as flags.
+	hasComposeFlag := len(in.Selection.flags()) > 0
 	if len(args) == 0 && len(in.EnvFiles) == 0 {
 		in.EnvFiles = envFilesOfShell()
 	}
+	mixesArgumentAndFlag := len(args) > 0 && len(in.Files) > 0
+	hasSeveralFiles := len(args) > 1 && IsCompose(args[0]) && IsCompose(args[1])
 	switch {
-	case len(args) > 0 && isSelected && !IsCompose(args[0]):
+	case len(args) > 0 && hasComposeFlag && !IsCompose(args[0]):
 		return cli.Exit(2, "orch: -f, --env-file and --profile are for Compose files, but "+args[0]+
 			" is a playbook: use --set, --params or --env")
-	case len(args) > 0 && len(in.Files) > 0, len(args) > 1 && IsCompose(args[0]) && IsCompose(args[1]):
+	case mixesArgumentAndFlag, hasSeveralFiles:
 		return cli.Exit(2, "orch: to merge Compose files, name each with -f, such as -f "+
 			strings.Join(append(args, in.Files...), " -f "))
 	case len(args) == 0 && len(in.Files) == 0:
@@ -53,7 +56,7 @@ func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 		if in.Files, err = project.Named(".", in.EnvFiles, shell()); err != nil {
 			return playbookError(err)
 		}
-		if len(in.Files) == 0 && isSelected {
+		if len(in.Files) == 0 && hasComposeFlag {
 			in.Files = project.Usual(".")
 		}
 	}

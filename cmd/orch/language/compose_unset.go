@@ -20,13 +20,14 @@ func (p *Projects) RefuseUnset(cmd *cobra.Command, stack *api.StackSpec, kept st
 	if err != nil {
 		return fmt.Errorf("cannot read the stack's parameters: %w", err)
 	}
-	runs := map[string]bool{}
+	isDeployed := map[string]bool{}
 	for _, s := range spec.Programs(stack).Services {
-		runs[s.Name] = true
+		isDeployed[s.Name] = true
 	}
 	all := &compose.Error{}
 	for _, u := range p.Unset {
-		if runs[u.Program] && params[cmp.Or(u.Through, u.Variable)] == nil {
+		isSetByKeep := params[cmp.Or(u.Through, u.Variable)] != nil
+		if isDeployed[u.Program] && !isSetByKeep {
 			all.Problems = append(all.Problems, u.Problem())
 		}
 	}

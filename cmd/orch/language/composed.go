@@ -54,7 +54,8 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 		}
 	}
 	// `orch eval` collects garbage rarely, but compose-go allocates ten times what it keeps.
-	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	gcPercent := debug.SetGCPercent(100)
+	defer debug.SetGCPercent(gcPercent)
 	p, err := project.Read(ctx, o)
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
@@ -70,11 +71,8 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 	if err != nil {
 		return nil, composeError(filepath.Dir(f.Path), err)
 	}
-	// compose() has read the project without the shell's variables, but they do supply the values of secrets.
-	for i, s := range made.Secrets {
-		if value := os.Getenv(s.Variable); f.Module && value != "" && im.given[s.Variable] == nil {
-			made.Secrets[i].Value, made.Secrets[i].Known = value, true
-		}
+	if f.Module {
+		im.fillSecretsFromShell(made.Secrets)
 	}
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, err
@@ -92,6 +90,18 @@ func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook,
 		im.projects.FormerName = compose.StackName(p.FormerName)
 	}
 	return made, nil
+}
+
+// fillSecretsFromShell gives the secrets of compose() the values of the shell's variables, without which it has read
+// the project. A parameter of the same name overrides the shell.
+func (im *importer) fillSecretsFromShell(secrets []compose.Secret) {
+	for i, s := range secrets {
+		value := os.Getenv(s.Variable)
+		if value != "" && im.given[s.Variable] == nil {
+			secrets[i].Value = value
+			secrets[i].Known = true
+		}
+	}
 }
 
 // composed imports a Compose file for compose().

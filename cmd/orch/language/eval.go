@@ -37,7 +37,8 @@ web.env.PORT.`,
 					return err
 				}
 			}
-			r, err := in.evaluateHere(cmd, in.Path(args), im, target != "")
+			quiet := target != "" // the first evaluation, without a target, has printed the output and the warnings
+			r, err := in.evaluateHere(cmd, in.Path(args), im, quiet)
 			if err != nil {
 				return err
 			}
@@ -46,7 +47,8 @@ web.env.PORT.`,
 				if err != nil {
 					return err
 				}
-				return json.NewEncoder(term.Raw(cmd.OutOrStdout())).Encode(answer{Result: b, Projects: im.projects})
+				result := childResult{Result: b, Projects: im.projects}
+				return json.NewEncoder(term.Raw(cmd.OutOrStdout())).Encode(result)
 			}
 			im.projects.PrintNotes(cmd)
 			return render.PrintSpec(cmd.OutOrStdout(), r.Spec)

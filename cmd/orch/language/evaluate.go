@@ -54,7 +54,7 @@ func (in *ParamFlags) evaluateInChild(cmd *cobra.Command, path string, flags ...
 		fmt.Fprint(cmd.OutOrStdout(), out.String()) // errors, if -o json
 		return nil, reportPlaybookError(cmd, err)
 	}
-	var a answer
+	var a childResult
 	r := &Evaluated{Result: &eval.Result{}}
 	err := json.Unmarshal(out.Bytes(), &a)
 	if err == nil {
@@ -84,7 +84,7 @@ func (in *ParamFlags) evaluateHere(cmd *cobra.Command, path string, im *importer
 		}
 		return nil, reportPlaybookError(cmd, err)
 	}
-	if !quiet { // next to errors, warnings would mislead
+	if !quiet {
 		for _, w := range r.Warnings {
 			fmt.Fprintln(cmd.ErrOrStderr(), w.String())
 		}
@@ -106,7 +106,8 @@ func (in *ParamFlags) options(cmd *cobra.Command, path string, im *importer) (ev
 		Path: path, Program: Program(), Params: params.Values, ParamPlaces: params.Places, CacheDir: cache,
 		Print: func(pos, text string) { fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", pos, text) },
 	}
-	im.given, o.Program.ReadCompose = params.Values, im.composed
+	im.given = params.Values
+	o.Program.ReadCompose = im.composed
 	if in.isCompose(path) {
 		err = im.replacePlaybook(cmd.Context(), ProjectFile{Path: path, Selection: in.Selection}, &o)
 	}

@@ -76,7 +76,7 @@ func (f *composeFlags) run(cmd *cobra.Command) error {
 	if len(f.EnvFiles) == 0 {
 		f.EnvFiles = envFilesOfShell()
 	}
-	if len(f.Files) == 0 { // the shell's other variables don't belong in a playbook
+	if len(f.Files) == 0 { // the shell only selects the files: its variables must not end up in the playbook
 		if f.Files, err = project.Named(".", f.EnvFiles, shell()); err != nil {
 			return playbookError(err)
 		}
@@ -173,11 +173,10 @@ func writePlaybook(cmd *cobra.Command, p *compose.Playbook, path string) (string
 		}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "Wrote %s", path)
-	switch n := len(p.Files); n {
-	case 0:
-	case 1:
+	switch n := len(p.Files); {
+	case n == 1:
 		fmt.Fprint(cmd.OutOrStdout(), " and the file that it reads")
-	default:
+	case n > 1:
 		fmt.Fprintf(cmd.OutOrStdout(), " and %d files that it reads", n)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), ": `orch run %s` deploys it.\n", shellwords.Quote(path))

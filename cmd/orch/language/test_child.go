@@ -68,8 +68,8 @@ func (f *testFlags) runHere(cmd *cobra.Command, paths []string, o playtest.Optio
 	return out.Encode(testRecord{End: end})
 }
 
-// testInChildren runs the tests of this command in a child process. If a test uses up the process, the remaining tests
-// run in another one, and covered is nil. only and watch are those of testFlags.run.
+// testInChildren runs the tests of this command in a child process. If a test exceeds the limits of that process, the
+// remaining tests run in another one, and covered is nil. only and watch are those of testFlags.run.
 func testInChildren(
 	ctx context.Context, report *testReporters, only []string, watch *testWatch,
 ) (covered *testCoverage, err error) {
@@ -120,7 +120,7 @@ func testInChild(
 			if watch != nil {
 				watch.reads[r.Reads.File] = r.Reads.Paths
 			}
-			continue // what follows a file doesn't matter if the child ends here
+			continue // this must not become the last record, which says where the next child starts
 		}
 		last = r
 		if r.Next != nil {

@@ -141,17 +141,21 @@ func (w *testWatch) follow(watcher *fsnotify.Watcher, paths []string) error {
 	}
 	for _, folder := range slices.Sorted(maps.Keys(folders)) {
 		err := watcher.Add(folder)
-		if errors.Is(err, fs.ErrNotExist) {
-			// On macOS, each file is watched by itself, and a dangling link leaves those after it unwatched.
-			if _, missing := os.Stat(folder); missing != nil || runtime.GOOS == "linux" {
-				continue
-			}
+		if errors.Is(err, fs.ErrNotExist) && isFolderGone(folder) {
+			continue
 		}
 		if err != nil {
 			return fmt.Errorf("cannot watch %s: %w", relative(folder), err)
 		}
 	}
 	return nil
+}
+
+// isFolderGone reports whether the watcher's ErrNotExist was about the folder itself. On macOS, each file is watched
+// separately, so it may also be about a dangling link. That must be reported, as it leaves later files unwatched.
+func isFolderGone(folder string) bool {
+	_, err := os.Stat(folder)
+	return err != nil || runtime.GOOS == "linux"
 }
 
 // nextChanges waits for changes, and until no more follow. It returns none if ctx ends.
