@@ -67,8 +67,11 @@ func versionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cli.Exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cli.CheckOutput(output, "text", "json"); err != nil || output == "text" {
-				return cli.Report(cmd, err, "orch %s", cli.Version)
+			if err := cli.CheckOutput(output, "text", "json"); err != nil {
+				return err
+			}
+			if output == "text" {
+				return cli.Report(cmd, nil, "orch %s", cli.Version)
 			}
 			b := version.Current()
 			info := versionInfo{b.String(), b.Release, b.Commit, b.Modified, state.CommandSet}

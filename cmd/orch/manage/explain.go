@@ -57,10 +57,12 @@ each node can't run it, and what would let it start.`,
 	return cmd
 }
 
-func printExplanation(out io.Writer, e *api.Explanation) error {
+// printServiceState prints the state of a service, with its reasons and problems.
+func printServiceState(out io.Writer, e *api.Explanation) {
 	s := e.Status
 	state := "is " + s.State
 	if s.State == api.OutcomeRolledBack && render.IsOperatorRollback(s.Rollout) {
+		// The rollout was itself a rollback, which has failed and been undone.
 		state = "could not be rolled back"
 	} else if s.State == s.Rollout.GetOutcome() {
 		state = phrase.Outcome(s.State)
@@ -70,7 +72,9 @@ func printExplanation(out io.Writer, e *api.Explanation) error {
 	if s.State == api.OutcomeRolledBack {
 		reason = "its last update failed: " + reason
 	}
-	warning := strings.TrimPrefix(strings.TrimPrefix(s.Warning, status.Symptom(s)), "; ") // the symptom follows
+	// The warning may start with the symptom, which is printed with the problems below.
+	warning := strings.TrimPrefix(s.Warning, status.Symptom(s))
+	warning = strings.TrimPrefix(warning, "; ")
 	for _, why := range []string{reason, warning} {
 		if why != "" {
 			fmt.Fprintln(out, "  "+term.Line(why))
@@ -79,6 +83,10 @@ func printExplanation(out io.Writer, e *api.Explanation) error {
 	for _, p := range s.Problems {
 		fmt.Fprintf(out, "  %s\n      %s\n", term.Line(p.Text), term.Line(p.Advice))
 	}
+}
+
+func printExplanation(out io.Writer, e *api.Explanation) error {
+	printServiceState(out, e)
 	if len(e.Dependencies) > 0 {
 		fmt.Fprintln(out)
 		columns := term.NewColumns(out)

@@ -63,7 +63,7 @@ func (o imagePruneOptions) run(cmd *cobra.Command, client clients.Cluster) error
 			old = append(old, l)
 		case l.KeptFor == api.KeptForPush && o.recent:
 			plan.Stored = append(plan.Stored, l.Image)
-		case l.KeptFor == "" && o.oldReleases:
+		case l.KeptFor == "" && o.oldReleases: // engines of 0.1.0 don't say whether only old releases use it
 			return errors.New("--old-releases needs a newer orch on the cluster: `orch upgrade` installs it")
 		default:
 			kept = append(kept, l)

@@ -91,7 +91,7 @@ func rollBackStack(
 	if err != nil {
 		return err
 	}
-	if data && len(r.Snapshots) == 0 { // another engine has become the leader
+	if data && len(r.Snapshots) == 0 { // an older engine has become the leader since the preview
 		return fmt.Errorf("only the code goes back, in release %d: %w", r.Release, errIgnoresData)
 	}
 	r.Source = nil // it was printed with the target

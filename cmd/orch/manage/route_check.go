@@ -176,6 +176,7 @@ func (s *seenAddress) probeHTTP(ctx context.Context, host string, port uint32) {
 		return
 	}
 	defer c.Close()
+	// The request uses this connection, so that a closed port can be told from a service that doesn't respond.
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(
 		context.Context, string, string,
 	) (net.Conn, error) {

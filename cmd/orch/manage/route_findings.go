@@ -47,6 +47,7 @@ func (e edge) owner(address string) *api.Node {
 			return n
 		}
 	}
+	// These come second, because several nodes may have them, as with the address of a shared NAT.
 	return cli.First(e.nodes, func(n *api.Node) bool {
 		p := n.Facts.GetPlane()
 		return p.GetBehind() == address || slices.Contains(p.GetOwnAddresses(), address)
@@ -63,15 +64,16 @@ func (e edge) ports(address string) (http, https uint32) {
 
 // isUsable reports whether DNS may point to a node.
 func isUsable(n *api.Node) bool {
-	return n.Status == api.NodeUp && api.ServesRoutes(n.Labels) &&
-		state.AgentSet(n) >= state.RouteNeed(&api.RouteSpec{}).Set
+	knowsRoutes := state.AgentSet(n) >= state.RouteNeed(&api.RouteSpec{}).Set
+	return n.Status == api.NodeUp && api.ServesRoutes(n.Labels) && knowsRoutes
 }
 
 // pointTo returns what DNS should point to, such as "n1 (10.0.0.1) or n2 (10.0.0.2)".
 func (e edge) pointTo() string {
+	const maxExamples = 3
 	var all []string
 	for _, n := range e.nodes {
-		if isUsable(n) && len(all) < 3 {
+		if isUsable(n) && len(all) < maxExamples {
 			all = append(all, fmt.Sprintf("%s (%s)", n.Name,
 				cmp.Or(n.PublicAddress.GetHost(), n.Facts.GetPlane().GetBehind(), n.Facts.GetAddress())))
 		}

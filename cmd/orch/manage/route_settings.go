@@ -54,7 +54,7 @@ the same method for other names. The command runs on an engine as
 				return err
 			}
 			if request != nil {
-				if err := f.directory(request, r.Settings); err != nil {
+				if err := f.addCADetails(request, r.Settings); err != nil {
 					return err
 				}
 				if r, err = clients.Call(cmd.Context(), client.SetRouteSettings, request); err != nil {
@@ -157,17 +157,17 @@ func (f *routeFlags) request(cmd *cobra.Command) (*api.SetRouteSettingsRequest, 
 	return r, nil
 }
 
-// directory adds --ca-roots and --eab-* to the CA that they belong to.
-func (f *routeFlags) directory(r *api.SetRouteSettingsRequest, now *api.RouteSettings) error {
+// addCADetails adds --ca-roots and --eab-* to the CA that they belong to.
+func (f *routeFlags) addCADetails(r *api.SetRouteSettingsRequest, current *api.RouteSettings) error {
 	if f.roots == "" && f.keyID == "" {
 		return nil
 	}
 	if len(r.Directories) == 0 {
-		if len(now.Directories) > 1 {
+		if len(current.Directories) > 1 {
 			return cli.Exit(2, "orch: there are several CAs: repeat --ca for each, ending with the one that "+
 				"--ca-roots or --eab-* applies to")
 		}
-		r.Directories = []*api.AcmeDirectory{{Url: now.Directories[0].Url}}
+		r.Directories = []*api.AcmeDirectory{{Url: current.Directories[0].Url}}
 	}
 	d := r.Directories[len(r.Directories)-1]
 	if f.roots != "" {

@@ -59,13 +59,13 @@ exist yet.`,
 					return err
 				}
 				defer printSecretNote(cmd, r.Note)
-				is := "is created"
+				outcome := "is created"
 				if replace && r.Note != "" { // it says when services get the value
-					is = "has its new value"
+					outcome = "has its new value"
 				} else if replace {
-					is = "has its new value; services get it with their next release"
+					outcome = "has its new value; services get it with their next release"
 				}
-				return cli.Report(cmd, nil, "Secret %s %s.", args[0], is)
+				return cli.Report(cmd, nil, "Secret %s %s.", args[0], outcome)
 			})(cmd, args)
 		},
 	}

@@ -136,20 +136,21 @@ func rotateInOne(
 		return err
 	}
 	changed := out.Digest != out.Replaced
-	if len(plan.Releases) == 0 && changed {
-		return cli.Report(cmd, nil, "Secret %s has its new value; no service uses it.", request.Name)
-	}
-	if len(plan.Releases) > 0 {
-		release := out.Releases[0]
-		if err := follow(cmd, client, release, timeout); err != nil {
-			if isRolledBack(cmd.Context(), client, release) {
-				reportReturned(cmd, request.Name, out.Replaced)
-			}
-			return err
+	if len(plan.Releases) == 0 {
+		if changed {
+			return cli.Report(cmd, nil, "Secret %s has its new value; no service uses it.", request.Name)
 		}
-		changed = changed || release.Changed
+		return reportRotated(cmd, request.Name, out.Digest, changed)
 	}
-	return reportRotated(cmd, request.Name, out.Digest, changed)
+	release := out.Releases[0]
+	if err := follow(cmd, client, release, timeout); err != nil {
+		if isRolledBack(cmd.Context(), client, release) {
+			reportReturned(cmd, request.Name, out.Replaced)
+		}
+		return err
+	}
+	// After `orch secret create --replace`, the secret has the value already, but its services only get it here.
+	return reportRotated(cmd, request.Name, out.Digest, changed || release.Changed)
 }
 
 // isRolledBack reports whether a release has ended by its rollback.

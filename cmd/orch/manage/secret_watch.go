@@ -34,12 +34,15 @@ one ended. The exit code is 0 if all stacks got the new value.`,
 				return err
 			}
 			r := status.Rotation
-			first, is := max(len(r.Steps)-1, 0), "is in progress"
+			// Only the current step is followed, or none if the rotation has ended.
+			first := max(len(r.Steps)-1, 0)
+			progress := "is in progress"
 			if r.Outcome != "" {
-				first, is = len(r.Steps), "has ended"
+				first = len(r.Steps)
+				progress = "has ended"
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "The rotation of secret %s to version %s, started by %s, %s.\n",
-				r.Name, render.ShortDigest(r.Digest), r.By, is)
+				r.Name, render.ShortDigest(r.Digest), r.By, progress)
 			f := rotationFollower{Command: cmd, client: client, timeout: timeout, started: r, status: status}
 			return f.follow(first)
 		}),
@@ -88,7 +91,7 @@ func (f *rotationFollower) followStep(i int) error {
 		fmt.Fprintf(f.OutOrStdout(), "Rolling stack %s back to the previous value.\n", step.Stack)
 	}
 	var failure error
-	if !step.Refused {
+	if !step.Refused { // a refused step has no release to follow
 		failure = follow(f.Command, f.client, &api.ApplyResponse{
 			Stack: step.Stack, Release: step.Release, Changed: len(step.Changes) > 0, Changes: step.Changes,
 			Stopped: step.Stopped,
@@ -109,17 +112,17 @@ func (f *rotationFollower) followStep(i int) error {
 	case step.Phase == api.PhaseRollback:
 		f.printError(cmp.Or(failure, f.failureOf(step)))
 	default:
-		f.cause = failure
+		f.cause = failure // result reports it last, after any rollbacks
 	}
 	return nil
 }
 
-// await waits until is returns true for the rotation, or the rotation has ended. seen is the error with which waiting
-// for the step's release has ended, or nil.
-func (f *rotationFollower) await(deadline time.Time, seen error, is func(*api.SecretRotation) bool) error {
+// await waits until isDone returns true, or the rotation has ended or been replaced. releaseErr is the error from
+// following the step's release, or nil. If the wait fails too, that is the better explanation.
+func (f *rotationFollower) await(deadline time.Time, releaseErr error, isDone func(*api.SecretRotation) bool) error {
 	name := f.started.Name
 	err := f.status.Await(deadline, func(r *api.SecretRotation) bool {
-		return r.Number != f.started.Number || r.Outcome != "" || is(r)
+		return r.Number != f.started.Number || r.Outcome != "" || isDone(r)
 	})
 	continues := fmt.Sprintf("rotation of secret %s continues in the cluster; `orch secret watch %s` follows it",
 		name, name)
@@ -128,11 +131,11 @@ func (f *rotationFollower) await(deadline time.Time, seen error, is func(*api.Se
 		return cli.Exit(1, "orch: stopped waiting: the "+continues)
 	case connect.CodeOf(err) == connect.CodeNotFound:
 		return err
-	case errors.Is(err, render.ErrNotYet) && seen == nil:
+	case errors.Is(err, render.ErrNotYet) && releaseErr == nil:
 		return fmt.Errorf("no progress within %s: the %s", span.Format(f.timeout), continues)
 	case err != nil:
 		fmt.Fprintf(f.ErrOrStderr(), "The %s.\n", continues)
-		return cmp.Or(seen, err)
+		return cmp.Or(releaseErr, err)
 	case f.status.Rotation.Number != f.started.Number:
 		return fmt.Errorf("a newer rotation of secret %s, started by %s, replaced this one: `orch secret "+
 			"watch %s` follows it", name, f.status.Rotation.By, name)
@@ -142,11 +145,11 @@ func (f *rotationFollower) await(deadline time.Time, seen error, is func(*api.Se
 
 // result reports how a rotation has ended.
 func (f *rotationFollower) result(r *api.SecretRotation) error {
-	var keep []string // stacks that could not return
+	var notRolledBack []string
 	for _, step := range r.Steps {
 		switch failed := step.Outcome == api.OutcomeFailed || step.Outcome == api.OutcomeRolledBack; {
 		case failed && step.Phase == api.PhaseRollback:
-			keep = append(keep, step.Stack)
+			notRolledBack = append(notRolledBack, step.Stack)
 		case failed:
 			f.cause = cmp.Or(f.cause, f.failureOf(step))
 		}
@@ -163,9 +166,9 @@ func (f *rotationFollower) result(r *api.SecretRotation) error {
 			"ls` shows which services use which version", r.Name)
 	case r.Phase == api.PhaseRollback:
 		reportReturned(f.Command, r.Name, r.Replaced)
-		if len(keep) > 0 {
+		if len(notRolledBack) > 0 {
 			fmt.Fprintf(f.ErrOrStderr(), "Stacks that may still use the new value of secret %s: %s. "+
-				"They get the earlier one with their next release.\n", r.Name, strings.Join(keep, ", "))
+				"They get the earlier one with their next release.\n", r.Name, strings.Join(notRolledBack, ", "))
 		}
 	case len(r.Pending) > 0:
 		fmt.Fprintf(f.ErrOrStderr(), "Stacks that may still use the earlier value of secret %s: %s. Run the command "+

@@ -36,6 +36,7 @@ func (t trial) history() time.Duration {
 // wasPinned reports whether an operator has decided the count during a part of the history.
 func (t trial) wasPinned() bool {
 	from := t.deployed.Load.Until.AsTime().Add(-t.history())
+	// A change of the kind ScaleAuto is the end of a pin.
 	return t.deployed.Scale.GetPinned() || slices.ContainsFunc(t.deployed.Scale.GetChanges(),
 		func(c *api.ScaleChange) bool { return c.Kind == api.ScaleAuto && c.At.AsTime().After(from) })
 }

@@ -90,7 +90,9 @@ type topView struct {
 	notice, order string
 	filter        []rune
 	typing, wide  bool
-	scrolled      int // 0: all tables, shortened; else the number of the first line of the whole ones
+	// scrolled is 0 in the overview, which shortens each table so that all fit. Scrolling down shows the tables in
+	// full, and scrolled is then the number of the top line, starting at 1.
+	scrolled int
 }
 
 // press handles a key, and reports whether it quits.
@@ -136,15 +138,17 @@ func (v *topView) lines(room int) []string {
 	l.Services = slices.DeleteFunc(slices.Clone(l.Services), func(s *load.Service) bool { return hidden(s.Service) })
 	l.Tasks = slices.DeleteFunc(slices.Clone(l.Tasks), func(t *load.Task) bool { return hidden(t.Task + " " + t.Node) })
 	sortLoad(&l, v.order)
-	head, limit := "", room
+	head := ""
+	limit := room
 	if v.asleep != "" {
-		head, limit = v.asleep+"\n", max(room-1, 1)
+		head = v.asleep + "\n"
+		limit = max(room-1, 1)
 	}
 	if v.scrolled > 0 {
-		limit = 0
+		limit = 0 // no table is shortened
 	}
 	all := strings.Split(strings.TrimSuffix(head+loadText(&l, limit, v.wide), "\n"), "\n")
-	v.scrolled = min(v.scrolled, max(0, len(all)-room+1))
+	v.scrolled = min(v.scrolled, max(0, len(all)-room+1)) // don't scroll past the last line
 	all = all[max(0, v.scrolled-1):]
 	return all[:min(len(all), room)]
 }
@@ -153,7 +157,8 @@ func (v *topView) draw(screen tcell.Screen) {
 	width, height := screen.Size()
 	screen.Clear()
 	for y, line := range v.lines(max(1, height-1)) {
-		screen.PutStrStyled(0, y, term.Line(line), tcell.StyleDefault.Bold(strings.Contains(line, "CPU %")))
+		isHeader := strings.Contains(line, "CPU %")
+		screen.PutStrStyled(0, y, term.Line(line), tcell.StyleDefault.Bold(isHeader))
 	}
 	status := fmt.Sprintf("by %s (c m r n)   / filter   arrows scroll   q quit", v.order)
 	switch {

@@ -21,10 +21,19 @@ var topOrders = []string{"cpu", "memory", "requests", "name"}
 // sortLoad sorts the tables by one of topOrders, the largest value first, and what is equal by name.
 func sortLoad(l *load.Load, order string) {
 	key := func(cpu float64, memory uint64, requests float64) float64 {
-		return map[string]float64{"cpu": cpu, "memory": float64(memory), "requests": requests}[order]
+		switch order {
+		case "cpu":
+			return cpu
+		case "memory":
+			return float64(memory)
+		case "requests":
+			return requests
+		}
+		return 0 // all are equal, so the names decide
 	}
-	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU) }
 	service := func(x *load.Service) float64 { return key(x.CPU, x.Memory, x.Requests) }
+	// Only services count requests, so the other tables fall back to their CPU usage.
+	node := func(x *load.Node) float64 { return key(x.CPU, x.Memory, x.CPU) }
 	task := func(x *load.Task) float64 { return key(x.CPU, x.Memory, x.CPU) }
 	slices.SortFunc(l.Nodes, func(a, b *load.Node) int {
 		return cmp.Or(cmp.Compare(node(b), node(a)), cli.CompareIDs(a.Node, b.Node))
@@ -116,9 +125,12 @@ func taskRows(l *load.Load, wide bool) [][]string {
 	return tasks
 }
 
-// longestTable returns how many lines a table may have so that all fit into room, but at least 3.
+// minTableLines has room for the header, one row, and the line that counts the others.
+const minTableLines = 3
+
+// longestTable returns how many lines a table may have so that all fit into room, but at least minTableLines.
 func longestTable(tables [][][]string, room int) int {
-	for longest := room; longest > 3; longest-- {
+	for longest := room; longest > minTableLines; longest-- {
 		sum := 0
 		for _, t := range tables {
 			sum += min(len(t), longest)
@@ -127,7 +139,7 @@ func longestTable(tables [][][]string, room int) int {
 			return longest
 		}
 	}
-	return 3
+	return minTableLines
 }
 
 // decimal returns a number with one decimal if it is below 100.

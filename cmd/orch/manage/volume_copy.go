@@ -24,7 +24,8 @@ type copyMethod func(
 // copyChange is what a command does with one copy of a volume.
 type copyChange struct {
 	method copyMethod
-	// question returns what to ask about the rows of a dry run, or "" if nothing is at stake.
+	// question returns what to ask about the rows of a dry run, or "" if nothing is at stake. For adopt and undelete,
+	// the first row is the chosen copy, and the others are those that it affects.
 	question func(rows []*api.Volume, describe func(*api.Volume) string) string
 	// result returns what to print about a row that was changed, or "".
 	result func(row *api.Volume) string

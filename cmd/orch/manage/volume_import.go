@@ -110,6 +110,7 @@ func openArchive(file io.Reader) (io.Reader, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
+	// Other errors are ignored: a valid header with a long name continues beyond the first block.
 	switch _, err := tar.NewReader(bytes.NewReader(start)).Next(); {
 	case err == io.EOF:
 		return nil, errors.New("it has no files")
@@ -151,9 +152,10 @@ func runImport(
 		return outcome
 	}
 	// Without the end of the archive, the node fails the import by itself. Canceling frees the volume sooner.
-	if refused := cancel(); refused != nil && complete {
+	cancelErr := cancel()
+	if cancelErr != nil && complete {
 		return cli.Exit(1, fmt.Sprintf("orch: interrupted, but the import of volume %s could not be canceled: %s\n"+
-			"`orch volume ls` shows its state.", id, clients.Explain(refused)))
+			"`orch volume ls` shows its state.", id, clients.Explain(cancelErr)))
 	}
 	if ctx.Err() != nil {
 		return cli.Exit(130, fmt.Sprintf("orch: interrupted; volume %s is unchanged", id))
@@ -172,17 +174,18 @@ func upload(
 		return false, err
 	}
 	defer link.Close()
-	answered, stop := context.WithCancel(ctx)
+	// The node may refuse the archive at any time. That ends the copy, even while it waits for standard input.
+	untilResult, stop := context.WithCancel(ctx)
 	defer stop()
 	var result *api.TunnelResult
-	var lost error
+	var linkErr error
 	done := make(chan struct{})
 	go func() { // ends with the link
 		defer close(done)
 		defer stop()
-		result, lost = link.Print(io.Discard, io.Discard)
+		result, linkErr = link.Print(io.Discard, io.Discard)
 	}()
-	_, err = interruptibly(answered, func() (int64, error) { return io.Copy(link, readErrors{archive}) })
+	_, err = interruptibly(untilResult, func() (int64, error) { return io.Copy(link, archiveReader{archive}) })
 	if errors.As(err, new(readError)) {
 		return false, err
 	}
@@ -192,8 +195,8 @@ func upload(
 	}
 	<-done
 	switch {
-	case lost != nil:
-		return complete, lost
+	case linkErr != nil:
+		return complete, linkErr
 	case result.Error != "":
 		return false, errors.New(result.Error)
 	}
@@ -203,9 +206,10 @@ func upload(
 // readError is an error of the archive's file, as opposed to one of the tunnel.
 type readError struct{ error }
 
-type readErrors struct{ r io.Reader }
+// archiveReader marks its errors as readError, because io.Copy does not say which side has failed.
+type archiveReader struct{ r io.Reader }
 
-func (r readErrors) Read(p []byte) (int, error) {
+func (r archiveReader) Read(p []byte) (int, error) {
 	n, err := r.r.Read(p)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):

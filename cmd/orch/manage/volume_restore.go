@@ -178,10 +178,11 @@ func startPlan(
 	if plan.Move.Operation != "" {
 		return plan, nil
 	}
+	// A newer backup may have ended while the question was open, and the operator has only agreed to these.
 	for _, v := range plan.Volumes {
 		request.Expected = append(request.Expected, v.Backup.GetId())
 	}
-	if !api.IsStackName(request.Volume) {
+	if !api.IsStackName(request.Volume) { // a stack's volumes may be on several nodes
 		request.Node = plan.Move.To
 	}
 	return clients.Call(ctx, client.RestoreVolume, request)
