@@ -16,6 +16,7 @@ import (
 )
 
 // maxInterrupts is how many times SIGINT or SIGTERM are passed on to a command before orch gives up on it.
+// It refuses no input, so it is not a user's limit.
 const maxInterrupts = 2
 
 // consoleGrace is how long a console may run after SIGTERM or SIGHUP. The first process of a container ignores signals
