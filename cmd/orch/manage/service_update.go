@@ -245,6 +245,7 @@ func (f *updateFlags) changeConstraints(current []string, set setField) {
 }
 
 func (f *updateFlags) changePorts(set setField) error {
+	isAdded := map[string]bool{} // by target port
 	for _, text := range f.publishAdd {
 		publish, target, ok := strings.Cut(text, ":")
 		if _, err := strconv.ParseUint(target, 10, 16); !ok || err != nil {
@@ -252,8 +253,14 @@ func (f *updateFlags) changePorts(set setField) error {
 		}
 		set(fmt.Sprintf("ports[%s]", target),
 			fmt.Sprintf(`{"target": %s, "publish": %s, "protocol": "tcp", "mode": "ingress"}`, target, publish))
+		isAdded[target] = true
 	}
 	for _, target := range f.publishRm {
+		// As in Docker, `--publish-rm 80 --publish-add 8081:80` moves a port. The addition replaces the old one, and
+		// the engine applies removals last, so this one would remove the new port.
+		if isAdded[target] {
+			continue
+		}
 		set(fmt.Sprintf("ports[%s]", target), "")
 	}
 	return nil
