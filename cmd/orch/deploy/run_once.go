@@ -151,14 +151,28 @@ func removedEarly(stack string, ttl, elapsed time.Duration) error {
 
 // followFirst waits until the first run of a job has started, and follows it.
 func followFirst(cmd *cobra.Command, client clients.Cluster, job string) (*api.JobRun, error) {
+	var removedErr error
 	err := cli.WaitUntil(cmd.Context(), 50*time.Millisecond, func() bool {
 		r, err := clients.Call(cmd.Context(), client.ListJobs, &api.ListJobsRequest{Job: job})
-		return err == nil && len(r.Jobs[0].Runs) > 0
+		if isRemoved(err) {
+			removedErr = err
+			return true
+		}
+		return err == nil && len(r.Jobs[0].Runs) > 0 // other errors may pass, as during an election
 	})
 	if err != nil {
 		return nil, err
 	}
+	if removedErr != nil {
+		return nil, removedErr
+	}
 	return render.FollowJob(cmd, client, job, 1)
+}
+
+// isRemoved reports whether the leader doesn't know the job. An engine without a leader may just not have it yet.
+func isRemoved(err error) bool {
+	e, ok := errors.AsType[*connect.Error](err)
+	return ok && e.Code() == connect.CodeNotFound && e.Meta().Get(api.StaleHeader) == ""
 }
 
 // removeTimeout is how long the task of `orch run-once` may take to stop.

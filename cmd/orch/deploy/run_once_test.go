@@ -1,11 +1,18 @@
 package deploy
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"orch/cmd/internal/clients"
+	"orch/engine/api"
 )
 
 func TestATemporaryStackMatchesAPattern(t *testing.T) {
@@ -27,4 +34,21 @@ func TestRunOnceSaysWhyItsStackIsGone(t *testing.T) {
 	require.ErrorContains(t, removedEarly("s", time.Minute, time.Hour), "expired after 1m")
 	require.ErrorContains(t, removedEarly("s", time.Hour, time.Minute), "an operator removed")
 	require.ErrorContains(t, removedEarly("s", 0, time.Minute), "an operator removed")
+}
+
+type clusterWithoutJobs struct{ clients.Cluster }
+
+func (clusterWithoutJobs) ListJobs(
+	context.Context, *connect.Request[api.ListJobsRequest],
+) (*connect.Response[api.ListJobsResponse], error) {
+	return nil, connect.NewError(connect.CodeNotFound, errors.New("there is no such job"))
+}
+
+func TestRunOnceEndsIfItsJobIsRemovedBeforeItStarts(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	cmd := &cobra.Command{}
+	cmd.SetContext(ctx)
+	_, err := followFirst(cmd, clusterWithoutJobs{}, "once/alpine")
+	require.Equal(t, connect.CodeNotFound, connect.CodeOf(err))
 }
