@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path"
@@ -145,16 +146,30 @@ func (f configFiles) add(text string) (object, error) {
 		return nil, err
 	}
 	file, _ := c["source"].(string)
-	name := path.Base(filepath.ToSlash(file))
 	if file == "" || c["target"] == nil {
 		return nil, fmt.Errorf("--config %s: write source=FILE,target=/path/in/the/container", text)
 	}
 	if f.contents[file], err = configLimit.ReadFile(file); err != nil {
 		return nil, fmt.Errorf("--config %s: %w", text, err)
 	}
+	name := f.nameFor(file)
 	f.declared[name] = object{"file": file}
 	c["source"] = name
 	return c, nil
+}
+
+// nameFor names the config of a file that has been read. Different files with one base name, such as a/app.conf and
+// b/app.conf, are numbered, or both mounts would get the last one.
+func (f configFiles) nameFor(file string) string {
+	base := path.Base(filepath.ToSlash(file))
+	name := base
+	for n := 2; ; n++ {
+		other, isTaken := f.declared[name].(object)
+		if !isTaken || bytes.Equal(f.contents[other["file"].(string)], f.contents[file]) {
+			return name
+		}
+		name = fmt.Sprintf("%s-%d", base, n)
+	}
 }
 
 // environment returns the variables of the flags, NAME=VALUE; later ones win.
