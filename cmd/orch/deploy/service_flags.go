@@ -288,6 +288,8 @@ func pairs(text string) (object, error) {
 		switch {
 		case name == "":
 			return nil, fmt.Errorf("%q: write NAME=VALUE,NAME=VALUE", text)
+		case ok && (name == "source" || name == "src"): // a name, even if it reads like a boolean
+			out[name] = value
 		case !ok || value == "true":
 			out[name] = true
 		case value != "false": // an option that is off is left out

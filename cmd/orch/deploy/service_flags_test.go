@@ -31,3 +31,11 @@ func TestConfigsWithTheSameFileNameKeepTheirContents(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[string][]byte{"a/app.conf": []byte("a"), "b/app.conf": []byte("b")}, p.Files)
 }
+
+func TestAVolumeMayBeNamedLikeABoolean(t *testing.T) {
+	for _, name := range []string{"true", "false"} {
+		m, err := mount("src=" + name + ",target=/data,readonly=false")
+		require.NoError(t, err)
+		require.Equal(t, object{"type": "volume", "source": name, "target": "/data"}, m)
+	}
+}
