@@ -111,8 +111,11 @@ func (o *Overlay) Attach(vni uint32) {
 		return
 	}
 	for _, n := range o.want.Networks {
-		if n.Vni == vni {
-			o.report(n.Id, o.join(n))
+		if n.Vni != vni {
+			continue
+		}
+		if !o.report(n.Id, o.join(n)) {
+			o.failed.Set()
 		}
 	}
 }
@@ -142,6 +145,7 @@ func (o *Overlay) sync(differs func(*api.OverlayNetwork) bool) {
 			current[device(vni)] = true
 			if !o.report(device(vni), remove(o.kernel, device(vni))) {
 				ok = false
+				continue // it stays in o.devices, where the retry finds it
 			}
 			delete(o.devices, vni)
 		}
@@ -195,7 +199,9 @@ func (o *Overlay) syncMesh() error {
 	if want.MeshAddress == "" {
 		return nil // the engine hasn't sent it yet
 	}
-	if o.meshed == nil && len(want.Peers) == 0 {
+	// A node without peers needs no mesh. After resync has cleared o.meshed, only o.peered shows that the mesh still
+	// has peers to remove.
+	if o.meshed == nil && len(want.Peers) == 0 && len(o.peered) == 0 {
 		return nil
 	}
 	if o.meshed != nil && proto.Equal(want, o.meshed) {
