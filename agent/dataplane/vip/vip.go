@@ -59,6 +59,10 @@ func (a *Addresses) Virtual(all []*api.Namespace) (settled map[string]bool, agai
 	for id := range a.done {
 		if !isListed[id] {
 			delete(a.done, id)
+		}
+	}
+	for id := range a.logged { // a task whose writes have all failed isn't in a.done
+		if !isListed[id] {
 			delete(a.logged, id)
 		}
 	}

@@ -243,3 +243,14 @@ func TestDatagramsMove(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorOfARemovedTaskIsForgotten(t *testing.T) {
+	a := &Addresses{Logger: slog.New(slog.DiscardHandler)}
+	if _, again := a.Virtual([]*api.Namespace{{Task: "web.1", Path: "invalid\x00"}}); !again {
+		t.Fatal("an invalid path was accepted")
+	}
+	a.Virtual(nil)
+	if len(a.logged) > 0 {
+		t.Errorf("it still has the errors %v", a.logged)
+	}
+}
