@@ -104,16 +104,34 @@ func probeHTTP(ctx context.Context, client *http.Client, c *api.HealthCheck, whe
 		return Warning{}, fmt.Errorf("GET %s: %w", where, cause(err))
 	}
 	defer res.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(res.Body, 512))
+	body := readStart(res.Body)
 	switch to := res.Header.Get("Location"); {
 	case c.AcceptsStatus(res.StatusCode):
-		return warningIn(string(body)), nil
+		return warningIn(body), nil
 	case res.StatusCode/100 == 3 && to != "":
-		to, _, _ = strings.Cut(to, "?") // the query may have tokens
+		if address, _, hasQuery := strings.Cut(to, "?"); hasQuery { // the query may have tokens
+			to = address + ellipsis
+		}
 		return Warning{}, fmt.Errorf("GET %s: %s: it redirects to %s; check another path, or accept redirects "+
 			"with status = range(200, 400)", where, res.Status, firstLine(to))
 	}
-	return Warning{}, fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(string(body)))
+	return Warning{}, fmt.Errorf("GET %s: %s: %s", where, res.Status, firstLine(body))
+}
+
+// ellipsis marks each cut in a task's text, so that the part of a secret before it is concealed. See task.Ellipsis.
+const ellipsis = "…"
+
+// readStart returns the start of a response's body. Only the status decides a check, so a failed read is no error.
+func readStart(body io.Reader) string {
+	const size = 512 // bytes, which is enough for the two lines of a warning
+	start, err := io.ReadAll(io.LimitReader(body, size+1))
+	if len(start) > size {
+		return string(start[:size]) + ellipsis
+	}
+	if err != nil {
+		return string(start) + ellipsis
+	}
+	return string(start)
 }
 
 var errTimeout = errors.New("no answer in time")
@@ -140,7 +158,7 @@ const maxLine = 240
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	if len(line) > maxLine {
-		line = line[:maxLine] + "…" // see task.Ellipsis
+		line = line[:maxLine] + ellipsis
 	}
 	return strings.ToValidUTF8(line, "")
 }

@@ -224,7 +224,7 @@ func TestProbeAcceptsSeveralStatuses(t *testing.T) {
 	for _, status := range []int{200, 201, 300, 301, 302, 303, 304, 400, 401, 402, 500} {
 		require.Equal(t, slices.Contains(accepted, status), probe(status, accepted...) == nil, status)
 	}
-	require.EqualError(t, probe(302, 200), "GET "+s.URL+"/302: 302 Found: it redirects to /wp-admin/install.php; "+
+	require.EqualError(t, probe(302, 200), "GET "+s.URL+"/302: 302 Found: it redirects to /wp-admin/install.php…; "+
 		"check another path, or accept redirects with status = range(200, 400)")
 }
 

@@ -60,3 +60,15 @@ func TestAWarningLastsWhileTheTaskIsHealthy(t *testing.T) {
 		require.Equal(t, []string{"", "low", "", "low", "low", ""}, seen)
 	})
 }
+
+// Without the ellipsis, the start of a secret wouldn't be concealed.
+func TestATruncatedBodyEndsWithAnEllipsis(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "orch-warning: "+strings.Repeat("x", 491)+"\nhunter2") // the probe shows the result
+	}))
+	defer server.Close()
+	c := &api.HealthCheck{Type: api.HealthHTTP, Port: uint32(server.Listener.Addr().(*net.TCPAddr).Port)}
+	got, err := Probe(t.Context(), c, Target{Address: "127.0.0.1"})
+	require.NoError(t, err)
+	require.Equal(t, "hunter…", got.Advice)
+}
