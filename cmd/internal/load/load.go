@@ -147,7 +147,7 @@ func taskBetween(last, now *api.TaskUsage, seconds float64) *Task {
 // add adds the requests to one version on one node in the seconds between two answers. last is nil if the first request
 // came in between.
 func (s *Service) add(last, now *api.ServiceTraffic, seconds float64) {
-	if now.Requests < last.GetRequests() {
+	if hasCounterFallen(last, now) {
 		last = nil // the node's proxy was replaced
 	}
 	s.Requests += float64(now.Requests-last.GetRequests()) / seconds
@@ -158,6 +158,17 @@ func (s *Service) add(last, now *api.ServiceTraffic, seconds float64) {
 		}
 		s.latency[min(i, len(s.latency)-1)] += n
 	}
+}
+
+// hasCounterFallen reports whether the counts of requests were restarted at 0. Their total alone may not show that: a
+// new proxy may already have served more requests than the old one.
+func hasCounterFallen(last, now *api.ServiceTraffic) bool {
+	for i := range min(len(last.GetLatency()), len(now.Latency)) {
+		if now.Latency[i] < last.Latency[i] {
+			return true
+		}
+	}
+	return now.Requests < last.GetRequests()
 }
 
 // rise returns by how much a counter has risen. One that has fallen was restarted at 0.
