@@ -17,6 +17,9 @@ type Load struct {
 	Silent   map[string]string `json:"silent"` // errors by name of a node that didn't answer
 }
 
+// AnsweredOnce is the reason in Load.Silent for a node that responds, but whose rates need a second response.
+const AnsweredOnce = "it has answered only once so far"
+
 // Node is what a node uses.
 type Node struct {
 	Node        string  `json:"node"`
@@ -66,7 +69,7 @@ func Between(before, after *api.GetUsageResponse) *Load {
 		last := before.Nodes[name]
 		seconds := now.Time.AsTime().Sub(last.GetTime().AsTime()).Seconds()
 		if last == nil || seconds <= 0 { // the node is new, or its clock was set back
-			l.Silent[name] = "it has answered only once so far"
+			l.Silent[name] = AnsweredOnce
 			continue
 		}
 		l.Nodes = append(l.Nodes, nodeBetween(name, last, now, seconds))

@@ -50,7 +50,12 @@ func sortLoad(l *load.Load, order string) {
 func loadText(l *load.Load, room int, wide bool) string {
 	var out strings.Builder
 	for _, node := range slices.Sorted(maps.Keys(l.Silent)) {
-		fmt.Fprintf(&out, "Node %s is not responding: %s\n", node, l.Silent[node])
+		reason := l.Silent[node]
+		if reason == load.AnsweredOnce {
+			fmt.Fprintf(&out, "Node %s is not shown yet: %s\n", node, reason)
+		} else {
+			fmt.Fprintf(&out, "Node %s is not responding: %s\n", node, reason)
+		}
 	}
 	tables := [][][]string{nodeRows(l), serviceRows(l), taskRows(l, wide)}
 	hasOnlyHeader := func(t [][]string) bool { return len(t) == 1 }

@@ -58,7 +58,7 @@ func TestTop(t *testing.T) {
 	}
 	after.Silent = map[string]string{"n2": "it is down"}
 	before.Nodes = nil
-	const silent = "Node n1 is not responding: it has answered only once so far\n" +
+	const silent = "Node n1 is not shown yet: it has answered only once so far\n" +
 		"Node n2 is not responding: it is down\n"
 	if got := loadText(load.Between(before, after), 0, false); got != silent {
 		t.Errorf("got:\n%s", got)
