@@ -162,11 +162,12 @@ func secretEntries(ctx context.Context, client clients.Cluster) (all []searchEnt
 	r, err := clients.Call(ctx, client.ListSecrets, &api.ListSecretsRequest{})
 	for _, v := range r.GetSecrets() {
 		name := path.Join(v.Stack, v.Name)
-		row := url.URL{Path: secretsSection.Address, Fragment: "secrets:" + name}
+		row := url.URL{Path: secretsSection.Address, Fragment: "secrets:" + secretRowID(v)}
 		all = append(all, searchEntry{Kind: "secret", Name: name, Address: row.String()})
 	}
 	slices.SortFunc(all, func(a, b searchEntry) int { return cmp.Compare(a.Name, b.Name) })
-	return all, err
+	// The name identifies a result, and a secret of the cluster may have the same one as a secret of a stack.
+	return slices.CompactFunc(all, func(a, b searchEntry) bool { return a.Name == b.Name }), err
 }
 
 func volumeEntries(ctx context.Context, client clients.Cluster) (all []searchEntry, err error) {

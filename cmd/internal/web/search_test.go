@@ -68,6 +68,7 @@ func TestSearchRanksNames(t *testing.T) {
 		"web":     "/service/shop/web /stack/webshop /service/webshop/db /volume/webshop/db /task/shop/web.1%231",
 		"db shop": "/service/webshop/db /volume/webshop/db",
 		"alert":   pathOf("node", evil),
+		"token":   "/secrets#secrets:token%20",
 		"old":     "",
 		"":        "",
 	} {

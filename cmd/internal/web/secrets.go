@@ -22,11 +22,8 @@ func (s *session) secrets(q url.Values) content {
 		}
 		values := map[string][]*api.SecretValue{}
 		for _, v := range r.Secrets {
-			name := path.Join(v.Stack, v.Name) // not v's id, which would reveal the digest in the HTML
-			if v.Stack == "" {
-				name += " " // keeps the cluster's secret "shop/key" apart from the secret "key" of stack shop
-			}
-			values[name] = append(values[name], v)
+			id := secretRowID(v)
+			values[id] = append(values[id], v)
 		}
 		ids, pages := paged(slices.Sorted(maps.Keys(values)), rowsPerPage, q, "page")
 		rows := mapped(ids, func(id string) row { return row{id, cs.secretCells(values[id])} })
@@ -37,6 +34,15 @@ func (s *session) secrets(q url.Values) content {
 		}}
 		return pageOf(head.element(), list.element("secrets", rows), pages.element("pages")), nil
 	}
+}
+
+// secretRowID returns the id of the row that shows a value. The value's own id would reveal its digest in the HTML.
+func secretRowID(v *api.SecretValue) string {
+	id := path.Join(v.Stack, v.Name)
+	if v.Stack == "" {
+		id += " " // keeps the cluster's secret "shop/key" apart from the secret "key" of stack shop
+	}
+	return id
 }
 
 // secretCells describes a secret by the values of it that are kept.
