@@ -25,7 +25,11 @@ func (r Repository) Delete(ctx context.Context, ids []string, isDisposable func(
 	all, err := r.Snapshots(ctx)
 	if errors.Is(err, ErrNoRepository) {
 		return nil, r.checkProbe(ctx) // It may only seem to be gone because its disk isn't mounted.
-	} else if err != nil {
+	}
+	if errors.Is(err, ErrWrongPassword) && !r.ReadOnly { // restic also blames the password if there is no key.
+		return nil, r.resumeDeletion(ctx, err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	var others []string
@@ -53,6 +57,36 @@ func (r Repository) Delete(ctx context.Context, ids []string, isDisposable func(
 	return nil, nil
 }
 
+// resumeDeletion deletes a repository of which an interrupted deletion has left only the config, which would block
+// later backups. For a repository that has a key or data, it returns openErr.
+//
+// On S3 and SFTP, the keys are deleted before the config. The other order would be no safer, because `restic init`
+// refuses a place that has keys (Init in its internal/repository/repository.go).
+func (r Repository) resumeDeletion(ctx context.Context, openErr error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, deleteTimeout, ErrStalled)
+	defer cancel()
+	found, err := r.listContents(ctx)
+	if err != nil {
+		return err
+	}
+	if found.hasData || len(found.keys) > 0 {
+		return openErr
+	}
+	l, err := ParseURL(r.URL)
+	if err != nil {
+		return err
+	}
+	switch l.Kind {
+	case S3:
+		s := newS3Client(ctx, l, r.Access)
+		_, err := s.send(ctx, http.MethodDelete, s.prefix+"config", nil)
+		return err
+	case SFTP:
+		return r.deleteOverSFTP(ctx, l, "config")
+	}
+	return onDisk(ctx, func() error { return deleteFolder(l.URL) })
+}
+
 // deleteEmpty deletes the files of a repository without snapshots, for which restic has no command.
 func (r Repository) deleteEmpty(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, deleteTimeout, ErrStalled)
@@ -69,7 +103,7 @@ func (r Repository) deleteEmpty(ctx context.Context) error {
 	case l.Kind == S3:
 		return r.deleteOnS3(ctx, l)
 	case l.Kind == SFTP:
-		return r.deleteOverSFTP(ctx, l)
+		return r.deleteOverSFTP(ctx, l, "keys/*", "config")
 	}
 	return onDisk(ctx, func() error { return deleteFolder(l.URL) })
 }
@@ -109,10 +143,15 @@ func (r Repository) deleteOnS3(ctx context.Context, l Location) error {
 	return nil
 }
 
-// deleteOverSFTP names every folder, because sftp(1) can't delete recursively.
-func (r Repository) deleteOverSFTP(ctx context.Context, l Location) error {
+// deleteOverSFTP names every folder, because sftp(1) can't delete recursively. required has the patterns of the files
+// whose deletion must succeed, in order.
+func (r Repository) deleteOverSFTP(ctx context.Context, l Location, required ...string) error {
 	var script strings.Builder
-	fmt.Fprintf(&script, "cd %s\n-rm index/*\nrm keys/*\nrm config\n-rm data/*/*\n", sftpQuote(l.path))
+	fmt.Fprintf(&script, "cd %s\n-rm index/*\n", sftpQuote(l.path))
+	for _, pattern := range required {
+		fmt.Fprintf(&script, "rm %s\n", pattern)
+	}
+	script.WriteString("-rm data/*/*\n")
 	for i := range 256 {
 		fmt.Fprintf(&script, "-rmdir data/%02x\n", i)
 	}

@@ -112,3 +112,37 @@ func TestDeleteOnS3(t *testing.T) {
 		require.Equal(t, before, send(http.MethodGet, "", ""))
 	}
 }
+
+func TestDeleteResumesWhenOnlyTheConfigIsLeft(t *testing.T) {
+	onEachKind(t, func(t *testing.T, r restic.Repository, put func(name, content string)) {
+		files := emptyRepository(t)
+		for name, content := range files {
+			put(name, content)
+		}
+		stranger := r
+		stranger.Password = "of another cluster"
+		_, err := stranger.Delete(t.Context(), nil, always)
+		require.ErrorIs(t, err, restic.ErrWrongPassword)
+
+		for name := range files {
+			if name != "config" {
+				put(name, "")
+			}
+		}
+		snapshot := "snapshots/" + strings.Repeat("ab", 32)
+		put(snapshot, "readable once the key is put back")
+		_, err = r.Delete(t.Context(), nil, always)
+		require.ErrorIs(t, err, restic.ErrKeyless)
+		put(snapshot, "")
+
+		rehearsal := r
+		rehearsal.ReadOnly = true
+		_, err = rehearsal.Delete(t.Context(), nil, always)
+		require.Error(t, err)
+
+		_, err = r.Delete(t.Context(), nil, always)
+		require.NoError(t, err)
+		_, err = r.Snapshots(t.Context())
+		require.ErrorIs(t, err, restic.ErrNoRepository)
+	})
+}
