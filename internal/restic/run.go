@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -43,8 +44,10 @@ type call struct {
 	take func(line []byte) bool
 }
 
-// runOnce is run without a look at the repository's files.
+// runOnce runs one restic process and returns its messages. Unlike run, it takes restic's word for why a repository
+// can't be opened.
 func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
+	// restic is interrupted when running ends: with ctx, after a stall, or when msgs gives up on its retries.
 	running, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	msgs := &messages{
@@ -58,21 +61,7 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	if err != nil {
 		return msgs, err
 	}
-	var stdoutBytes, stderrBytes atomic.Uint64
-	stderr := &lineWriter{line: func(line []byte) {
-		if c.take == nil || !c.take(line) {
-			msgs.add(line)
-		}
-	}}
-	cmd.Dir = c.dir
-	cmd.Stderr = counter{stderr, &stderrBytes}
-	if c.dirName != "" {
-		cmd.Env = append(cmd.Env, "PWD="+c.dirName)
-	}
-	cmd.Stdout = counter{cmp.Or(c.stdout, io.Discard), &stdoutBytes}
-	if c.stdin != nil { // A nil *os.File would make an io.Reader that isn't nil.
-		cmd.Stdin = c.stdin
-	}
+	out := c.attach(cmd, msgs)
 
 	runtime.LockOSThread() // restic dies with the thread that has started it
 	defer runtime.UnlockOSThread()
@@ -82,10 +71,13 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	pid := cmd.Process.Pid
 	syscall.Setpriority(syscall.PRIO_PGRP, pid, niceness)
 	lowerDiskPriority(pid)
-	watched, exited := make(chan struct{}), make(chan struct{})
+
+	watched := make(chan struct{})
+	exited := make(chan struct{})
 	go func() {
 		defer close(watched)
-		if r.watch(running, pid, c, func() uint64 { return stdoutBytes.Load() + stderrBytes.Load() }) {
+		hasStalled := r.watch(running, pid, c, out.printedBytes)
+		if hasStalled {
 			stop(ErrStalled)
 		}
 		killUnlessExited(cmd.Process, exited)
@@ -98,12 +90,13 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 	cause := context.Cause(running) // ErrStalled only counts if it came before restic's end.
 	stop(nil)
 	<-watched
-	stderr.flush()
-	if err != nil {
+
+	out.stderr.flush()
+	if err != nil { // The cause, such as a rejected key, may be in ssh's log.
 		log, _ := os.ReadFile(files.sshLog) // There is none without ssh.
-		stderr.Write(log)
+		out.stderr.Write(log)
 	}
-	msgs.hasPrinted = stdoutBytes.Load() > 0
+	msgs.hasPrinted = out.stdoutBytes.Load() > 0
 
 	switch {
 	case err == nil:
@@ -115,6 +108,35 @@ func (r Repository) runOnce(ctx context.Context, c call) (*messages, error) {
 			ErrStalled, r.stallTimeout(), msgs.quote())}
 	}
 	return msgs, msgs.explain(cmd.ProcessState.ExitCode(), err)
+}
+
+// processOutput receives and counts what restic prints.
+type processOutput struct {
+	stderr      lineWriter
+	stdoutBytes atomic.Uint64
+	stderrBytes atomic.Uint64
+}
+
+func (o *processOutput) printedBytes() uint64 { return o.stdoutBytes.Load() + o.stderrBytes.Load() }
+
+// attach gives a command the call's folder and streams. The standard error goes to msgs.
+func (c call) attach(cmd *exec.Cmd, msgs *messages) *processOutput {
+	cmd.Dir = c.dir
+	if c.dirName != "" {
+		cmd.Env = append(cmd.Env, "PWD="+c.dirName) // restic's os.Getwd prefers it, as it leads to the same folder.
+	}
+	if c.stdin != nil { // A nil *os.File would make an io.Reader that isn't nil.
+		cmd.Stdin = c.stdin
+	}
+	out := &processOutput{}
+	out.stderr.line = func(line []byte) {
+		if c.take == nil || !c.take(line) {
+			msgs.add(line)
+		}
+	}
+	cmd.Stdout = counter{cmp.Or(c.stdout, io.Discard), &out.stdoutBytes}
+	cmd.Stderr = counter{&out.stderr, &out.stderrBytes}
+	return out
 }
 
 // killUnlessExited kills a process that was interrupted and doesn't exit in time. exec.Cmd.WaitDelay would do that too,
