@@ -26,7 +26,8 @@ type attrs struct {
 	xattrs map[string]string
 }
 
-// object is an open file or, if it has a name, an entry of an open folder. Its methods don't follow symbolic links.
+// object is an open file or, if it has a name, an entry of an open folder. Apart from chmod, its methods don't follow
+// symbolic links.
 type object struct {
 	fd   int
 	name string
@@ -144,6 +145,9 @@ func (o object) apply(want attrs) (changed bool, err error) {
 	return true, o.setMtime(want.mtime)
 }
 
+// chmod must not be called for a symbolic link, because Linux before 6.6 has no flag to keep it from following one. The
+// only named objects that get here are devices, pipes and sockets that were just created or checked, in a folder to
+// which nothing else may write meanwhile.
 func (o object) chmod(mode uint32) error {
 	if o.name == "" {
 		return unix.Fchmod(o.fd, mode)
