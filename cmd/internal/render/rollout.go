@@ -66,6 +66,7 @@ func NewestRollout(cmd *cobra.Command, client clients.Cluster, service string) (
 	}
 	defer stream.Close()
 	if !stream.Receive() {
+		// The error isn't nil: an engine sends a status or fails, and connect reports a stream that was cut off.
 		return nil, stream.Err()
 	}
 	if stream.Msg().Rollout == nil {
