@@ -11,12 +11,16 @@ import (
 
 // find returns what the store has for each job, by its key. A request names one source for each build, so it asks again
 // for as long as a job has another one to try.
+//
+// A build with a context first tries its former source, the hash that 0.1.0 computes. Newer images have it too,
+// whichever tool has built them, so the store can choose among all candidates at once. But that hash covers less, so
+// merge may reject the choice. The later rounds try the exact source of each tool's view of the context.
 func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundImages, error) {
 	all := map[string]*api.FoundImages{}
 	for round := 0; len(jobs) > 0; round++ {
 		sources := map[string]string{}
 		for _, j := range jobs {
-			if len(j.sources) > 0 {
+			if len(j.sources) > 0 { // a build by a command has none
 				sources[j.Key] = j.sources[round]
 			}
 		}
@@ -24,7 +28,7 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 		if err != nil {
 			return nil, err
 		}
-		var open []*job
+		var unsettled []*job
 		for _, j := range jobs {
 			earlier := all[j.Key]
 			f := cmp.Or(found[j.Key], &api.FoundImages{})
@@ -33,11 +37,12 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 			f.Offered = j.merge(earlier.GetOffered(), f.Offered)
 			f.Withheld = cmp.Or(f.Withheld, earlier.GetWithheld())
 			all[j.Key] = f
-			if round+1 < len(j.sources) && !j.isSettled(f, returned) {
-				open = append(open, j)
+			hasMoreSources := round+1 < len(j.sources)
+			if hasMoreSources && !j.isSettled(f, returned) {
+				unsettled = append(unsettled, j)
 			}
 		}
-		jobs = open
+		jobs = unsettled
 	}
 	return all, nil
 }
@@ -46,7 +51,7 @@ func find(ctx context.Context, store Store, jobs []*job) (map[string]*api.FoundI
 // has returned in this round, before merge has checked them.
 func (j *job) isSettled(found *api.FoundImages, returned int) bool {
 	if j.From != "" {
-		return false // the other stack's images count, however complete this stack's are
+		return false // a promotion needs the other stack's images, in found.Offered, whatever this stack has
 	}
 	if len(j.stamp.sources()) != 1 {
 		return false // another tool's view may have a later image
@@ -54,7 +59,8 @@ func (j *job) isSettled(found *api.FoundImages, returned int) bool {
 	// The first round searches for the former source. With one view, all of its images have that source too, so the
 	// store has chosen among them. Its choice stands if it covers all platforms, and merge has rejected none of it.
 	_, missing := decide(j.Spec, found, false)
-	return len(missing) == 0 && len(found.Images) == returned
+	hasRejectedAny := len(found.Images) != returned
+	return len(missing) == 0 && !hasRejectedAny
 }
 
 // merge adds the found images that the job's files would give. For each platform, the latest push wins, unless the
