@@ -19,8 +19,8 @@ import (
 
 // knownEngines are the engines of a context. They follow those that the cluster names in its responses.
 type knownEngines struct {
-	context string // name
-	key     string // of the context, which another command may replace meanwhile
+	context string // the context's name
+	key     string // the context's key, by which save notices that another command has replaced the context
 
 	mu  sync.Mutex
 	all []*api.Peer
@@ -57,7 +57,7 @@ func (k *knownEngines) learn(h http.Header) {
 	for _, value := range h.Values(api.EngineHeader) {
 		words := strings.Fields(value)
 		if len(words) != 3 {
-			return
+			return // following only a part of the list would drop engines that still exist
 		}
 		named = append(named, &api.Peer{NodeId: words[0], Name: words[1], Address: words[2]})
 	}
@@ -67,7 +67,8 @@ func (k *knownEngines) learn(h http.Header) {
 	}
 }
 
-// follow takes over the engines that the cluster has named, and saves them unless the context is only given.
+// follow takes over the engines that the cluster has named, and saves them. A context that the user has given as a
+// file or in a variable is never written.
 func (k *knownEngines) follow(named []*api.Peer) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -89,16 +90,23 @@ func (k *knownEngines) follow(named []*api.Peer) {
 func nextEngines(known, named []*api.Peer) []*api.Peer {
 	next := slices.Clone(named)
 	for _, id := range engineIDs(named) {
-		// Kept addresses are appended, so the oldest one comes last.
-		for _, old := range slices.Backward(known) {
-			isSame := func(e *api.Peer) bool { return e.NodeId == id && e.Address == old.Address }
-			if old.NodeId == id && !slices.ContainsFunc(named, isSame) {
-				next = append(next, old)
-				break
-			}
+		if old := oldestUnnamedAddress(id, known, named); old != nil {
+			next = append(next, old)
 		}
 	}
 	return next
+}
+
+// oldestUnnamedAddress returns the oldest known address of an engine that the cluster doesn't name, or nil.
+func oldestUnnamedAddress(id string, known, named []*api.Peer) *api.Peer {
+	// nextEngines puts the address that it keeps after the named ones, so the oldest comes last.
+	for _, old := range slices.Backward(known) {
+		isSame := func(e *api.Peer) bool { return e.NodeId == id && e.Address == old.Address }
+		if old.NodeId == id && !slices.ContainsFunc(named, isSame) {
+			return old
+		}
+	}
+	return nil
 }
 
 // engineIDs returns the node id of each engine once, though it may have several addresses.
@@ -123,7 +131,8 @@ func UpdateEngines(name string, engines []*api.Peer) bool {
 	if !slices.ContainsFunc(engines, func(e *api.Peer) bool { return slices.Contains(ids, e.NodeId) }) {
 		return false
 	}
-	(&knownEngines{context: name, key: c.Key, all: creds.Engines}).follow(engines)
+	known := &knownEngines{context: name, key: c.Key, all: creds.Engines}
+	known.follow(engines)
 	return true
 }
 
@@ -145,7 +154,7 @@ func (k *knownEngines) save() error {
 	if c.Credentials, err = format.Marshal(creds); err != nil {
 		return err
 	}
-	if info, err := c.ParseLogin(); err == nil {
+	if info, err := c.ParseLogin(); err == nil { // a context from a login has a second list, for logging in again
 		info.Engines = k.all
 		if c.Login, err = format.Marshal(info); err != nil {
 			return err
@@ -167,7 +176,7 @@ func Unreached(ctx context.Context, name string) (names []string, total int) {
 		return nil, 0
 	}
 	ids := engineIDs(creds.Engines)
-	names = make([]string, len(ids))
+	names = make([]string, len(ids)) // one for each goroutine, which leaves it empty if it reaches its engine
 	var work sync.WaitGroup
 	for i, id := range ids {
 		engine := &knownEngines{} // with all addresses of this one
