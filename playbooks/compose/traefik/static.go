@@ -64,6 +64,7 @@ func (im *Project) readProxy(s *Service) *proxy {
 		case name == "providersthrottleduration", name == "precedence":
 			continue // these are options for all providers
 		case slices.Contains([]string{"docker", "swarm"}, name):
+			// Only one provider is recorded. It can stand for both if they select the same containers.
 			if p.provider != nil && im.exposure(p.provider) != im.exposure(provider) {
 				p.err = errors.New("its Docker and Swarm providers expose different services")
 			}
@@ -115,10 +116,16 @@ func (im *Project) staticSettings(p *proxy) (*setting, error) {
 		if named != "" || im.isMounted(p, file) {
 			return nil, err
 		}
-		if m := p.mountOf(file); m != nil && m.Source == "" {
+		if m := p.mountOf(file); m != nil && m.Source == "" { // such as a volume, or /etc/traefik of the host
 			unseen = fmt.Errorf("%s isn't mounted from the project", m.Target)
 		}
 	}
+	return im.settingsWithoutFile(p, flags, unseen)
+}
+
+// settingsWithoutFile returns Traefik's flags or, if it has none, its environment. unseen says why there may be a
+// configuration file that the importer can't see, and is nil if there can't be one.
+func (im *Project) settingsWithoutFile(p *proxy, flags *setting, unseen error) (*setting, error) {
 	static := flags
 	if len(flags.children) == 0 {
 		if p.EnvErr != nil {
@@ -184,7 +191,7 @@ func (im *Project) proxyFlags(p *proxy) (*setting, error) {
 		key, known := im.Resolve(name)
 		isProgram := path.Base(key) == "traefik" || key == "/entrypoint.sh"
 		if known && isProgram && len(flags.children) == 0 {
-			continue
+			continue // the image's entrypoint and the program's name come before the flags
 		}
 		if !known || !strings.HasPrefix(key, "-") || strings.ContainsAny(key, "= ") {
 			return nil, fmt.Errorf("its command has %q, which isn't a flag", firstWord(im.Source(name)))
@@ -225,7 +232,7 @@ func (im *Project) entryPoints(p *proxy, static *setting) {
 	for _, s := range static.get("entrypoints").all() {
 		address, protocol, _ := strings.Cut(im.fixedValue(s.get("address")), "/")
 		if strings.EqualFold(protocol, "udp") {
-			continue
+			continue // HTTP routers only use TCP entry points
 		}
 		e := &entryPoint{name: s.name, settings: s}
 		e.isDefault = s.name != "traefik" && (!hasDefaults || im.isOn(s.get("asdefault")))
@@ -241,6 +248,7 @@ var (
 )
 
 // assumedEntryPoint returns an entry point of a Traefik that isn't in the project. "" stands for the default ones.
+// Only its name is known. An unusual one, such as "vpn", counts as hidden, so that no private service becomes public.
 func assumedEntryPoint(name string) *entryPoint {
 	e := &entryPoint{name: name, settings: &setting{}}
 	if usualHTTPSEntryPoint.MatchString(name) {
