@@ -100,7 +100,8 @@ func (l *limited) Write(p []byte) (int, error) {
 	return l.Builder.Write(p)
 }
 
-// templateValue converts a value to the Go value that templates work with.
+// templateValue converts a value to the Go value that templates work with. A list that contains itself overflows
+// the stack of the child process that evaluates the playbook, which package eval reports as too deep a nesting.
 func (c *call) templateValue(name string, v starlark.Value) any {
 	switch v := v.(type) {
 	case starlark.NoneType:

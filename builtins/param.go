@@ -121,7 +121,8 @@ func (c *call) param(optional bool) starlark.Value {
 	return v
 }
 
-// copyValue returns v with new lists and dicts at every depth.
+// copyValue returns v with new lists and dicts at every depth. A list that contains itself overflows
+// the stack of the child process that evaluates the playbook, which package eval reports as too deep a nesting.
 func copyValue(v starlark.Value) starlark.Value {
 	switch v := v.(type) {
 	case *starlark.List:
