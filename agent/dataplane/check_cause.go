@@ -17,8 +17,8 @@ type silence struct {
 
 func (s silence) Error() string { return s.seen + ": " + s.firewall }
 
-// oversize is a silence that only large packets meet. A small MTU is its likely cause, unless the path was coming up
-// or going down between the probes.
+// oversize is a failed check in which small packets arrived and large ones didn't. A small MTU is its likely cause,
+// unless the path was coming up or going down between the probes.
 type oversize struct{ seen, mtu string }
 
 func (o oversize) Error() string { return o.seen + ": " + o.mtu }

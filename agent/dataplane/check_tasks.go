@@ -65,6 +65,7 @@ func resolve(ctx context.Context, p endpoints.Probe) error {
 			return silence{err.Error(), fmt.Sprintf("this node's firewall must admit UDP and TCP to %s:53 on %s",
 				gateway, overlay.Bridge(p.Network.Vni))}
 		}
+		// A task that asks for its own service may get its own address; see preferSelf in package dns.
 		if !slices.Contains(addresses, p.Virtual) && !slices.Contains(addresses, p.Address) {
 			return fmt.Errorf("got %q instead of %s: stop any other DNS server that answers on %s",
 				addresses, p.Virtual, gateway)

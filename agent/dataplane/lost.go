@@ -53,7 +53,8 @@ type searcher struct {
 	unsettled map[string]bool // tasks whose namespaces have to be searched again
 }
 
-// search calls reset in each namespace. That reports whether connections there wait for a later search.
+// search calls reset in each namespace, and replaces s.unsettled with the tasks to search again: those for which reset
+// has left connections undecided (waits), or has failed in a way that a retry may fix.
 func (s *searcher) search(namespaces []*api.Namespace, reset func(*api.Namespace) (waits bool, err error)) {
 	s.unsettled = map[string]bool{}
 	var mu sync.Mutex

@@ -68,7 +68,8 @@ func openNetworks(cfg Config) (*Networks, error) {
 	return p, nil
 }
 
-// release lets the next agent manage the networks, which may be of this process.
+// release frees the host lock. Leaving that to the process's exit isn't enough, because the next agent may run in the
+// same process. n may be nil.
 func (n *Networks) release() {
 	if n != nil && n.lock != nil {
 		n.lock.Close()
@@ -114,8 +115,9 @@ func (n *Networks) tend(log *slog.Logger) {
 	n.renew(log)
 }
 
-// claim marks a bridge as this cluster's. A bridge outlives its stack while a foreign
-// container is attached to it, and the stack's next release must get the same subnet.
+// claim marks a bridge as this cluster's. A bridge outlives its stack while a foreign container is attached to it, and
+// the stack's next release must get the same subnet. The mark keeps the bridge's route out of the node's facts, where
+// it would make the engine avoid that subnet.
 func (n *Networks) claim(bridge string) {
 	l, err := netlink.LinkByName(bridge)
 	if err == nil && l.Attrs().Alias != n.mark {

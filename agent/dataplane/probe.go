@@ -25,7 +25,9 @@ const (
 )
 
 // unreached sends UDP datagrams of size bytes, including the IP header, to tasks, and returns those of the targets
-// (addresses by node) from which no reply came before ctx ended. It opens its sockets on the calling goroutine.
+// (addresses by node) from which no reply came before ctx ended. It opens its sockets on the calling goroutine. One
+// reply from any of a target's addresses is enough, so callers that need a result for each address make each one a
+// target of its own.
 //
 // The reply is the "port unreachable" of the task's own kernel, so it needs nothing of the task or of its node's agent.
 // A ping would prove less: firewalls such as ufw forward pings while they drop everything else.

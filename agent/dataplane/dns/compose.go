@@ -54,7 +54,8 @@ func (n composeNames) matches(stack, name string) (all []match) {
 	}
 	inProject := func(services []*api.NamedService, selector string) {
 		for _, s := range services {
-			// Any stack may claim any project, so other stacks only believe the one that has the project's name.
+			// Any stack may declare the project name "shop", and so pose as "shop-db-1". Clients of other stacks
+			// therefore only get such names from the stack that is named after the project.
 			isGenuine := s.Stack == stack || s.Stack == strings.ReplaceAll(s.ComposeProject, "_", "-")
 			if isGenuine && addressesOf(s, selector) != nil {
 				all = append(all, match{s, selector})

@@ -19,7 +19,7 @@ type found struct {
 	port      string // SRV: only ports of this name; "": all
 }
 
-// zone holds a network's names, with its services by "NAME" and "NAME.STACK", and by their further names.
+// zone holds a network's names, with its services by "NAME" and "NAME.STACK", and by their aliases.
 type zone struct {
 	*api.Zone
 	services map[string][]*api.NamedService
@@ -70,7 +70,8 @@ func (z *zone) servicesNamed(stack, name string) []*api.NamedService {
 	return nil
 }
 
-// aliased returns the services with a further name, which are all of one stack: the client's own, if that has any.
+// aliased returns the services with an alias. If several stacks use the alias, only one stack counts: the client's own
+// if it is among them, and otherwise the first in the zone.
 func (z *zone) aliased(stack, name string) []*api.NamedService {
 	all := z.aliases[name]
 	if len(all) > 0 && !slices.ContainsFunc(all, func(s *api.NamedService) bool { return s.Stack == stack }) {
@@ -124,7 +125,7 @@ func lookupService(zones []*zone, stack, name string) *found {
 	return nil
 }
 
-// lookupAlias returns the result of a further name, which several services may share, or nil.
+// lookupAlias returns the result of an alias, which several services may share, or nil.
 func lookupAlias(zones []*zone, c *api.NameClient, name string) *found {
 	if c.GetCompose() {
 		return lookupCompose(zones, c, name) // those names include the aliases

@@ -25,8 +25,9 @@ type desired struct {
 	shrunkRoles      map[string]bool  // the virtual addresses of roles that have lost a target
 }
 
-// apply puts the table into effect, and returns false if a part of it has failed. Until the
-// engine has sent one, everything stays as the previous agent process left it.
+// apply puts the table into effect, and returns false if a part of it has failed. Until the engine has sent one,
+// everything stays as the previous agent process left it. Only a failure of the proxy keeps the epoch from being
+// reported to the engine. The other parts are retried without holding it back.
 func (p *Controller) apply(ctx context.Context) (complete bool) {
 	want, hasTable := p.beginApply()
 	if !hasTable {

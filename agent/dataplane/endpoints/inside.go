@@ -15,10 +15,11 @@ import (
 	"orch/internal/atomicfile"
 )
 
-// Tasks that are processes share their host's addresses. Connections between them and
-// containers, or tasks on other hosts, therefore lead through the own host: its ingress
-// listens inside, on one port for each port of a service. The port stays the same as long
-// as the node has it in its file.
+// Process tasks share their host's addresses, and have no network namespace in which virtual addresses could work. So
+// connections from them to services, and from containers to them, go through the ingress of the client's host. It
+// listens on an "inside port" for each such port of a service, on 127.0.0.1 for processes and on the gateways of
+// networks for containers. A running process keeps the address that it was given, so the ports are saved in a file for
+// the next agent.
 
 const (
 	firstInsidePort = 20000
@@ -106,8 +107,9 @@ func (i *insidePorts) save() {
 	}
 }
 
-// releaseRemoved frees the ports of services that are gone. A port that was asked for before its
-// service was in the table stays.
+// releaseRemoved frees the ports of services that were in the previous table and are missing from this one. Being
+// missing isn't enough: Controller.Inside may give a process the port of a service that the table doesn't have yet, and
+// the service must get that same port when it arrives.
 func (i *insidePorts) releaseRemoved(services map[string]*api.EndpointService) {
 	n := len(i.ports)
 	inTable := map[string]bool{}

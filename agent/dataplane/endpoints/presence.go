@@ -41,7 +41,8 @@ func (p Presence) Has(address string) bool {
 }
 
 // Affected returns the namespaces that may have connections to absent tasks, given that those of an earlier Presence
-// had none, apart from the tasks in unsettled.
+// had none, apart from the tasks in unsettled. These are the namespaces that are new or unsettled, and those with the
+// virtual address of a service that has lost a task since.
 func (p Presence) Affected(before Presence, unsettled map[string]bool) (affected []*api.Namespace) {
 	shrunk := map[string]bool{}
 	settled := map[string]bool{}

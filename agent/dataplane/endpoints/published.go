@@ -46,6 +46,8 @@ func (t *table) relayTasks(node string, local map[string]Local) (all []*api.Rela
 			if address := t.address(e, p.Target, local); address != "" {
 				task := &api.RelayTask{TaskId: e.TaskId, Port: p.Target, Address: address}
 				if keepsClientAddress(t.services[e.ServiceId], p.Target) {
+					// Other nodes also relay requests to this port that keep no client address, such as those of
+					// routes. They use task.Address, while routeReplies may point this target at another network.
 					task.Transparent = &api.Target{
 						TaskId: e.TaskId, Port: p.Target, Address: address, Transparent: true,
 					}

@@ -16,6 +16,8 @@ type roleEnds struct {
 	pending map[string]bool           // tasks whose namespaces have to be searched
 }
 
+// allowedTargets returns the addresses that open connections may lead to, by the virtual address of a role. Unlike the
+// targets for new connections, they include unreachable holders, whose agent may only be restarting.
 func (t *table) allowedTargets(node string, local map[string]Local) map[string][]string {
 	all := map[string][]string{}
 	for _, v := range t.roleVirtuals(node, local) {
@@ -86,8 +88,9 @@ func (r *roleEnds) take(again map[string]bool) (all []*api.Namespace) {
 // RolesChanged returns a channel that has a value when AfterRoles may return namespaces.
 func (p *Controller) RolesChanged() <-chan struct{} { return p.rolesChanged.C() }
 
-// AfterRoles returns the namespaces in which a role has ended since the last call, and where the tasks in again run.
-// They only have the virtual addresses of roles.
+// AfterRoles returns the namespaces to search for connections to former holders of roles, each with only the virtual
+// addresses of roles. A change is returned once, so the caller passes the ids of the tasks whose search has failed in
+// again to get their namespaces once more.
 func (p *Controller) AfterRoles(again map[string]bool) []*api.Namespace {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,7 +141,8 @@ func (t *table) doubted(node string, local map[string]Local, isConnected bool) m
 	return all
 }
 
-// SetSilent replaces the addresses of Doubted that don't answer. The names of roles don't lead there.
+// SetSilent records which of the addresses from Doubted don't answer probes. The virtual addresses of roles stop
+// leading there, and their open connections are reset.
 func (p *Controller) SetSilent(addresses map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

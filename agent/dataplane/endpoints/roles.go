@@ -85,8 +85,9 @@ func (t *table) routeToRole(
 	}
 }
 
-// mergeRoles makes the route of a port that two services share end connections with a role if either one has a role.
-// Connections to the tasks of a service without one are kept, so that they can still drain.
+// mergeRoles handles a port that one service takes over from another, if either of them publishes it for a role. The
+// proxy then resets all connections to tasks that are neither targets nor in Kept. That must not hit the draining tasks
+// of a service without a role, so all of its tasks are added to Kept.
 func (t *table) mergeRoles(into, other *api.Route) {
 	if !into.ForRole && !other.ForRole {
 		return

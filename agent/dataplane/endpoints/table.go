@@ -96,7 +96,8 @@ func (t *table) reset(kept *api.KeptRows) {
 	t.copyKeptRows(&previous, kept)
 }
 
-// updateNodes applies the nodes of a message. It makes a new map, because others may hold the old one.
+// updateNodes applies the nodes of a message. With NodesChanged, it has all nodes; otherwise, it only has new and
+// changed ones. The map is copied, because others may hold the old one.
 func (t *table) updateNodes(m *api.Endpoints) {
 	replacesAll := m.NodesChanged
 	if !replacesAll && len(m.Nodes) == 0 {

@@ -50,8 +50,9 @@ type taskPath struct {
 }
 
 // routeReplies prepares this host and the tasks for the transparent targets in what is about to be published, and
-// points those at the right addresses. After an error they stay transparent: a connection that fails is better than one
-// that the task trusts by mistake.
+// points each at the address from which its replies return through this host. After an error, they stay transparent and
+// their connections may fail. Otherwise every client would appear as the gateway, which a mail server, for example,
+// trusts as part of its own subnet.
 func (p *Controller) routeReplies(all *api.Published, local map[string]Local) (err error) {
 	paths := map[string]taskPath{}
 	needed := false

@@ -20,6 +20,7 @@ func (t *table) serving(endpoints []*api.Endpoint, node string, local map[string
 			servesInTable := e.Slow || isInRotation(e)
 			return servesInTable && (l.Slow || l.Ready)
 		}
+		// Slow is only what the task's node last reported, which says nothing once that node has been down for long.
 		isCutOff := e.Unreachable && t.nodes[e.NodeId].GetSuspect()
 		return e.Slow && !isCutOff
 	}

@@ -62,6 +62,8 @@ func (a *Admission) Run(ctx context.Context) {
 // Remove removes all rules, also those that another process added for some bridges. Run must have returned.
 func (a *Admission) Remove(bridges ...string) error {
 	a.changing.Lock()
+	// firewalld.trust leaves an existing bridge in the zone unless it has added that itself, as the bridge may be
+	// another cluster's. So these are recorded as its own.
 	for _, b := range bridges {
 		a.firewalld.bound = append(a.firewalld.bound, binding(b))
 	}
@@ -99,7 +101,8 @@ func (a *Admission) syncFirewalld(want *api.Inbound) error {
 		return err
 	}
 	if !running {
-		// A firewalld that was killed leaves its rules behind, so limits that exist stay.
+		// A firewalld that was killed leaves its rules behind, which still trust the mesh. Without orch's limits, other
+		// nodes would then reach every port of this host through it.
 		if want.Meshed && a.Firewall.isConfining() {
 			return a.Firewall.confine(a.Mesh, a.meshPorts(want))
 		}

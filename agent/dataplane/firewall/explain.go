@@ -43,6 +43,7 @@ func withoutZone(ctx context.Context, bridges []string) string {
 		var zone string
 		return callZone(ctx, bus, "getZoneOfInterface", device).Store(&zone) == nil && zone == ""
 	}
+	// An operator who has followed the advice of Explain has bound the pattern "orb+", which covers all bridges.
 	if i := slices.IndexFunc(bridges, isUnbound); i >= 0 && isUnbound("orb+") {
 		return bridges[i]
 	}

@@ -173,7 +173,9 @@ func (f *Firewall) Remove() error {
 	return f.resetPorts()
 }
 
-// isUndecided reports whether this agent process has yet to learn what belongs in a set; f.mu is held.
+// isUndecided reports whether this agent process has yet to learn what belongs in a set; f.mu is held. sync keeps the
+// elements that it finds in such a set. After a restart, Attach may come before the first endpoint table, and would
+// otherwise end the isolation of all other internal networks.
 func (f *Firewall) isUndecided(set string) bool {
 	if f.networks == nil {
 		return true // no endpoint table has arrived
@@ -205,6 +207,8 @@ func (f *Firewall) sync() error {
 		f.written = nil
 		return fmt.Errorf("cannot write the host's nftables table %s: %w", f.Table, err)
 	}
+	// NAT is decided by a flow's first packet. A resolver that sent a query while its gateway wasn't redirected, as
+	// after another program removed the table, would go on bypassing the rule.
 	if !equal(there[redirected], want[redirected]) {
 		f.forgetQueries()
 	}

@@ -56,7 +56,8 @@ func (t *iptables) syncBackend(ctx context.Context, b backend, want []chain) err
 		return nil // the backend isn't in use, or its rules haven't changed
 	}
 	written, err := b.write(ctx, want)
-	// What was written is verified the next time, as another program may write at the same moment.
+	// A write changes the revision. Reading that again here could also cover another program's change, such as a flush
+	// of orch's chains. So only a revision at which nothing had to be written counts as verified.
 	if err == nil && !written {
 		t.verified[b.program] = revision
 	}

@@ -30,6 +30,7 @@ func lacksNftablesNAT(bridge string) bool {
 	if err != nil {
 		return false
 	}
+	// Docker's rule is "-s SUBNET ! -o BRIDGE -j MASQUERADE". It is recognized by the negated comparison.
 	namesBridge := func(e expr.Any) bool {
 		cmp, ok := e.(*expr.Cmp)
 		return ok && cmp.Op == expr.CmpOpNeq && string(bytes.TrimRight(cmp.Data, "\x00")) == bridge

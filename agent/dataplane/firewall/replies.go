@@ -87,7 +87,9 @@ func (f *Firewall) routing() ([]*netlink.Rule, *netlink.Route) {
 		r.Protocol = unix.RTPROT_KERNEL // systemd-networkd removes all other rules that aren't its own
 		return r
 	}
-	// The first rule is for what the proxy sends, and for the reverse path filter.
+	// The second rule delivers marked packets to this host. The proxy's own packets have the mark too, and would never
+	// reach the task, so the first rule routes them as usual: "lo" matches what this host sends. It also serves the
+	// lookups of the reverse path filter.
 	return []*netlink.Rule{rule(priority, "lo", unix.RT_TABLE_MAIN), rule(priority+1, "", local.Table)}, local
 }
 

@@ -149,8 +149,8 @@ func (b *backend) unpublish() {
 	b.wakeWaiters() // even if there were no targets to remove
 }
 
-// handOver replaces unpublish for a backend whose requests another service gets from now on. The few that are already
-// on their way still go to its tasks.
+// handOver is called instead of unpublish when a rule moves to another service. The backend keeps its targets, because
+// a request that has just matched the old rule may not have picked one yet, and would get status 503.
 func (b *backend) handOver() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -172,7 +172,8 @@ func (b *backend) mirrorKey(t *api.Target) countKey {
 	return key
 }
 
-// count counts a request, or the opening of a connection, to a target.
+// count counts one attempt to send a request or open a connection to a target. copied means that the request is also
+// mirrored, so it is counted a second time, for the comparison with its copy.
 func (b *backend) count(t *api.Target, start time.Time, failed, copied bool) {
 	now := time.Now()
 	b.counters.count(b.key(t), now, now.Sub(start), failed)

@@ -78,7 +78,8 @@ func (b *backend) isBetter(t, than *api.Target, prefersFresh bool) bool {
 	return b.counts[t.TaskId] < b.counts[than.TaskId]
 }
 
-// returnTurn returns a turn, as the same request will be picked for again.
+// returnTurn undoes the turn that pick has taken for a request that the translator will pick a target for again.
+// Otherwise each such request would take two turns, and a split of 50% could send them all to one version.
 func (b *backend) returnTurn() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -56,7 +56,8 @@ func (f *frontend) forHello(info *tls.ClientHelloInfo) (*tls.Config, error) {
 	c := f.tls.Clone()
 	c.ClientAuth = tls.RequestClientCert // rules.Rule.Answer refuses requests without one
 	c.ClientCAs = h.certRequest.CAs
-	// A resumed session isn't asked, and may be that of another host name.
+	// A client that resumes a session isn't asked for a certificate, and its session may have begun under a host name
+	// that needed none. So each connection gets a full handshake.
 	c.SessionTicketsDisabled = true
 	return c, nil
 }

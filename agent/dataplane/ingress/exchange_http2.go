@@ -89,7 +89,8 @@ func (to *route) completeHead(r *http.Request, acceptsTrailers bool) {
 	if r.ContentLength < 0 {
 		r.TransferEncoding = []string{"chunked"} // or net/http would drop the trailers of an empty body
 	}
-	// The values arrive after the body, and net/http only takes those whose names are in the map.
+	// So far, r.Trailer only has the announced names. net/http fills in their values after the body, and ignores all
+	// others, so deleting a name here drops that trailer.
 	maps.DeleteFunc(r.Trailer, func(name string, _ []string) bool { return !isTrailer([]byte(name), to.rule) })
 }
 

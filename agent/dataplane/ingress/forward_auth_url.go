@@ -20,8 +20,9 @@ import (
 // responds with a referral, and the node that sent it asks the portal's tasks itself.
 
 const (
-	// clusterField of a check tells the receiver whether the sender can follow a referral. Their routes can't tell
-	// that, as one node may be ahead of the other.
+	// clusterField identifies the cluster that has sent a check, as only a node of the same cluster can follow a
+	// referral. The receiver can't rely on knowing the protected route instead: its table may be older than the
+	// sender's.
 	clusterField = "X-Orch-Cluster"
 	// referralField has the target that has arrived, a space, and the portal: a rule's name or a port's address.
 	referralField = "X-Orch-Portal"
@@ -157,7 +158,8 @@ func (p *portals) cached(u *authURL, client string) (route, bool) {
 		return route{}, false
 	}
 	portal, ok := p.find(u, r.portal)
-	// A portal that doesn't allow the client's address may allow this node's, which only the receiver sees.
+	// The portal's allow list may lack the client's address but have this node's. Only the receiver sees from which
+	// address a check arrives, so such a check goes to the URL each time.
 	if portal.rule != nil && !portal.rule.Admits(client) {
 		return route{}, false
 	}
@@ -166,7 +168,8 @@ func (p *portals) cached(u *authURL, client string) (route, bool) {
 
 // acceptReferral returns the portal that a value of referralField names, and remembers it for later checks.
 func (p *portals) acceptReferral(u *authURL, value string) (route, bool) {
-	// If a proxy has rewritten the path, the URL's own may be a page that admits everybody.
+	// A proxy on the way may have rewritten the path, for example from "/" to "/verify". A direct check would ask the
+	// tasks for "/", which may be a public page whose status 200 would admit everybody.
 	referred, isSamePath := strings.CutPrefix(value, u.path+" ")
 	portal, ok := p.find(u, referred)
 	if !ok || !isSamePath {

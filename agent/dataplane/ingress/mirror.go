@@ -11,9 +11,8 @@ import (
 	"orch/engine/api"
 )
 
-// A version that gets no requests yet can get copies of them. Its responses are read, counted and
-// dropped. A client never waits for a copy: what would take too much memory isn't copied, and
-// counted as such.
+// A version that gets no requests yet can get copies of them. Its responses are read, counted and discarded. A client
+// never waits for a copy: one that exceeds the limits below isn't sent, and counts as dropped or too large.
 
 const (
 	// maxCopies is how many copies of a port's requests may be unanswered at a time.

@@ -13,8 +13,8 @@ import (
 
 const (
 	maxIdlePerTask = 256 // connections that are kept for later requests
-	// poolIdleTimeout is how long an idle connection to a task is kept. One through a relay keeps the
-	// process of the other node from ending after it was replaced.
+	// poolIdleTimeout is how long an idle connection to a task is kept. It is short because a connection through a
+	// relay is an open stream on the other node, whose retired proxy process can't exit until that is closed.
 	poolIdleTimeout = 30 * time.Second
 	// maxIdleForUnsafe is how long a connection may have been idle to be used for a request that can't be
 	// sent twice: the task may close an older one at the same moment.

@@ -26,7 +26,7 @@ type Publisher struct {
 	Logger *slog.Logger
 	// Sockets provides the listening sockets; nil: the publisher opens its own.
 	Sockets *sockets.Set
-	// Dial connects to a target; nil: only targets on this node can be reached.
+	// Dial connects to a target on another node; nil: only targets on this node can be reached.
 	Dial func(context.Context, *api.Target) (net.Conn, error)
 	// Closed, if set, is called when the result of ClosedPorts may have changed.
 	Closed func()
@@ -100,8 +100,8 @@ func (p *Publisher) awaitAnswers() {
 	}
 }
 
-// Publish replaces all routes. TotalInFlight connections stay. While Run runs, it returns once all
-// ports listen, or have failed to.
+// Publish replaces all routes. Open connections stay, unless their task has lost the port's role. While Run runs, it
+// returns once all ports listen, or have failed to.
 func (p *Publisher) Publish(routes []*api.Route) {
 	for _, f := range p.publish(routes) {
 		<-f.tried
@@ -210,9 +210,8 @@ func (p *Publisher) SetTicketKeys(keys [][]byte) { p.tickets.set(keys) }
 // Trust replaces the networks of the load balancers before this node, which are trusted to name their clients.
 func (p *Publisher) Trust(cidrs []string) { p.proxies.set(cidrs) }
 
-// Retire stops listening for good, as another process now uses the same sockets. TotalInFlight
-// connections continue; those of HTTP end with their next response. It returns once none is
-// left, or Run's context has ended.
+// Retire stops listening for good, as another process has taken over the sockets. Open connections continue, and HTTP
+// connections end with their next response. It returns once none is left, or Run's context has ended.
 func (p *Publisher) Retire() {
 	p.mu.Lock()
 	p.retired = true

@@ -134,8 +134,9 @@ func (d *rawSocket) send(fd uintptr) bool {
 	return true
 }
 
-// sendIfQuiet has to find the socket empty within the same RawConn.Read that waits: Go forgets earlier events when that
-// starts.
+// sendIfQuiet checks that the socket is empty, and writes the request. Both must happen within the RawConn.Read that
+// then waits. Go forgets earlier readiness when a Read starts, so a response that arrived between a separate write and
+// that Read wouldn't end the wait.
 func (d *rawSocket) sendIfQuiet(fd uintptr) bool {
 	if d.out.wasQuiet {
 		return true // this is the second call, so the response has begun to arrive

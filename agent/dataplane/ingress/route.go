@@ -68,6 +68,7 @@ func (f *frontend) route(from client, q *rules.Request, traceparent func() strin
 		if !f.published.Load() {
 			return route{from: from}, refusalOf(rules.Unknown)
 		}
+		// No rule matches, but the service that publishes the port may read the path as one that a rule guards.
 		if ambiguous {
 			return route{}, errPath
 		}

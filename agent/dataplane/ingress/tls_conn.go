@@ -43,8 +43,9 @@ func (s *secured) CloseWrite() error {
 	return errors.Join(s.Conn.CloseWrite(), s.wire.CloseWrite())
 }
 
-// Read implements net.Conn. What doesn't fit into p stays here, not in the tls.Conn, which doesn't show whether it has
-// something.
+// Read implements net.Conn. It always takes a whole record from the tls.Conn, and keeps what doesn't fit into p. A
+// tls.Conn doesn't show whether it has buffered data, so next would wait on an empty socket for a request that has
+// already arrived.
 func (s *secured) Read(p []byte) (int, error) {
 	if !s.rest.hasData() {
 		if len(p) >= maxPlaintext {

@@ -22,8 +22,9 @@ var errOnlyHTTP1 = errors.New("the task speaks HTTP/1 only")
 // schemeField tells http1 the scheme of the translator's client, which a sticky cookie depends on. Tasks don't get it.
 const schemeField = "X-Orch-Scheme"
 
-// translator forwards requests to HTTP/1 tasks. A response that may lack a body ends its socket pair: net/http would
-// give that to the next request before it delivers the response, and close it if the first client left meanwhile.
+// translator forwards requests to HTTP/1 tasks. It closes its socket pair after a response that may lack a body.
+// net/http returns such a connection to its pool before it delivers the response. If the client left at that moment,
+// net/http would close the connection, and so fail another client's request that has already taken it.
 type translator struct {
 	http.Transport
 	http1 *http1

@@ -9,7 +9,9 @@ import (
 	"time"
 )
 
-// upload sends a request's body to a task, while the response is awaited or forwarded.
+// upload sends a request's body to a task, while the response is awaited or forwarded. ended is set before the last
+// write because the task may respond at once. That would otherwise look like an early response, after which both
+// connections are closed.
 type upload struct {
 	bodyCopier
 	source *prefixedConn

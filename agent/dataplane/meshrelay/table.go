@@ -106,7 +106,9 @@ func (t *table) forward(b []byte, from netip.AddrPort, now time.Time) []netip.Ad
 	return nil
 }
 
-// forwardInitiation records a handshake's initiation, and returns all addresses at which its recipient may be.
+// forwardInitiation records a handshake's initiation, and returns all addresses at which its recipient may be. These
+// include the strangers, the senders that no handshake has identified yet, even if the recipient has a known address.
+// Its NAT may have given it another one, from which it looks like a stranger.
 func (t *table) forwardInitiation(b []byte, index uint32, from netip.AddrPort, now time.Time) (to []netip.AddrPort) {
 	recipient, ok := t.receiver(b)
 	if !ok || !t.isIndexFree(index, from) {

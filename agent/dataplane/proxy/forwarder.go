@@ -98,7 +98,7 @@ func (f *forwarder) trouble() string {
 	return f.problem
 }
 
-// end stops listening for good, as the successor does.
+// end stops listening for good, because the successor reads from the same socket.
 func (f *forwarder) end() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -38,7 +38,8 @@ func (c *Proxy) nextNumber() (int, error) {
 	for ; ; number++ {
 		lock, err := claim(c.Dir, number)
 		if err == nil {
-			// It is unlocked first, because a child that is being started may still have the file.
+			// Closing alone may not release the lock: a child that another goroutine has just forked shares the open
+			// file until its exec. The new process would then find its number taken.
 			return number, errors.Join(unix.Flock(int(lock.Fd()), unix.LOCK_UN), lock.Close())
 		}
 		if !errors.Is(err, errClaimed) {

@@ -135,7 +135,8 @@ func (p *peer) resolve(ctx context.Context, n *api.Names) error {
 	return err
 }
 
-// countTimeout is how long counting may take: the session with the engine waits for it.
+// countTimeout is how long a process may take to count its connections. The node only reports a new epoch to the engine
+// together with the counts, so a process that hangs delays that report by this much.
 const countTimeout = 300 * time.Millisecond
 
 // inFlight returns the number of connections by task. sure is false if the process doesn't answer

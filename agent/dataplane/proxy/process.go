@@ -199,8 +199,9 @@ func (p *process) maintain(ctx context.Context, file string) {
 	}
 }
 
-// publish applies changes of what is published, unless the agent has given up on this request: then
-// it sends everything again, which may be in effect already.
+// publish applies changes of what is published, unless the agent has given up on this request. After a timeout, the
+// agent sends everything again. That request may overtake this one, whose older changes must not be applied on top of
+// it.
 func (p *process) publish(ctx context.Context, q *api.PublishRequest) {
 	p.publishing.Lock()
 	defer p.publishing.Unlock()

@@ -68,8 +68,9 @@ func (c *Proxy) Publish(all *api.Published) error {
 	})
 }
 
-// Resolve replaces the names, and returns once they are in effect. Then it replaces a proxy
-// process of another version, as its successor can get the whole configuration.
+// Resolve replaces the names, and returns once they are in effect. It then replaces a proxy process of another version.
+// After an upgrade, that can't be done earlier: the names are the last part of the configuration that the agent learns,
+// and the successor needs all of it before the old process stops listening.
 func (c *Proxy) Resolve(n *api.Names) error {
 	err := c.update(func() {
 		if c.names == nil || !proto.Equal(c.names, n) {

@@ -61,6 +61,7 @@ func (p *Pump) Serve(ctx context.Context, socket syscall.Conn, route func(Client
 	if err != nil {
 		return err
 	}
+	// The listener counts as one pair of its loop, which spreads listeners over the loops, too.
 	l := p.reserve(nil)
 	defer l.pairs.Add(-1)
 	a := &acceptor{pump: p, loop: l, route: route, result: make(chan error, 1)}

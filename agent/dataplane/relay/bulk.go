@@ -106,8 +106,8 @@ func Join(a, b io.ReadWriteCloser) {
 	<-done
 }
 
-// pass copies until from ends, and then closes both. If to fails first, the rest is discarded: its last words, such as
-// the reason, may still be on their way in the other direction.
+// pass copies until from ends, and then closes both. If a write fails, it discards the rest instead of closing at once.
+// The receiver may have sent an error message before it hung up, which the other direction still has to deliver.
 func pass(to, from io.ReadWriteCloser) {
 	defer to.Close()
 	defer from.Close()

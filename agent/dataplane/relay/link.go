@@ -121,6 +121,8 @@ func (l *link) answered() {
 
 // failed makes the next stream use another connection if this one accepts no more. Its open streams continue.
 func (l *link) failed(conn *http.ClientConn, why error) {
+	// maxStreams is so high that a lack of room means the connection is closed or shutting down, as when the other
+	// node's proxy process retires.
 	if conn.Available() == 0 {
 		l.drop(conn, why)
 	}

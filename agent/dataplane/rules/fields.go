@@ -30,7 +30,8 @@ func fields(set map[string]string) Fields {
 	return f
 }
 
-// requestHeaders returns the fields that a rule sets in requests. These tell tasks which path it has removed.
+// requestHeaders returns the fields that a rule sets in requests. If it strips its path, they include
+// X-Forwarded-Prefix with that path.
 func requestHeaders(r *api.Rule) map[string]string {
 	const prefix = "X-Forwarded-Prefix"
 	if !r.StripPath || r.Path == "/" {

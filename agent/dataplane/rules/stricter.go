@@ -33,6 +33,8 @@ func (r *Rule) with(o *Rule) *Rule {
 	}
 	both := *r
 	both.stricter = append(slices.Clip(r.stricter), o) // into a new array, as other requests share r
+	// AnswerAllowed checks the guards of o through stricter. The fields below are copied because they also matter
+	// afterward: tasks get the client's certificate, and a body of unknown size is limited while it is read.
 	if r.clients == nil {
 		both.clients = o.clients
 	}

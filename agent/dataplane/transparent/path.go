@@ -66,6 +66,7 @@ func routedAddress(task *netlink.Handle) (net.IP, error) {
 	if err != nil || slices.ContainsFunc(links, isOnLAN) {
 		return nil, err
 	}
+	// A filter for the empty destination selects the default routes.
 	routes, err := task.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{}, netlink.RT_FILTER_DST)
 	if err != nil || len(routes) == 0 || routes[0].Gw == nil {
 		return nil, err

@@ -62,7 +62,8 @@ func (m *Mesh) peerChanges(
 			// A relay at the new endpoint doesn't know the old session: both sides need a new handshake.
 			changes = append(changes, removalOf(key))
 		}
-		// An unchanged endpoint isn't written: the peer may have moved, and WireGuard knows its newest address.
+		// WireGuard follows a peer to the address that its packets come from. Writing an unchanged endpoint again would
+		// replace that address with one that may be outdated.
 		needsEndpoint := p.Endpoint != "" && (!exists || previous != p.Endpoint)
 		hasAddress := exists && len(old.AllowedIPs) == 1 && old.AllowedIPs[0].IP.Equal(ip)
 		if hasAddress && !needsEndpoint {
