@@ -34,6 +34,10 @@ mount --bind /run/set "$SET"
 umount /run/set
 rmdir /run/set
 
+# Docker starts with its defaults, as on a new server. The machine's settings may name a data folder that all hosts
+# would share, or a slow storage driver such as fuse-overlayfs. Settings that a test has written outlast a reboot.
+[ -e "$DIR/upper/etc/docker/daemon.json" ] || rm -f /etc/docker/daemon.json
+
 rm -f /etc/resolv.conf /etc/hostname /etc/hosts /etc/machine-id
 echo nameserver 127.0.0.1 >/etc/resolv.conf
 echo "$NAME" >/etc/hostname
