@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -46,12 +48,7 @@ func (s *Set) Load(ctx context.Context, image string) error {
 // Archive builds a package of this module as a static program at a path. It returns a tar archive for `docker import`
 // that has this program, under the same name, and /tmp.
 func Archive(ctx context.Context, pkg, program string) (io.Reader, error) {
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, pkg)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if err := run(build); err != nil {
-		return nil, err
-	}
-	content, err := os.ReadFile(program)
+	content, err := buildOnce(ctx, pkg, program)
 	if err != nil {
 		return nil, err
 	}
@@ -62,4 +59,32 @@ func Archive(ctx context.Context, pkg, program string) (io.Reader, error) {
 		w.WriteHeader(&tar.Header{Name: filepath.Base(program), Mode: 0o755, Size: int64(len(content))}))
 	_, writeErr := w.Write(content)
 	return &archive, errors.Join(err, writeErr, w.Close())
+}
+
+// built has the programs that this process has built, by package. Otherwise each set would link its own.
+var built = struct {
+	sync.Mutex
+	programs map[string][]byte
+}{programs: map[string][]byte{}}
+
+// buildOnce puts the program of a package at a path, and returns its content.
+func buildOnce(ctx context.Context, pkg, program string) ([]byte, error) {
+	built.Lock()
+	defer built.Unlock()
+	if content, exists := built.programs[pkg]; exists {
+		syscall.ForkLock.RLock() // a child of another test would keep the file open, and it couldn't be run
+		defer syscall.ForkLock.RUnlock()
+		return content, os.WriteFile(program, content, 0o755)
+	}
+	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, pkg)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if err := run(build); err != nil {
+		return nil, err
+	}
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return nil, err
+	}
+	built.programs[pkg] = content
+	return content, nil
 }
