@@ -48,7 +48,7 @@ type Set struct {
 	Dir   string
 	Hosts []*Host
 
-	name    string // also that of the cgroup of all tasks
+	name    string // the names of its cgroups begin with it
 	fabric  *fabric
 	options Options
 }
@@ -129,10 +129,12 @@ func (s *Set) makeDir() (err error) {
 func (s *Set) Close() error {
 	var errs []error
 	for _, h := range s.Hosts {
-		errs = append(errs, h.halt())
+		errs = append(errs, h.halt(), removeCgroups(h.cgroup()))
 	}
+	// The cgroups are named after the fabric's number, which another set may take as soon as the fabric is closed.
+	errs = append(errs, removeCgroups(s.name))
 	if s.fabric != nil {
 		errs = append(errs, s.fabric.close())
 	}
-	return errors.Join(append(errs, removeCgroups(s.name), os.RemoveAll(s.Dir))...)
+	return errors.Join(append(errs, os.RemoveAll(s.Dir))...)
 }

@@ -34,7 +34,7 @@ func up(t *testing.T, n int, o Options) *Set {
 		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
-		left, _ := filepath.Glob("/sys/fs/cgroup/*/" + s.name)
+		left, _ := filepath.Glob("/sys/fs/cgroup/*/" + s.name + "*")
 		if len(left) > 0 {
 			t.Errorf("left behind: %v", left)
 		}
@@ -244,7 +244,7 @@ func TestHostsEndWithTheirOwner(t *testing.T) {
 	if err := Sweep(); err != nil {
 		t.Fatal(err)
 	}
-	if groups, _ := filepath.Glob("/sys/fs/cgroup/*/" + name); len(groups) > 0 {
+	if groups, _ := filepath.Glob("/sys/fs/cgroup/*/" + name + "*"); len(groups) > 0 {
 		t.Errorf("left: %q", groups)
 	}
 	if _, err := os.Stat(left); err == nil {

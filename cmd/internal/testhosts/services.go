@@ -57,10 +57,14 @@ func (h *Host) answers(ctx context.Context, name string, try func(context.Contex
 	}
 }
 
+// cgroup returns the name of the cgroup of the host's containers. On a busy machine, a cgroup gets as much of the
+// processor as one thread outside of it, so the containers of a whole set would starve in a single one.
+func (h *Host) cgroup() string { return h.set.name + "-" + h.Name }
+
 // StartDocker starts the host's Docker, as after StopDocker.
 func (h *Host) StartDocker(ctx context.Context) error {
 	h.Docker = h.Path("/run/docker.sock")
-	if err := h.start("dockerd", "--cgroup-parent", "/"+h.set.name, "--log-level", "warn"); err != nil {
+	if err := h.start("dockerd", "--cgroup-parent", "/"+h.cgroup(), "--log-level", "warn"); err != nil {
 		return err
 	}
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
