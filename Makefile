@@ -145,8 +145,8 @@ test-race-core: report += --hide-summary skipped
 test-race-core: $(test-programs) ## CI's part of test-race: the fast tests of the packages where goroutines meet
 	@CGO_ENABLED=1 $(call run-tests,-p 4 -race -short $(call packages,$(concurrent),$(raceless)))
 
-test-hosts: $(test-programs) ## the tests on several hosts, one set of hosts at a time; needs root and Docker
-	@$(call run-tests,-p 1 -timeout 8h $(with-hosts))
+test-hosts: $(test-programs) ## the tests on several hosts, a few at a time, or PARALLEL=1; needs root and Docker
+	@$(call run-tests,-p 1 -timeout 8h $(if $(PARALLEL),-parallel $(PARALLEL)) $(with-hosts))
 
 test-hosts-core: $(test-programs) ## CI's part of test-hosts
 	@$(call run-tests,./cmd/e2e/hosts $(if $(RUN),,-args -core))

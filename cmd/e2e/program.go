@@ -25,6 +25,11 @@ var bin string
 // Main runs a package's tests and returns the exit code. It builds orch, unless $ORCH_TEST_BIN names a folder that has
 // it, so that the Makefile builds it once for all packages.
 func Main(m *testing.M) int {
+	return MainParallel(m, 3*runtime.GOMAXPROCS(0)) // the tests wait for real programs more than they compute
+}
+
+// MainParallel is like Main, and sets how many parallel tests run at a time unless -parallel is given.
+func MainParallel(m *testing.M, parallel int) int {
 	var err error
 	if bin = os.Getenv("ORCH_TEST_BIN"); bin != "" {
 		_, err = os.Stat(filepath.Join(bin, "orch"))
@@ -36,8 +41,7 @@ func Main(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "cannot build orch:", err)
 		return 1
 	}
-	// The tests wait for real programs more than they compute. -parallel changes it.
-	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
+	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
 		panic(err)
 	}
 	return m.Run()

@@ -17,7 +17,7 @@ import (
 	"orch/internal/testneed"
 )
 
-// World has three hosts, each with its own Docker and address, whose engines form a cluster.
+// World has hosts, usually three, each with its own Docker and address, whose engines form a cluster.
 type World struct {
 	*testing.T
 	*testhosts.Set
@@ -45,11 +45,14 @@ func (w *World) Form() {
 	w.Whole()
 }
 
-// NewHosts returns a world without a cluster.
-func NewHosts(t *testing.T, o testhosts.Options) *World {
+// NewHosts returns a world of three hosts without a cluster.
+func NewHosts(t *testing.T, o testhosts.Options) *World { return StartHosts(t, 3, o) }
+
+// StartHosts is like NewHosts, for any number of hosts.
+func StartHosts(t *testing.T, count int, o testhosts.Options) *World {
 	testneed.Time(t)
 	testneed.That(t, "test hosts", testhosts.Missing())
-	set, err := testhosts.Up(t.Context(), 3, o)
+	set, err := testhosts.Up(t.Context(), count, o)
 	Must(t, err)
 	w := &World{T: t, Set: set}
 	t.Cleanup(func() {

@@ -98,6 +98,7 @@ func operatorOf(t *testing.T, n int, options testhosts.Options) (*testhosts.Set,
 
 // TestBootstrapThreeHosts installs a cluster on three hosts, upgrades it and removes it.
 func TestBootstrapThreeHosts(t *testing.T) {
+	t.Parallel()
 	set, o := bootstrapHosts(t, 3)
 	var lines strings.Builder
 	for i, h := range set.Hosts {
@@ -240,6 +241,7 @@ stack("naps", services = [service("nap", runtime = "process", command = ["tail",
 // Bootstrap names its cluster, warns about one that `orch run -d` left on a host, and says that it switches the default
 // context.
 func TestBootstrapSaysWhichCluster(t *testing.T) {
+	t.Parallel()
 	set, o := bootstrapHosts(t, 1)
 	host := set.Hosts[0]
 	inventory := o.file("hosts.txt", host.Addr+"\n")
@@ -280,6 +282,7 @@ func TestBootstrapSaysWhichCluster(t *testing.T) {
 
 // An engine is removed while its host is off, so the host returns with an identity that the cluster no longer accepts.
 func TestBootstrapRejoinsARemovedHost(t *testing.T) {
+	t.Parallel()
 	set, o := bootstrapHosts(t, 3)
 	lost := set.Hosts[2]
 	inventory := o.file("hosts.txt", lost.Addr+" name=n3\n"+set.Hosts[0].Addr+"\n"+set.Hosts[1].Addr+"\n")

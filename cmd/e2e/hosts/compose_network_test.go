@@ -31,6 +31,7 @@ networks: {%[3]s: %[7]s}
 // TestComposeExternalNetworks: names resolve across hosts on a Docker network and on another project's network, and
 // between tasks and other containers on one host. Each project only converges if its health checks reach their names.
 func TestComposeExternalNetworks(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first, second := w.Hosts[0], w.Hosts[1]
 	deploy := func(project, network, definition, name string) (string, error) {

@@ -24,6 +24,7 @@ import (
 // NAME: REGEXP. A value may only differ under orch if orch prints something that matches. For the file
 // "differences", see compareContainers.
 func TestComposeRunsAlike(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "busybox", "apt-get", "dpkg-deb")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	peer, first, second := w.Hosts[0], w.Hosts[1], w.Hosts[2]

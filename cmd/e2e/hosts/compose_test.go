@@ -30,6 +30,7 @@ services:
 // TestComposeNamesAndExits: the names of a Compose file resolve across hosts, a health check that uses one checks its
 // own task, and a restart of Docker brings back a server without a restart policy, but not a seed.
 func TestComposeNamesAndExits(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first, path := w.Hosts[0], filepath.Join(w.Dir, "compose.yml")
 	write := func(unhealthy string) {

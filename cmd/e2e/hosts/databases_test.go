@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/testhosts"
 	"orch/internal/testneed"
 )
 
@@ -25,6 +24,7 @@ ENTRYPOINT psql "$DATABASE_URL" -c 'CREATE TABLE orders(id int)'; exec sleep 999
 // folders of versions 17 and 18. For a real change of version, ORCH_TEST_NEW_POSTGRES names an archive of `docker save`
 // with a newer one as postgres:18.
 func TestDatabaseRecipes(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "restic", "busybox", "setpriv", "openssl", "pg_ctlcluster")
 	r := newRecipes(t)
 	r.follow("Database recipes")
@@ -73,7 +73,7 @@ type recipes struct {
 }
 
 func newRecipes(t *testing.T) recipes {
-	w := newHosts(t, testhosts.Options{Docker: true})
+	w := newDockerHosts(t, 1)
 	h, postgres := w.Hosts[0], installedPostgres(t)
 	newer := []string{"sh", "-e", "testdata/postgres-image.sh", "postgres:18", postgres, "18"}
 	if archive := os.Getenv("ORCH_TEST_NEW_POSTGRES"); archive != "" {

@@ -27,6 +27,7 @@ stack("shop", services = [web], jobs = [purge, warm])
 `
 
 func TestGuardedRollouts(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	playbook := filepath.Join(w.Dir, "shop.star")
 	e2e.Must(t, os.WriteFile(playbook, []byte(guardedShop), 0o644))

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/testhosts"
 	"orch/internal/testneed"
 )
 
@@ -35,8 +34,9 @@ END`
 // TestGuides deploys each complete playbook of the README and the guides, and the examples that these images suffice
 // for. A block of code with a title is part of a recipe, which a test of its own follows.
 func TestGuides(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "apt-get", "dpkg-deb", "busybox", "setpriv", "python3", "curl")
-	w := newHosts(t, testhosts.Options{Docker: true})
+	w := newDockerHosts(t, 1)
 	h := w.Hosts[0]
 	postgresHosts{recipes{preset: preset{world: w}}}.docker(h, guideImages, installedPostgres(t))
 	w.Orch(h, "cluster", "init", "--advertise", h.Addr)

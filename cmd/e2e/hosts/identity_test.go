@@ -11,6 +11,7 @@ import (
 
 // The cluster has one engine, n1. Its address and n2's are guessed; n3's is chosen.
 func TestAddressesAndIdentitiesChange(t *testing.T) {
+	t.Parallel()
 	w := newHosts(t, testhosts.Options{Docker: true})
 	n1, n2, n3 := w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	w.Orch(n1, "cluster", "init")

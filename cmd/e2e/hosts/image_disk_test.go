@@ -92,6 +92,7 @@ func (d smallDisk) release(n, size int, isPulled bool) []string {
 }
 
 func TestImagesFillADiskOnHosts(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "docker-registry")
 	d := newSmallDisk(newHosts(t, testhosts.Options{Docker: true}))
 	d.sh(d.node, "mkdir -p %[1]s %[2]s && mount --bind %[1]s %[2]s", smallFolder+"/logs", "/var/lib/orch/log-archive")

@@ -174,6 +174,7 @@ func (d *developer) replicated() {
 
 // TestBuiltImagesOnHosts takes an application from its source to three hosts that have no registry.
 func TestBuiltImagesOnHosts(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	d := newDeveloper(w)
 	w.parts(
@@ -327,6 +328,7 @@ func (d *developer) losesLayers() {
 
 // TestBuiltImagesBehindNATOnHosts: a worker behind NAT that joins after the push gets the image, too.
 func TestBuiltImagesBehindNATOnHosts(t *testing.T) {
+	t.Parallel()
 	w := newHosts(t, testhosts.Options{Docker: true, NAT: 1})
 	lead := w.Hosts[0]
 	w.Orch(lead, "cluster", "init", "--advertise", lead.Addr)

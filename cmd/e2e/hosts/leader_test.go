@@ -13,6 +13,7 @@ import (
 // Three hosts with their own Docker form a cluster. Each of them answers from the tasks of all, also after the leader
 // was killed.
 func TestOnThreeHosts(t *testing.T) {
+	t.Parallel()
 	w := e2e.NewWorld(t)
 	w.Deploy("shop", `replicas = 3, reschedule_after = "1h", ports = [port(8888, publish = 9090, protocol = "http")]`)
 	containers := w.Containers("shop", w.Hosts...)

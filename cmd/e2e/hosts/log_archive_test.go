@@ -14,6 +14,7 @@ import (
 
 // The logs of containers outlive them, although their agent is killed and Docker hangs, until their node leaves.
 func TestLogArchiveOnHosts(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "busybox")
 	w := newWorld(t)
 	first, h := w.Hosts[0], w.Hosts[2]

@@ -67,6 +67,7 @@ func (w *world) dialFromTask(h *testhosts.Host, address string) (c net.Conn) {
 
 // Idle connections outlast agents and leaders, but are reset when the host of their task is lost.
 func TestConnectionsToALostTask(t *testing.T) {
+	t.Parallel()
 	w := newPair(t)
 	client, other, server := w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	virtual, _ := w.from(client, "lookup", "name", "db")
@@ -125,6 +126,7 @@ func TestConnectionsToALostTask(t *testing.T) {
 
 // While a node recovers from a restart of Docker or from a boot, the doctor doesn't send anyone to their firewall.
 func TestRestartsAreNotBlamedOnFirewalls(t *testing.T) {
+	t.Parallel()
 	w := newPair(t)
 	server := w.Hosts[2]
 	// The doctor runs without a pause, as a recovery is soon over.

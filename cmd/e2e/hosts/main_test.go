@@ -1,5 +1,8 @@
-// Package hosts tests the real program on hosts with their own network, Docker and sshd. It needs root. The tests run
-// one after the other: hosts that wait for the CPU look like hosts that have failed.
+// Package hosts tests the real program on hosts with their own network, Docker and sshd. It needs root.
+//
+// The core tests run first, one at a time. The others call t.Parallel, because one set of hosts leaves the processor
+// idle for much of the time. Only a few run at once: hosts that wait for the processor look like hosts that have
+// failed. Use -parallel 1 on a busy machine.
 package hosts
 
 import (
@@ -15,10 +18,14 @@ import (
 )
 
 // coreTests run for every change. They are listed as functions, so that none can drop out of CI by being renamed.
+// They don't call t.Parallel, because .ci/run runs `make test` beside them.
 var coreTests = []func(*testing.T){
 	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
 	TestRoutesOnHosts,
 }
+
+// maxParallel limits the tests that run at once on a machine with many cores, where all hosts still share one disk.
+const maxParallel = 6
 
 func TestMain(m *testing.M) {
 	flag.BoolFunc("core", "run only the tests of `make test-hosts-core`", func(string) error {
@@ -28,5 +35,5 @@ func TestMain(m *testing.M) {
 		}
 		return flag.Set("test.run", "^("+strings.Join(names, "|")+")$")
 	})
-	os.Exit(e2e.Main(m))
+	os.Exit(e2e.MainParallel(m, min(runtime.GOMAXPROCS(0)+1, maxParallel)))
 }

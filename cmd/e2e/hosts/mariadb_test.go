@@ -12,14 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/testhosts"
 	"orch/internal/testneed"
 )
 
 // newMariaDBHost returns a cluster of one host, with the images and the page of MariaDB and WordPress.
 func newMariaDBHost(t *testing.T, stack string) recipes {
 	testneed.Programs(t, "restic", "apt-get", "dpkg-deb", "curl")
-	w := newHosts(t, testhosts.Options{Docker: true})
+	w := newDockerHosts(t, 1)
 	r := recipes{preset{w, stack, stack + "/db", stack + "/db-data"}, map[string]string{}}
 	postgresHosts{r}.docker(w.Hosts[0], `testdata/wordpress-images.sh
 		printf 'FROM mariadb:11.8\nSTOPSIGNAL SIGKILL\nENTRYPOINT ["sleep", "9999"]\n' | docker build -t shop:2 -`)
@@ -50,6 +49,7 @@ const asApplication = `login=${DATABASE_URL#*://} password=${DATABASE_URL%@*}
 
 // TestMariaDB does what docs/mariadb.md says about the database.
 func TestMariaDB(t *testing.T) {
+	t.Parallel()
 	r := newMariaDBHost(t, "shop")
 	client := func(sql string) []string { return []string{"exec", "shop/web", "sh", "-c", asApplication, sql} }
 	sql := func(text string) string { t.Helper(); return r.orch(client(text)...) }
@@ -109,6 +109,7 @@ func TestMariaDB(t *testing.T) {
 
 // TestWordPress runs the example from WordPress's installer to a restore.
 func TestWordPress(t *testing.T) {
+	t.Parallel()
 	r := newMariaDBHost(t, "blog")
 	r.follow("WordPress")
 	jar, root := filepath.Join(r.Dir, "cookies"), filepath.Join(r.Dir, "root.pem")

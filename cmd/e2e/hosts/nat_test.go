@@ -43,6 +43,7 @@ func (w *world) everyOne(h *testhosts.Host, url string) {
 
 // TestClusterBehindNAT: two of three hosts are behind different NATs. Both reach the first one.
 func TestClusterBehindNAT(t *testing.T) {
+	t.Parallel()
 	w := newHosts(t, testhosts.Options{Docker: true, NAT: 2})
 	lead := w.Hosts[0]
 	w.Orch(lead, "cluster", "init", "--advertise", lead.Addr)

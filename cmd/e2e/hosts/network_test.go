@@ -25,6 +25,7 @@ import (
 
 // TestNetworkOnHosts: tasks of three hosts reach each other, and nobody else.
 func TestNetworkOnHosts(t *testing.T) {
+	t.Parallel()
 	newWorld(t).parts(
 		part{"idle hosts write nothing to their network", (*world).idle},
 		part{"a network reaches across hosts, and nobody else into it", (*world).overlay},
@@ -37,6 +38,7 @@ func TestNetworkOnHosts(t *testing.T) {
 
 // TestPublishedOnHosts: clients reach the tasks of three hosts.
 func TestPublishedOnHosts(t *testing.T) {
+	t.Parallel()
 	newWorld(t).parts(
 		part{"a published port answers on every node, and loses nothing in updates and drains", (*world).published},
 		part{"a task on port 53 sees its clients, and names still resolve", (*world).port53},

@@ -14,6 +14,7 @@ import (
 
 // TestDockerOutage: the Docker of one host hangs, is stopped, and doesn't come back after a reboot.
 func TestDockerOutage(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	first, h := w.Hosts[0], w.Hosts[2]
 	path := filepath.Join(w.Dir, "outage.star")

@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/e2e"
-	"orch/cmd/internal/testhosts"
 	"orch/internal/testneed"
 )
 
 // The presets of @orch//database.star meet images that behave like the official ones.
 func TestPresets(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "restic", "busybox", "setpriv", "redis-server", "pg_ctlcluster")
-	w := newHosts(t, testhosts.Options{Docker: true})
+	w := newDockerHosts(t, 1)
 	h, postgres := w.Hosts[0], installedPostgres(t)
 	for _, args := range [][]string{
 		{"-e", "testdata/postgres-image.sh", "layout:17", postgres},

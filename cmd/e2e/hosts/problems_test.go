@@ -28,6 +28,7 @@ import (
 // default webhook gets one message, and one more when it has healed. A webhook for a stack hears only of that stack.
 // RUN=Problems/NAME selects a row. The times are logged beside their goals, and not asserted.
 func TestProblems(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	d := newDrill(w)
 	var all, healed []*trial

@@ -74,6 +74,7 @@ func (r privateRegistry) publish(repository string) (playbook string) {
 
 // TestRegistryLogin: nodes that never ran `docker login` pull from a registry with a password.
 func TestRegistryLogin(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "docker-registry")
 	w := newHosts(t, testhosts.Options{Docker: true})
 	r, first := newPrivateRegistry(w, "first-password"), w.Hosts[0]

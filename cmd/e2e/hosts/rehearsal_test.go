@@ -41,6 +41,7 @@ func changeTimes(t *testing.T, dir string) map[string]int64 {
 
 // A cluster of two hosts is forked by mistake, is lost, and comes back on one host with another name and address.
 func TestRestoresOnOtherHosts(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "restic")
 	set, o := bootstrapHosts(t, 3)
 	prod, spare := o.inventoryOf(set.Hosts[:2]...), o.file("spare.txt", set.Hosts[2].Addr+" name=spare\n")
@@ -146,6 +147,7 @@ func TestRestoresOnOtherHosts(t *testing.T) {
 
 // A rehearsal has the real cluster's id, and so have its volumes.
 func TestNoRestoreFindsTheVolumesOfARehearsal(t *testing.T) {
+	t.Parallel()
 	set, o := sshHosts(t, 1, true)
 	h := set.Hosts[0]
 	inventory := o.file("hosts.txt", h.Addr+"\n")

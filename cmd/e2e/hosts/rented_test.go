@@ -14,6 +14,7 @@ import (
 
 // An operator on the internet gets a context that works, or advice that does.
 func TestBootstrapOnRentedServers(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "sudo")
 	set, o := operatorOf(t, 3, testhosts.Options{SSH: true, Rented: true})
 	e2e.Must(t, os.Chmod(o.file("ssh", "#!/bin/sh\nexec /usr/bin/ssh -F "+o.ssh+" \"$@\"\n"), 0o755))

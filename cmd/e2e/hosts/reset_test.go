@@ -10,6 +10,7 @@ import (
 
 // A reset lists the data that it leaves. A later one deletes that on request, and nothing that belongs to others.
 func TestBootstrapResetAndItsData(t *testing.T) {
+	t.Parallel()
 	set, o := sshHosts(t, 1, true)
 	h := set.Hosts[0]
 	docker := func(args ...string) string {

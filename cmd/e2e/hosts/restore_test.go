@@ -141,6 +141,7 @@ func (o *operator) interrupt(words string, args ...string) {
 }
 
 func TestRestoresOverSSH(t *testing.T) {
+	t.Parallel()
 	testneed.Programs(t, "restic")
 	set, o := bootstrapHosts(t, 2)
 	inventory, target := o.inventoryOf(set.Hosts...), filepath.Join(set.Dir, "backups")

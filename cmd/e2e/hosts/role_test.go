@@ -29,6 +29,7 @@ stack("roles", services = [
 
 // A task that hangs loses its role, and the connections through the role. Those through the service's name stay.
 func TestConnectionsEndWithARole(t *testing.T) {
+	t.Parallel()
 	w := &world{World: e2e.NewWorld(t)}
 	client, other, server := w.Hosts[0], w.Hosts[1], w.Hosts[2]
 	path := filepath.Join(w.Dir, "roles.star")

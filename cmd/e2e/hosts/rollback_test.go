@@ -27,6 +27,7 @@ stack("shop", services = [web], jobs = [migrate])
 
 // A rollback waits for no canary, and is stopped neither by a migration that fails nor by the loss of its leader.
 func TestRollbackUnderLoad(t *testing.T) {
+	t.Parallel()
 	const good, bad = "v1", "v2"
 	w := newWorld(t)
 	playbook := filepath.Join(w.Dir, "shop.star")

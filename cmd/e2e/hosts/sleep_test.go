@@ -42,6 +42,7 @@ const shopWeb, shopDB, shopHost = "shop/web", "shop/db", "shop.example.com"
 
 // A web service and its database sleep and wake. `bench -cluster -only scaling` does that a hundred times under load.
 func TestServicesSleepAndWake(t *testing.T) {
+	t.Parallel()
 	all := newWorld(t)
 	shop := autoscaled.Attach(all.Set)
 	n1, n2, n3 := all.Hosts[0], all.Hosts[1], all.Hosts[2]

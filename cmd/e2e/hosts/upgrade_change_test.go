@@ -57,10 +57,12 @@ for v in 1 2 3; do echo $v >version && docker build -qt site:$v .; done`
 // TestFirstChangeAfterAnUpgrade has a release deploy the same stacks to two clusters, and upgrades one of them. Then it
 // makes one ordinary change to each stack on both, without a terminal, and compares the outcomes.
 func TestFirstChangeAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
 	for _, release := range []string{"2a761d3", "3b560f2", "d869555", "0ec9466c"} {
 		t.Run(release, func(t *testing.T) {
+			t.Parallel()
 			program := buildRelease(t, release)
-			w := newHosts(t, testhosts.Options{Docker: true})
+			w := newDockerHosts(t, 2)
 			stays := runner{w, w.Hosts[0], filepath.Join(w.Dir, release, "orch")}
 			e2e.Must(t, os.Mkdir(filepath.Dir(stays.program), 0o755))
 			e2e.CopyProgram(t, program, stays.program)

@@ -17,6 +17,7 @@ import (
 
 // TestVolumesOnHosts: whatever happens to tasks and nodes, a task has its data or waits for it.
 func TestVolumesOnHosts(t *testing.T) {
+	t.Parallel()
 	newWorld(t).parts(
 		part{"services that share volumes or a folder run on one node, also after an update", (*world).tiedTogether},
 		part{"a managed volume gets no second writer", (*world).noSecondWriter},

@@ -29,6 +29,11 @@ func newHosts(t *testing.T, o testhosts.Options) *world {
 	return w
 }
 
+// newDockerHosts returns a world without a cluster, for a test that needs fewer than three hosts.
+func newDockerHosts(t *testing.T, count int) *world {
+	return &world{World: e2e.StartHosts(t, count, testhosts.Options{Docker: true})}
+}
+
 // on returns the world for a subtest.
 func (w *world) on(t *testing.T) *world { return &world{&e2e.World{T: t, Set: w.Set}, w.found} }
 
