@@ -88,6 +88,7 @@ func (a *archiveHosts) followAdvice(problem string) {
 
 // TestPostgresArchiveRecipes does what docs/point-in-time.md says, with one instance, and breaks the archive.
 func TestPostgresArchiveRecipes(t *testing.T) {
+	t.Parallel()
 	a := newArchiveHosts(t, testhosts.Options{Docker: true})
 	doctor := a.Doctor(a.Hosts[0])
 	sum := func(want string) { t.Helper(); require.Equal(t, want, a.ask("SELECT sum(id) FROM orders")) }
@@ -199,8 +200,10 @@ func (a *archiveHosts) lastBackup() time.Time {
 // The primary's host crashes twice while a client commits. Exactly the rows up to each of 20 times come back: 16 times
 // in a copy, and 4 times in the database itself, after all servers have burnt.
 func TestPostgresArchiveTrials(t *testing.T) {
+	t.Parallel()
 	for _, instances := range []int{1, 3} {
 		t.Run(fmt.Sprint(instances), func(t *testing.T) {
+			t.Parallel()
 			a := newArchiveHosts(t, testhosts.Options{Docker: true, SSH: true})
 			a.deployWith(fmt.Sprintf(`instances = %d, archive = True, user = "Shop owner", database = "shop/ü",
 				settings = {"track_commit_timestamp": True, "max_connections": 200,
@@ -284,6 +287,7 @@ func (a *archiveHosts) burn() {
 }
 
 func TestPostgresArchiveScripts(t *testing.T) {
+	t.Parallel()
 	testneed.Root(t)
 	testneed.Programs(t, "setpriv", "flock")
 	postgres := installedPostgres(t)

@@ -31,6 +31,7 @@ CREATE TABLE places AS SELECT ST_Transform(ST_Point(1, 0, 4326), 3857) AS place`
 
 // An application moves from db.url to a database of its own, gets extensions, and keeps both with three instances.
 func TestPostgresDatabases(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true},
 		"postgresql-17-pgvector", "postgresql-17-postgis-3", "python3-sqlalchemy")
 	path := filepath.Join(p.Dir, "shop.star")
@@ -89,6 +90,7 @@ print(sqlalchemy.create_engine(os.environ["DATABASE_URL"]).connect().scalar(sqla
 
 // Test hosts can't reach a mirror, so their images already have their extensions. This checks the packages' names.
 func TestPostgresExtensionPackages(t *testing.T) {
+	t.Parallel()
 	testneed.Root(t)
 	testneed.Programs(t, "apt-get", "dpkg-deb")
 	_, step, _ := strings.Cut(e2e.Read(t, e2e.Root+"/playbooks/lib/postgres/extended/Dockerfile"), "\nRUN ")

@@ -24,7 +24,7 @@ docker build -t older:17 - <<'END'
 FROM other:17
 RUN printf '#!/bin/sh\necho etcd Version: 3.4.23\n' >/usr/bin/etcd
 END
-docker save -o "$0/images.tar" other:17 older:17`
+docker save -o "$0/more.tar" other:17 older:17`
 
 // leak takes every free connection, also after a failover.
 const leak = `import os, time, psycopg2
@@ -71,9 +71,9 @@ func (p postgresHosts) repairsCollations() {
 }
 
 func TestPostgresSingleFaults(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
-	p.docker(p.Hosts[0], otherImages)
-	p.loadImages(p.Hosts[1:]...)
+	p.addImages(otherImages)
 	const arguments = `image = "other:17", settings = {"max_connections": 30}, `
 	p.orch("deploy", p.playbook(arguments+`database = "app"`))
 	p.repairsCollations()
@@ -106,12 +106,12 @@ const folderlessImage = `id=$(docker create postgres:17)
 docker export "$id" | tar --delete var/lib/postgresql/data | docker import -c 'USER postgres' \
 	-c 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/usr/lib/postgresql/17/bin LANG=C.UTF-8' - folderless:17
 docker rm -v "$id"
-docker save -o "$0/images.tar" folderless:17`
+docker save -o "$0/more.tar" folderless:17`
 
 func TestPostgresImageWithoutDataFolder(t *testing.T) {
+	t.Parallel()
 	a := newArchiveHosts(t, testhosts.Options{Docker: true})
-	a.docker(a.Hosts[0], folderlessImage)
-	a.loadImages(a.Hosts[1:]...)
+	a.addImages(folderlessImage)
 	a.deployWith(`image = "folderless:17", archive = True`)
 	a.ask("CREATE TABLE orders AS SELECT 1 AS id")
 	a.awaitHistory()
@@ -123,6 +123,7 @@ func TestPostgresImageWithoutDataFolder(t *testing.T) {
 }
 
 func TestPostgresFaults(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	p.docker(p.Hosts[0], otherImages)
 	const arguments = `instances = 3, settings = {"max_connections": 30, "wal_level": "logical"}, `

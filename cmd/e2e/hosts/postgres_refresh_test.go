@@ -12,6 +12,7 @@ import (
 
 // One command brings a newer base image to three instances. The application keeps running, and loses no commit.
 func TestPostgresRefresh(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	p.follow("PostgreSQL")
 	path := filepath.Join(p.Dir, "shop.star")

@@ -27,21 +27,21 @@ ENTRYPOINT while :; do \
   psql "$DATABASE_URL" -qAt -v ON_ERROR_STOP=1; sleep 0.3; done
 `
 
-// writer has the arguments of a service with that image. It covers the VOLUME, which doctor would report.
-const writer = `image = "shop:2", mounts = [tmpfs("/var/lib/postgresql/data")]`
+// writer has the arguments of a service with that image. It covers the VOLUME, which doctor would report. Its
+// loop never exits, so a rollout has no reason to monitor it.
+const writer = `image = "shop:2", mounts = [tmpfs("/var/lib/postgresql/data")], update = rollout(monitor = "0s")`
 
 // postgresHosts are three hosts with the playbook of docs/postgres.md. Commands run on the first of Hosts.
 type postgresHosts struct{ recipes }
 
 // newPostgresHosts starts the hosts. Their image postgres:17 also has the given packages of Debian.
 func newPostgresHosts(t *testing.T, o testhosts.Options, packages ...string) postgresHosts {
-	testneed.Programs(t, "restic", "apt-get", "dpkg-deb")
+	testneed.Programs(t, "restic", "apt-get", "dpkg-deb", "flock")
 	w := newHosts(t, o)
 	p := postgresHosts{recipes{preset{w, "shop", "shop/db", "shop/db-data-1"}, map[string]string{}}}
-	p.docker(w.Hosts[0], `testdata/postgres-patroni-image.sh postgres:17 "$2"
-		echo "$1" | docker build -t shop:2 -
-		docker save -o "$0/images.tar" postgres:17 shop:2`, writerImage, strings.Join(packages, " "))
-	p.loadImages(w.Hosts[1:]...)
+	p.docker(w.Hosts[0], `testdata/postgres-saved-images.sh "$0/images.tar" "$1" "$2"`,
+		writerImage, strings.Join(packages, " "))
+	p.loadImages(w.Hosts...)
 	w.Form()
 	disk := filepath.Join(w.Dir, "disk")
 	e2e.Must(t, os.Mkdir(disk, 0o700))
@@ -68,6 +68,16 @@ func (p postgresHosts) docker(h *testhosts.Host, script string, args ...string) 
 	e2e.Must(p.T, cmd.Run())
 }
 
+// addImages runs a script on the first host that builds images and saves them in $0/more.tar, and loads them on the
+// other hosts.
+func (p postgresHosts) addImages(script string) {
+	p.docker(p.Hosts[0], script)
+	for _, h := range p.Hosts[1:] {
+		p.docker(h, `docker load -i "$0/more.tar"`)
+	}
+}
+
+// loadImages loads postgres:17 and shop:2.
 func (p postgresHosts) loadImages(hosts ...*testhosts.Host) {
 	for _, h := range hosts {
 		p.docker(h, `docker load -i "$0/images.tar"`)
@@ -139,6 +149,7 @@ func (p postgresHosts) outrunStandbys(primary *testhosts.Host) {
 // The primary's host crashes during a bulk load, while a client without timeouts commits. Then the next primary's host
 // crashes, and returns when the WAL that it needs is gone.
 func TestPostgresFailover(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true})
 	path := filepath.Join(p.Dir, "shop.star")
 	e2e.Must(t, os.WriteFile(path, []byte(`load("@orch//postgres.star", "postgres")
@@ -179,6 +190,7 @@ stack("shop", services = db.services + [web])
 
 // TestPostgresRecipes does what docs/postgres.md says, and then restores the whole cluster.
 func TestPostgresRecipes(t *testing.T) {
+	t.Parallel()
 	p := newPostgresHosts(t, testhosts.Options{Docker: true, SSH: true})
 	sum := func(want int) { t.Helper(); p.answers(strconv.Itoa(want), "SELECT sum(id) FROM orders") }
 	healed := func() { t.Helper(); p.Doctor(p.Hosts[0]).Healed() }

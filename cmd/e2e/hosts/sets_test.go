@@ -50,6 +50,7 @@ type application struct {
 
 // No row lacks its file, whenever their node is lost and however they come back.
 func TestSetsKeepRowsWithTheirFiles(t *testing.T) {
+	t.Parallel()
 	a := newApplication(t)
 	random, skipped := rand.New(rand.NewPCG(1, 0)), map[string]bool{}
 	anyMoment := func() {
