@@ -18,7 +18,8 @@ import (
 	"orch/internal/restic"
 )
 
-// disposableTag marks the snapshot of a disposable run, which gets no row if its stack is removed meanwhile.
+// disposableTag marks the restic snapshots of a stack with a ttl, whose backups expire after it. If that stack is
+// removed during a run, the snapshot gets no row, and only this tag tells forget that it may be deleted.
 const disposableTag = "disposable"
 
 // backup does a step of a run that makes a backup.
@@ -33,6 +34,8 @@ func (n *Node) backup(ctx context.Context, o *api.BackupOrder, progress progress
 	case api.BackupLastPass:
 		return n.lastPass(ctx, run, progress)
 	case api.BackupUpload:
+		// The task that ran `before` was stopped for the last pass, so `after` runs in its successor. It doesn't wait
+		// for a turn, because the service may be locked until then.
 		if err := n.after(ctx, run, successorTimeout, progress); err != nil {
 			return nil, err
 		}
@@ -52,7 +55,8 @@ func (n *Node) firstStep(ctx context.Context, o *api.BackupOrder, progress progr
 	if err := n.checkHasFiles(ctx, run); err != nil {
 		return nil, err
 	}
-	// While a target is down, each retry would freeze the tasks in vain. The first attempt saves this call of restic.
+	// While a target is down, each retry would freeze the tasks in vain. A first attempt skips this test, because a
+	// call of restic takes longer than most pauses.
 	if run.Failures > 0 && run.Spec.GetConsistency() == api.ConsistencyPause {
 		if err := n.reach(ctx, o, progress); err != nil {
 			return nil, err
@@ -232,8 +236,9 @@ func (n *Node) repositoryOf(o *api.BackupOrder) restic.Repository {
 	return r
 }
 
-// forget removes the restic snapshots that the engine has given up, and no others: one without a row may be all that is
-// left after the cluster's state was restored.
+// forget removes the restic snapshots that the engine has given up. It keeps those without a row, which may be all that
+// is left after the cluster's state was restored. Only the deletion of a repository also takes those with
+// disposableTag.
 func (n *Node) forget(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
 	progress("removing old backups", 0, 0)
 	if !o.Run.DeletesRepository {

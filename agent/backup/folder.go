@@ -99,6 +99,7 @@ func restoreFiles(
 			return err
 		}
 	}
+	// This also holds if Allocated is 0, which means that it is unknown.
 	mayHaveHoles := b.Allocated < b.Size
 	restoresSparse := mayHaveHoles && restic.CanRestoreSparse(ctx)
 	restore := repo.Restore

@@ -30,6 +30,7 @@ func (n *Node) withHooks(
 	if err == nil && len(run.Spec.Before) > 0 {
 		err = n.checkSameTask(run, id)
 	}
+	// `after` runs even if `before` has failed, which may have locked the service all the same.
 	return joined(err, n.after(ctx, run, noSuccessor, progress))
 }
 
@@ -56,6 +57,7 @@ func (n *Node) before(ctx context.Context, run *api.BackupRun, progress progress
 	if id == "" {
 		return "", err
 	}
+	// The record comes first, so that the next agent runs `after` if this one is killed during `before`.
 	if len(run.Spec.After) > 0 {
 		d := due{Key: run.VolumeKey, Subject: run.Subject, Run: run.Id, Service: run.Spec.Service, Task: id,
 			Command: run.Spec.After}
@@ -158,7 +160,8 @@ func mounts(t *task.Task, row *api.Volume) bool {
 // maxQuoted is how many bytes from the end of a command's output an error has.
 const maxQuoted = 1 << 10
 
-// commandError returns the error for the result of a command in a task, or nil if that has succeeded.
+// commandError returns the error for the result of a command in a task, or nil if that has succeeded. The worker has
+// already concealed the secrets in output, so truncating it can't expose a part of one.
 func commandError(what, task string, exit int, output string, err error) error {
 	output = strings.TrimSpace(output)
 	if len(output) > maxQuoted {

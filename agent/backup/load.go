@@ -63,6 +63,7 @@ func (l *loader) attempt(ctx context.Context, awaitPort bool) error {
 	if err != nil {
 		return fmt.Errorf("cannot start service %s on an empty volume, to load the dump: %w", service, err)
 	}
+	// If the server only opens a port after the load has failed, the load has met a temporary server; see run.
 	listened := awaitPort || t.IsListening()
 	readErr, err := l.pipe(ctx, t)
 	switch {
@@ -74,6 +75,7 @@ func (l *loader) attempt(ctx context.Context, awaitPort bool) error {
 		return fmt.Errorf("cannot load backup %s into service %s with its restore command: %w",
 			b.ShortID(), service, err)
 	}
+	// This must precede the stop, because the image's volumes are read through the task's running process.
 	seen := t.Started()
 	err = checkImageVolumes(l.order.Run, l.order.Loader.Spec, l.data.Volume, seen.Unmounted, seen.Processes.PID)
 	if err != nil {
@@ -128,6 +130,7 @@ func (l *loader) pipe(ctx context.Context, t *scratch.Task) (readErr, loadErr er
 	case loadErr != nil:
 		return nil, loadErr
 	}
+	// The command has succeeded without reading the whole dump, so the loaded data may be incomplete.
 	return nil, scratch.Failure(fmt.Sprintf("it exited with 0 before it had read all %d bytes of the dump", b.Size))
 }
 

@@ -109,6 +109,7 @@ func (n *Node) uploadStopped(ctx context.Context, o *api.BackupOrder, progress p
 	}
 	w, err := n.uploadFolder(ctx, o, c.To, last.TakenAt.AsTime(), progress)
 	if err == nil {
+		// The backup's duration is the sum of its three steps. The order only has the result of the previous one.
 		warm := n.savedResult(o.Run, api.BackupCopy)
 		w.Took = durationpb.New(warm.GetTook().AsDuration() + last.Took.AsDuration() + time.Since(began))
 	}

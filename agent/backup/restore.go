@@ -24,7 +24,7 @@ import (
 
 // restore fills the generation that a row's operation brings to this node.
 func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
-	// First, as the loader of an agent that was killed may still write to the folder.
+	// This comes first, because it removes the loader of an agent that was killed, which may still write to the folder.
 	space, err := n.cfg.Scratch.Open(ctx, follow.FileName(o.Run.Id))
 	if err != nil {
 		return nil, err
@@ -66,6 +66,7 @@ func (n *Node) claimIncoming(ctx context.Context, run *api.BackupRun) (folder, m
 		return "", "", err
 	}
 	claim := filepath.Join(n.folderOf(run), "claim")
+	// If an interrupted attempt of this run has claimed this very folder, all that is in it comes from that attempt.
 	if claimed, _ := os.ReadFile(claim); string(claimed) == mark {
 		return folder, mark, copier.Clear(ctx, folder)
 	}

@@ -155,6 +155,7 @@ func (n *Node) attempt(ctx context.Context, s *step) *api.BackupWork {
 		w, err = n.do(ctx, s.order, s.advance)
 	}
 	cause := context.Cause(ctx)
+	// Even a success is dropped. If the step starts over for another target, doStep would take it for that result.
 	if cause == errWithdrawn {
 		return nil
 	}

@@ -125,7 +125,8 @@ func (m *Memory) withUnchanged(a *api.Assignments, before map[string]resume.Task
 	return full
 }
 
-// Follow remembers the stamps of an update of the endpoint table.
+// Follow remembers the stamps of an update of the endpoint table. A stamp is the engine's digest of one part of the
+// table. The agent doesn't interpret it, and only returns it in its next hello, to say which content it has.
 func (m *Memory) Follow(e *api.Endpoints) {
 	if e.Full || m.stamps == nil {
 		m.stamps = make(map[uint64]uint64, len(e.Stamps))

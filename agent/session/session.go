@@ -173,6 +173,8 @@ func (s *keeper) newClient() *http.Client {
 	t.TLSNextProto = nil            // it refers to the original's connections
 	t.IdleConnTimeout = time.Second // logs may still be using the connection when the session ends
 	if c := t.TLSClientConfig; c != nil {
+		// No engine selects this protocol. It marks the connection as a session's, whose handshake an engine may delay
+		// when many agents connect at once.
 		c.NextProtos = append(slices.Clip(c.NextProtos), api.SessionProtocol)
 	}
 	return &http.Client{Transport: t}

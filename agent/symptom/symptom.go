@@ -23,9 +23,10 @@ const (
 	quietTime = 5 * time.Minute
 	// refreshInterval is how often the counts of the same symptoms are updated. Each update is an entry in the log.
 	refreshInterval = 20 * time.Second
-	// Requests are failing once minFailures have failed, in more than one sample, and failureRatio times as many as
-	// have succeeded, which leaves room for uptime monitors. One that has reached no task is enough, because the
-	// proxy has tried all of them for long.
+	// Requests count as failing once minFailures of them have failed, over more than one sample, and there are
+	// failureRatio failures for each success. Some successes are tolerated, because an uptime monitor's requests may
+	// still work. A single request that has reached no task replaces minFailures, because the proxy has long tried all
+	// tasks for it.
 	minFailures, failureRatio = 5, 2
 )
 
@@ -50,7 +51,7 @@ type Watch struct {
 	refreshedAt time.Time
 }
 
-// key identifies a symptom, and of is its task or its version.
+// key identifies a symptom. The field of is the id of its task or, for failing requests, the service's version.
 type key struct{ kind, service, of string }
 
 // run is a series of failures. It is a symptom once it isConfirmed.
@@ -77,6 +78,7 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 			all = append(all, OfTask(api.SymptomPaused, id))
 		}
 	}
+	// Without a response from the proxy, the old counters stay as the baseline, so the next sample covers the gap.
 	if s.Traffic == nil {
 		s.Traffic = w.last.Traffic
 	} else if w.last.Traffic != nil {
@@ -145,6 +147,7 @@ func (w *Watch) judgeVersion(k key, previous, current *api.ServiceTraffic, now t
 	if current.Requests < previous.GetRequests() || current.Failed < previous.GetFailed() {
 		previous = nil // a new proxy counts from 0
 	}
+	// Failed counts what clients have seen. Failures would also count the attempts that a retry has made up for.
 	failed := current.Failed - previous.GetFailed()
 	served := current.Served() - min(previous.Served(), current.Served())
 	r := w.runs[k]

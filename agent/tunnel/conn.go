@@ -67,7 +67,8 @@ func New(s Stream, control func(*api.TunnelFrame)) *Conn {
 	return c
 }
 
-// Run receives frames until the stream ends, and returns the reason. Then all other methods fail.
+// Run receives frames until the stream ends, and returns the reason. Writes then fail at once, while reads first return
+// the frames that have arrived, so that a command's last output and its result aren't lost.
 func (c *Conn) Run() error {
 	for {
 		m, err := c.stream.Receive()
@@ -108,8 +109,8 @@ func (c *Conn) handle(m *api.TunnelFrame) error {
 	return nil
 }
 
-// merge appends the data of m to the last unread frame, and reports whether it has: a frame of one byte takes a hundred
-// times as much memory.
+// merge appends the data of m to the last unread frame, and reports whether it has. The window only counts data, so
+// without this, frames of one byte each would take a hundred times the window in memory.
 func (c *Conn) merge(m *api.TunnelFrame) bool {
 	if len(c.inbox) == 0 {
 		return false

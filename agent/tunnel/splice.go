@@ -10,8 +10,8 @@ import (
 )
 
 // Splice copies between a tunnel and a connection until both directions have ended, and closes the connection. Each
-// direction may end before the other. If one fails, the connection is reset, as its other end must not take what it got
-// for all.
+// direction may end before the other. If one fails, the connection is reset, because after an orderly close its peer
+// would take truncated data for complete.
 func Splice(t *Conn, c *net.TCPConn) error {
 	defer c.Close()
 	in := t.Reader()

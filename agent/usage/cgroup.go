@@ -38,7 +38,7 @@ func groupOf(all []procfs.Cgroup, root, name string) *group {
 	return g
 }
 
-// read returns a file of the cgroup: the first one with version 2, the second one with version 1.
+// read returns a file of the cgroup: unified with version 2, and file in the folder of controller with version 1.
 func (g *group) read(buf []byte, unified, controller, file string) ([]byte, error) {
 	if g.unified != "" {
 		return readFile(g.unified+"/"+unified, buf)

@@ -56,8 +56,8 @@ func (r *reading) read(p *part, buf []byte) {
 	p.usage = u
 }
 
-// readCgroup returns what the processes in the cgroup of a part use, or nil if it has none or that can't be read. What
-// the cgroup doesn't count is the sum over its processes.
+// readCgroup returns what the processes in the cgroup of a part use, or nil if it has none or that can't be read. If
+// the cgroup lacks a controller, that value is the sum over its processes. For an idle part, it returns p.last itself.
 func (r *reading) readCgroup(p *part, buf []byte) *api.TaskUsage {
 	if p.group == nil {
 		return nil

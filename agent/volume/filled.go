@@ -10,7 +10,8 @@ import (
 	"orch/engine/api/volumeorders"
 )
 
-// filled returns those of the folders and external volumes that have data. What can't be read is left out.
+// filled returns the candidates that have data on this node. They are folders and external volumes without a row yet,
+// so no scan reports them. What can't be read is left out.
 func (k *Keeper) filled(ctx context.Context, s *store, candidates []*api.Volume) (all []holding) {
 	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
 	defer cancel()

@@ -38,8 +38,9 @@ func Mark(folder string) (mark string, empty bool, err error) {
 
 func isAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) }
 
-// read returns the result of do, which reads a folder, unless ctx ends first. Calls to a network file system may hang
-// for good, so at most one at a time is left behind for each key.
+// read returns the result of do, which reads a folder, unless ctx ends first. A call to a network file system may hang
+// forever, and can't be interrupted. It keeps its key locked, so that later scans don't each leave another thread
+// behind.
 func read[T any](ctx context.Context, k *Keeper, key string, do func() T) (result T, err error) {
 	unlock, err := k.busy.Lock(ctx, key)
 	if err != nil {

@@ -15,14 +15,15 @@ import (
 	"orch/internal/wake"
 )
 
-// replacedAt returns when a copy on this node was replaced, or the zero time.
+// replacedAt returns when another copy took the place of one on this node, as by a move, or the zero time. The node
+// records that itself, because a cluster that is restored from an older backup would start tasks on the outdated copy.
 func (k *Keeper) replacedAt(id string, generation uint64) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.replacements.At(k.rows(k.orders), id, generation)
 }
 
-// remember replaces the replacements; k.mu is held.
+// remember updates the record of replaced copies, and has saveLoop write it if it has changed; k.mu is held.
 func (k *Keeper) remember(all volumeorders.Replacements) {
 	if !slices.Equal(all, k.replacements) {
 		k.replacements = all

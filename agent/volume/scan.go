@@ -133,8 +133,8 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 	return slices.CompactFunc(all, func(a, b holding) bool { return order(a, b) == 0 }), nil
 }
 
-// findByName returns the volume of a row that the runtime doesn't list under the row's id, or nil. That is a folder,
-// an external volume, or a managed one under a former name.
+// findByName returns the volume of a row that the runtime doesn't list under the row's id, or nil. That is a folder, an
+// external volume, or a former volume: a Docker volume from before the cluster that has a managed volume's data.
 func findByName(
 	ctx context.Context, s *store, r volumeorders.Rows, row *api.Volume, found []task.Volume,
 ) (*task.Volume, error) {

@@ -18,7 +18,7 @@ const (
 	hurryTimeout   = time.Second     // for those lines, once another task waits for the id
 )
 
-// archive copies the whole log of an ended task, when it is its turn.
+// archive copies the whole log of an ended task. It waits for other copies from the same runtime.
 func (w *Worker) archive(ctx context.Context, r Runtime, t logarchive.Task) error {
 	if !w.Archive.Wants(t.Key) {
 		return nil

@@ -42,7 +42,8 @@ func (a *actor) applyLiveness(m *monitors, h Health) {
 	}
 }
 
-// sinceStart returns a check with what is left of its start period for a task that has started at a time.
+// sinceStart returns a check whose start period is shortened by the time since the task started. Otherwise, each
+// restart of the check, as by a new agent, would excuse a broken task for another whole period.
 func sinceStart(h *api.HealthCheck, started time.Time) *api.HealthCheck {
 	h = proto.CloneOf(h)
 	if left := time.Until(started.Add(h.StartPeriod.AsDuration())); left > 0 {
@@ -53,7 +54,8 @@ func sinceStart(h *api.HealthCheck, started time.Time) *api.HealthCheck {
 	return h
 }
 
-// afterPass returns a check without its start period if it has passed before, as for an earlier run of the agent.
+// afterPass returns a check without its start period if it has passed before. The first success ends that period, but a
+// check that is restarted, as by a new agent, hasn't seen it.
 func afterPass(h *api.HealthCheck, hasPassed bool) *api.HealthCheck {
 	if hasPassed {
 		h = proto.CloneOf(h)

@@ -48,6 +48,7 @@ func (a *actor) checkCommand(during context.Context) func(context.Context, []str
 		if err == nil {
 			return exit, output, nil
 		}
+		// If Docker is down or hangs, the commands of all checks fail. Counting that would fail every good task.
 		if task.IsHostFault(err) || !a.isRuntimeResponsive(during) {
 			err = fmt.Errorf("%w: %v", health.ErrNotProbed, err) // not as a timeout, which would count
 		}
@@ -63,7 +64,8 @@ func (a *actor) outputOf(ctx context.Context, argv []string, limit time.Duration
 	return exit, out.String(), err
 }
 
-// concealResult returns the result of a command without the task's secrets.
+// concealResult returns the result of a command without the task's secrets. The output of a success keeps the ordinary
+// values of env files, such as a version that a strategy compares.
 func (a *actor) concealResult(exit int, output string, err error) (int, string, error) {
 	if exit == 0 && err == nil { // the output is no message, but a result that a strategy may read
 		a.mu.Lock()

@@ -106,7 +106,8 @@ func (w *Worker) selected(selects func(*task.Task) bool) (all []*actor) {
 	return all
 }
 
-// countPause makes the health checks of tasks and sidecars disregard the probes that are in progress.
+// countPause makes the health checks of tasks and sidecars disregard the probes that are in progress, which the pause
+// may cause to time out. A check repeats its probe if the count from awaitThaw has changed meanwhile.
 func (w *Worker) countPause(selects func(*task.Task) bool) {
 	actors := append(w.selected(selects), w.inner.selected(selects)...)
 	w.gate.change(func() {
@@ -198,6 +199,7 @@ func (w *Worker) awaitUnknownWriters(ctx context.Context, row *api.Volume) error
 			return false
 		}
 		hasSwept := len(w.listed) > 0 // the first assignments start the first sweep
+		// A scratch task never gets an actor, and has substitutes for its service's volumes, so it doesn't count.
 		if !hasSwept && !task.IsScratch(id) {
 			return true
 		}

@@ -21,8 +21,9 @@ type entry struct {
 // reorderWindow is how long a line waits for older ones of other tasks, if new lines are followed.
 const reorderWindow = 50 * time.Millisecond
 
-// merge passes the lines of several logs to send, in the order of their times, what went wrong with them, and what is
-// missing. The logs of each chain are read one after another.
+// merge passes the lines of several logs to send, in the order of their times. The logs of each chain are read one
+// after another. A log that fails doesn't end the others: its error is sent as a batch of its own. The messages in
+// missing are sent last.
 func merge(
 	ctx context.Context, req *api.LogRequest, chains [][]reader, missing []string, send func(*api.LogBatch) error,
 ) error {
@@ -75,6 +76,7 @@ func readChain(ctx context.Context, req *api.LogRequest, chain []reader, put fun
 	for _, r := range chain {
 		var end entry
 		err := r.read(ctx, req, func(l task.Line) error {
+			// The end is merged by time like a line, so an error appears right after the last line of its log.
 			end.at = l.Time
 			return put(ctx, entry{at: l.Time, line: r.line(l)})
 		})

@@ -109,7 +109,8 @@ func (a *actor) watchOutages(ctx context.Context) {
 	}
 }
 
-// reportOutage reports the task by its signs until the runtime answers again, or the task starts or ends.
+// reportOutage reports what a witness finds out about the task, until the runtime responds again, or the task starts or
+// ends.
 func (a *actor) reportOutage(ctx context.Context, reason string) {
 	ctx, cancel := context.WithCancel(ctx)
 	w := a.newWitness(ctx)
@@ -156,6 +157,7 @@ func (a *actor) setOutage(reason string, w *witness) (isCurrent bool) {
 	if isCurrent && reason != "" {
 		next = a.outageFor(reason, signs)
 	}
+	// From here on, nothing shows that the task runs. It may lose a role unnoticed, as when a primary is replaced.
 	if a.outage.Unobserved.IsZero() && !next.Unobserved.IsZero() {
 		a.dropRoles()
 	}
@@ -192,6 +194,7 @@ func (a *actor) cancelUnstarted() {
 	isUnstarted := !a.mayHaveStarted && !hasStarted(a.status)
 	canCancel := isUnstarted && a.knowledge.Desired == api.TaskDesired_TASK_DESIRED_STOP
 	if canCancel {
+		// The runtime hasn't confirmed the end, so other writers on this node still wait for it; see mayStillWrite.
 		a.givenUp = true
 	}
 	a.mu.Unlock()

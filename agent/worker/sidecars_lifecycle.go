@@ -11,8 +11,8 @@ import (
 	"orch/engine/api"
 )
 
-// prepare begins to prepare the sidecars, without starting them. An actor never returns to being on hold, so those that
-// already run only get the task's newest files.
+// prepare begins to prepare the sidecars, without starting them. It also serves to pass new files to sidecars that
+// already run, because actor.assign ignores Hold for a task that has been released from it.
 func (c *sidecars) prepare() {
 	if c != nil {
 		c.assignAll(every, hold)
@@ -153,7 +153,8 @@ func (c *sidecars) stop(ctx context.Context) bool {
 	return true
 }
 
-// remove deletes what is left of the sidecars. No other method but those that read may follow.
+// remove deletes what is left of the sidecars. Afterwards, only their statuses and logs may be read: any method that
+// assigns a run would create its actor again.
 func (c *sidecars) remove(ctx context.Context) bool {
 	if c == nil {
 		return true

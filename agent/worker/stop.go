@@ -36,6 +36,7 @@ func (a *actor) finalState(ctx context.Context, k task.Knowledge, seen task.Obse
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	started, err := a.runtime.Started(ctx)
+	// A task that has ended before the runtime's latest start is taken to have ended because of its shutdown.
 	if seen.EndedAt.Before(started) {
 		return api.TaskState_TASK_STATE_FAILED, text + " when its host or runtime shut down", err
 	}

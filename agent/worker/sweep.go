@@ -30,6 +30,8 @@ func (w *Worker) sweep(assigned map[string]bool) {
 		sweeps.Wait()
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		// The strays are gone, so their networks can be removed. prune counts itself before the sweep stops counting,
+		// so IsEmpty sees no gap between the two.
 		w.prune(ctx)
 		w.pruning--
 	})
@@ -55,6 +57,7 @@ func (s *runtimeSweep) run(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		s.w.Logger.Warn("cannot list the tasks on this node", "runtime", s.runtime.Name(), "error", err)
 	}
+	// The scratch tasks of restores and verifications are never assigned, but package scratch removes them itself.
 	found = slices.DeleteFunc(found, func(o task.Observed) bool { return task.IsScratch(o.TaskID) })
 	s.publish(found, err)
 	// All strays stop before any log is archived, which is slow, because other tasks may be waiting for them to stop.

@@ -88,6 +88,7 @@ func (a *actor) reader(id string) reader {
 				return err
 			}
 		}
+		// The runtime has another task under this id, as after a slot was created again. So only the archive is read.
 		if a.w.hasOtherLog(k) {
 			return a.w.reader(nil, k).read(ctx, req, emit)
 		}

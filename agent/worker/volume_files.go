@@ -31,7 +31,8 @@ func (a *actor) syncer() filesSyncer {
 	return s
 }
 
-// syncFiles calls SyncFiles for t, which has its claims. A task that runs gives way to one that has started later.
+// syncFiles calls SyncFiles for t, a copy of the actor's task whose Claims are set. For a running task, it does nothing
+// while a task that has started later shares a volume, or it would overwrite that task's newer files.
 func (a *actor) syncFiles(ctx context.Context, t *task.Task, at stage) error {
 	if a.syncer() == nil {
 		return nil
@@ -113,7 +114,8 @@ func (a *actor) hasBrokenPredecessor(old *actor) bool {
 	return isFailing && failedAfterwards && !slices.EqualFunc(a.t.Spec.Mounts, old.t.Spec.Mounts, hasSameFiles)
 }
 
-// wakeSharers has keepFiles look again at this task and at those that share a project's folder with it, if any do.
+// wakeSharers wakes keepFiles for the tasks that share a project's volume with this one and, if there are any, for this
+// one too. hasBrokenPredecessor depends on the health of two tasks, and either of them may be the last to fail.
 func (a *actor) wakeSharers() {
 	for _, other := range a.sharers() {
 		other.filesOutdated.Set()

@@ -33,7 +33,7 @@ type blockage int
 const (
 	notBlocked       blockage = iota
 	blockedAtPrepare          // ends with a successful preparation
-	blockedAtStart            // is final, because a successful preparation doesn't show that the start will work
+	blockedAtStart            // never ends: a successful preparation doesn't show that the start will work
 )
 
 // admit sets the claims of t, a copy of the actor's task. If the task can't proceed, admit reports why, waits before

@@ -83,6 +83,7 @@ func (c Copy) Finish(ctx context.Context) (Stats, error) {
 
 // run does a job in a child process. ready, if set, is called once that has started.
 func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error) {
+	// The mark is removed before anything changes, or Check would accept the copy after an interrupted pass.
 	if c.Memory != "" {
 		if err := removeDurably(c.mark()); err != nil {
 			return Stats{}, err
@@ -105,8 +106,8 @@ func (c Copy) run(ctx context.Context, j job, ready func() error) (Stats, error)
 	return stats, err
 }
 
-// mark returns the path of the file that exists from the end of a last pass until the next pass. It has the id of the
-// boot that the copy doesn't outlast, or anyBoot.
+// mark returns the path of the file that exists from the end of a last pass until the next pass. A copy that isn't
+// synced may not survive a reboot, so the file has the id of the current boot. For a durable copy, it has anyBoot.
 func (c Copy) mark() string { return filepath.Join(c.Memory, "complete") }
 
 // complete ends a last pass that has succeeded.

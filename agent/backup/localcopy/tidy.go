@@ -107,6 +107,7 @@ func (s *Store) isUnwanted(name string, orders *api.VolumeOrders, mayResume bool
 		return true
 	}
 	d, err := diskspace.Of(filepath.Join(s.Dir, name))
+	// A resumed backup may need this copy for its upload, and would fail without it, even though space is short.
 	return err == nil && !hasPlenty(d) && !mayResume
 }
 

@@ -147,8 +147,9 @@ func makeFolder(path, owner string) error {
 	return os.Chown(path, uid, gid)
 }
 
-// replaceBind returns the source for a bind, which it may create at spare, or "" if the task has to do without. A
-// writable file is copied, as it is mostly a configuration. Sockets and devices lead elsewhere, even if read-only.
+// replaceBind returns the source for a bind, which it may create at spare, or "" if the mount is left out. The task
+// must not change the host's files. So a writable folder becomes an empty one, and a writable file is copied, as it is
+// usually a configuration. Sockets and devices are left out, because even read-only ones would break the isolation.
 func replaceBind(m *api.Mount, spare string) (string, error) {
 	info, err := os.Stat(m.Source)
 	switch {

@@ -24,7 +24,8 @@ type Task struct {
 	started task.Observed
 }
 
-// Failure is the error of a program that has run and failed by itself, and not because of its host.
+// Failure is the error of a program that has run and failed by itself, and not because of its host. A verification
+// takes it as proof that the backup is bad. So a kill, or a runtime that fails, must give a plain error instead.
 type Failure string
 
 // Error implements error.

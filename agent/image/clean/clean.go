@@ -131,6 +131,7 @@ func (c *Cleaner) survey(ctx context.Context) (all []candidate, neighbor string,
 	if err != nil {
 		return nil, "", err
 	}
+	// Until a task's end has been recorded, its stopped container has the only copy of its exit code.
 	isNeeded := func(stopped Container) bool { return !c.Tasks.HasEnded(stopped.Task) }
 	for i, one := range images {
 		images[i].HasContainer = one.HasContainer || slices.ContainsFunc(one.Stopped, isNeeded)

@@ -93,7 +93,7 @@ func (l *Ledger) add(e Entry, isNew bool) {
 	l.fetched.Set()
 }
 
-// Use records that a task needs an image. It doesn't wait for the disk.
+// Use records that a task needs an image. It leaves writing the file to the next save.
 func (l *Ledger) Use(ref string) {
 	if l == nil {
 		return
@@ -138,7 +138,8 @@ func (l *Ledger) forget(e Entry) {
 	l.dirty = true
 }
 
-// renew records that an image is still needed.
+// renew records that an image is still needed, so that unusedFor counts from when it was last kept, and not from the
+// start of its last task.
 func (l *Ledger) renew(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// MakeRoom removes all unused images for a load or a pull that has found no space. Nothing tells how much it needs,
-// and each attempt downloads it again. MakeRoom reports whether any image was removed since the attempt began, even by
-// another caller.
+// MakeRoom removes all unused images for a load or a pull that has found no space. It doesn't remove them one by one
+// between attempts, because the space needed is unknown, and each attempt downloads the image again. It reports whether
+// any image was removed since the attempt began, even by another caller, so that a retry is worthwhile.
 func (c *Cleaner) MakeRoom(ctx context.Context, began time.Time) (hasRemoved bool, err error) {
 	alwaysFull := func(context.Context) (float64, error) { return 1, nil }
 	err = c.pass(ctx, alwaysFull)

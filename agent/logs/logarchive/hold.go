@@ -5,8 +5,9 @@ import (
 	"os"
 )
 
-// Hold makes the archive stand in for a runtime that is about to lose an ended task. It saves the whole log unless it
-// has a part, and keeps it until Forget, whatever the archive's size, the disk's reserve and the log's age.
+// Hold keeps the log of an ended task that is still assigned, but whose container is about to be removed to free its
+// image. It saves the whole log, unless the archive already has it or its last lines. The log then stays until Forget,
+// regardless of the archive's size, the disk's reserve and its own age.
 func (a *Archive) Hold(ctx context.Context, t Task, from Source) error {
 	if _, ok := a.Expected(t.ID); !ok { // an older agent has run it
 		if err := a.Expect(t); err != nil {

@@ -9,8 +9,9 @@ import (
 	"sync"
 )
 
-// notes records whose logs the runtimes hold, in one small file each. An agent that finds a task which the engine has
-// deleted in the meantime has no other way to know.
+// notes records which task each log in a runtime belongs to, in one small file each. Such a log is called expected. A
+// runtime only knows the task's id, which may be reused. So without a note, a restarted agent couldn't archive the log
+// of a task that the engine has deleted in the meantime.
 type notes struct {
 	dir string // empty: nothing is recorded
 

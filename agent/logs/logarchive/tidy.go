@@ -16,7 +16,8 @@ const (
 
 func reserve(d diskspace.Space) uint64 { return min(d.Size/10, maxReserve) }
 
-// steadyFor is how long the wall clock must run without a jump before logs expire by it.
+// steadyFor is how long the wall clock must run without a jump before logs expire by it. Otherwise, a host that boots
+// with a date in the future would delete all logs before NTP corrects it.
 const steadyFor = time.Hour
 
 // clock is a reading of the wall clock and the monotonic clock. The archive keeps one from its start, or from the
@@ -57,7 +58,9 @@ func (a *Archive) tidy() {
 	a.logs = remaining
 }
 
-// room returns how many bytes the present logs may keep; a.mu is held.
+// room returns how many bytes the present logs may keep; a.mu is held. Held logs are allowed on top of the archive's
+// size, so that they evict no others. If the disk has less free space than its reserve, the archive shrinks by the
+// difference.
 func (a *Archive) room() uint64 {
 	room := min(a.size.Load(), a.used)
 	for _, l := range a.logs {

@@ -56,7 +56,8 @@ type end struct {
 	lines int
 }
 
-// newest passes the last opt.Tail lines that are selected. Which ones these are is known at the end of the log.
+// newest passes the last opt.Tail lines that are selected. It reads the whole log, because the source's own Tail would
+// also count the lines that the filter drops.
 func (f *Filter) newest(opt task.LogOptions, read Source, emit Emit) (end, error) {
 	var known end
 	var last []task.Line

@@ -34,6 +34,7 @@ func (s *Set) RegistryLogin(ctx context.Context, host, stack string) (*api.Regis
 		}
 		return err
 	}
+	// Any engine may respond, including a follower that hasn't yet applied the entry that assigns the task.
 	lags := func(f Failure) bool { return connect.CodeOf(f.Err) == connect.CodeFailedPrecondition }
 	for round := 1; ; round++ {
 		err := brief.Call(ctx, ask)

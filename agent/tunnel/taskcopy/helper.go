@@ -135,8 +135,9 @@ func (j job) do(in io.Reader, out io.Writer) error {
 // ErrUnknownStep is the error for a step that a later version has added.
 var ErrUnknownStep = errors.New("the agent of the task's node is too old for this copy: upgrade it")
 
-// confine makes the container's root folder that of this process, so that no link leads out of it. The calling
-// goroutine only keeps root's rights on files: with others, links in /proc could lead to the host's.
+// confine changes this process's root folder to the container's, so that no link leads out of it. The calling goroutine
+// also drops all capabilities except those for files. With the others, links in /proc could still lead to the host's
+// files.
 func confine() error {
 	runtime.LockOSThread() // capabilities belong to a thread
 	if err := unix.Fchdir(rootFD); err != nil {

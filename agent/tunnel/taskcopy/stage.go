@@ -153,8 +153,8 @@ func (s *stage) write(path string, h *tar.Header, owner *Owner, content io.Reade
 	return errors.Join(err, f.Close())
 }
 
-// ownerFor returns the owner for an entry that replaces old, which may be nil. A task's user doesn't get a file that it
-// couldn't have replaced itself.
+// ownerFor returns the owner for an entry that replaces old, which may be nil. In a folder that the task's user can't
+// write, a replaced file keeps its owner. Otherwise, copying over a file in /etc would let the task change it.
 func (s *stage) ownerFor(h *tar.Header, old fs.FileInfo) *Owner {
 	o := s.owners.Of(h)
 	goesToTasksUser := o != nil && !s.owners.Keep

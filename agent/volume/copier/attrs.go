@@ -250,7 +250,7 @@ func Xattrs(path string) (map[string]string, error) {
 	return all, failure("read", path, err)
 }
 
-// SetXattrs replaces them. It may change the folder's mode.
+// SetXattrs replaces the extended attributes of a folder itself. It may change the folder's mode.
 func SetXattrs(path string, all map[string]string) error {
 	top, err := openTopToWrite(path)
 	if err != nil {

@@ -95,7 +95,8 @@ func (r *receiver) count(change func(*Stats)) {
 	}
 }
 
-// alive reports that the pass goes on, although no number has changed.
+// alive reports that the pass goes on, although no number has changed. A move cancels a pass that reports nothing, as
+// it otherwise would during a long sync or deletion.
 func (r *receiver) alive() { r.count(func(*Stats) {}) }
 
 // remember stores a record for the next pass.

@@ -180,8 +180,9 @@ func isEmpty(dir string) (bool, error) {
 // leaseInterval is how often the time of a claim is renewed while its folder is written to.
 const leaseInterval = 5 * time.Second
 
-// holdLease counts changes of a row's claimed folder as its operation's until stop is called, or shortly after the
-// agent's death. If the time can't be set, the only harm is that the folder isn't emptied after a failure.
+// holdLease counts the changes to a row's claimed folder as its operation's until stop is called. It keeps the claim's
+// time slightly in the future, so that it covers the last writes even if the agent is killed. If the time can't be set,
+// the only harm is that the folder isn't emptied after a failure.
 func (n *Node) holdLease(v *api.Volume) (stop func()) {
 	set := func(t time.Time) { _ = os.Chtimes(filepath.Join(n.folderOf(v), claimFile), t, t) }
 	ctx, cancel := context.WithCancel(context.Background())

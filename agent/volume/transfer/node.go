@@ -43,7 +43,7 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	run      runner
-	claiming locks.Set // by the file of a claim
+	claiming locks.Set // by the folder that has the claim; see folderOf
 	loop     *follow.Loop[api.VolumeOrders, *step]
 
 	mu     sync.Mutex

@@ -103,8 +103,9 @@ func servable(orders *api.VolumeOrders, node, peer string, r request) (*api.Volu
 	return v, nil
 }
 
-// checkRetained fails unless a node is to keep the data that a row once described. A move gives the row to another
-// node, but leaves the data in the trash, or where it is if it has no generations.
+// checkRetained returns an error if an export must end because its data may be deleted. original is the row as it was
+// when the export began. A move alone doesn't end it: that leaves a managed volume's data in this node's trash, and a
+// folder or an external volume where it is.
 func checkRetained(orders *api.VolumeOrders, node string, original *api.Volume) error {
 	if original.GetNodeId() != node {
 		return errors.New("it is no longer on this node")
@@ -138,7 +139,9 @@ func writer(tasks []*task.Task, v *api.Volume) string {
 	return ""
 }
 
-// occupant returns another row on a node that has the folder or the external volume that v is to get there, or nil.
+// occupant returns a row whose data on a node would be overwritten by moving v there, or nil. That row has the same
+// external volume, the same folder, or a folder inside it, and is on the node or being moved there by another
+// operation.
 func occupant(orders *api.VolumeOrders, node string, v *api.Volume) *api.Volume {
 	for _, o := range orders.GetVolumes() {
 		isHere := o.NodeId == node && !o.InTrash()

@@ -19,7 +19,8 @@ const (
 	// ordersTimeout is how long a request waits for orders that allow it. They may reach the target first, and waiting
 	// is quicker than a retry.
 	ordersTimeout = 5 * time.Second
-	// beatInterval is the pause between the signs of life of a source that measures a volume.
+	// beatInterval is the pause between the signs of life of a source that measures a volume. Without them, the target
+	// would cancel the measurement of a large one as stalled.
 	beatInterval = time.Second
 )
 

@@ -71,7 +71,8 @@ func (n *Node) releaseOne(ctx context.Context, folder, id string) error {
 	if outcome == pending {
 		return nil
 	}
-	// If this host has joined again under another id, the move may have been committed for its earlier one.
+	// If this host has joined again under another id, the move may have been committed for its earlier one. Its orders
+	// don't show that, and the folder may have the volume's current data, so only the claim is deleted.
 	if outcome == undo && c.Node == n.cfg.NodeID {
 		err := n.undo(ctx, c, until)
 		if isTransient(err) || ctx.Err() != nil {
