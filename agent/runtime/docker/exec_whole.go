@@ -11,7 +11,7 @@ import (
 )
 
 // wholeScript runs a command, ends its output with the mark $0$1, and only exits at the end of its own input. The mark
-// has two halves, so a command that lists processes doesn't print it.
+// is passed as two arguments, so that it doesn't appear in the output of a command that lists processes.
 const wholeScript = `end=$0$1; shift; (exec "$@") </dev/null; code=$?; printf %s "$end"; read -r end; exit $code`
 
 // execWhole is Exec for a command whose output must be complete. Docker can't tell: it drops what it hasn't read 2 s

@@ -15,6 +15,8 @@ import (
 
 // withHosts returns t with an empty /etc/hosts as its last file, and the only address that its host name is to have
 // there. Docker's own file has the addresses on all networks, in any order. The address is "" if t keeps that file.
+// A program that only listens on the address of its host name would otherwise be on an arbitrary network. The engine
+// chooses the one on which nodes connect to the task, and marks it with HasHostname.
 func withHosts(t *task.Task) (*task.Task, string) {
 	i := slices.IndexFunc(t.Networks, (*api.TaskNetwork).GetHasHostname)
 	if i < 0 || hasPath(t, "/etc/hosts") {

@@ -26,6 +26,8 @@ func (r *Runtime) recordPull(ctx context.Context, ref string) (pulled func()) {
 		return func() {}
 	}
 	r.cfg.Ledger.Fetching()
+	// The image's id is only known after the pull. So it takes a list of all images to tell whether the node had it
+	// before, perhaps under another name.
 	before, listError := r.docker().ImageList(ctx, image.ListOptions{All: true})
 	isForeign := r.isForeign(ctx, ref)
 	return func() {

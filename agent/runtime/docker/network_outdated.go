@@ -46,5 +46,6 @@ func (r *Runtime) removeOutdated(ctx context.Context, old network.Summary) error
 		return fmt.Errorf("network %s of an earlier release must be replaced, but is in use: "+
 			"`docker network disconnect -f %s %s`", old.Name, old.Name, guests)
 	}
+	// task.IsHostFault recognizes this error by its text.
 	return fmt.Errorf("network %s of an earlier release is still in use by its tasks", old.Name)
 }

@@ -150,7 +150,7 @@ func (r *Runtime) folderEntry(ctx context.Context, id, path string) (*tar.Header
 	return header, info.Image, err
 }
 
-// chownerName names the container in which a volume gets its owner.
+// chownerName names the temporary container through which a volume gets its owner, or its files are read or written.
 func chownerName(volume string) string { return "orch-owner-" + taskfiles.FolderName(volume) }
 
 // removeContainer deletes a container, if it exists.

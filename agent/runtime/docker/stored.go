@@ -83,6 +83,8 @@ func (r *Runtime) provideRegistryImage(ctx context.Context, t *task.Task, progre
 
 // restoreImage provides the image of a prepared task again if it has been removed since.
 func (r *Runtime) restoreImage(ctx context.Context, t *task.Task) error {
+	// It may have been a network that was missing. With the pull policy "always", provideImage would pull the image
+	// even though it is still here. For a stored image, it checks that itself.
 	if len(t.Spec.Images) == 0 {
 		r.forgetImage(t.Spec.Image)
 		if _, found, err := r.image(ctx, t.Spec.Image); found || err != nil {

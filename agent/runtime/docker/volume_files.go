@@ -114,7 +114,8 @@ func (r *Runtime) recordDigest(ctx context.Context, t *task.Task, name string) e
 	return r.createMarker(ctx, digestName(name), digest)
 }
 
-// markIfUnwritten marks a volume as unfilled if it has just what a reader has filled it with. It only looks once.
+// markIfUnwritten marks a volume as unfilled if it has just what a reader has filled it with. It removes the digest in
+// either case, so that only the first writer can have the volume filled again.
 func (r *Runtime) markIfUnwritten(ctx context.Context, t *task.Task, name string) error {
 	record, err := r.docker().VolumeInspect(ctx, digestName(name))
 	if isNotFound(err) {
@@ -172,6 +173,7 @@ const filesTarget = "orch-volume"
 
 // withVolume calls use with the id of a temporary container of a task's image that has a volume.
 func (r *Runtime) withVolume(ctx context.Context, t *task.Task, name string, use func(id string) error) error {
+	// setOwner uses the same name for its container, and withMount starts by removing any container of that name.
 	unlock, err := r.busy.Lock(ctx, "owner "+name)
 	if err != nil {
 		return err

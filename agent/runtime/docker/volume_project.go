@@ -42,6 +42,8 @@ func (r *Runtime) deliverProject(
 	declared := withLegacyDelivery(t.ProjectVolume(m), m)
 	request := projectfolder.Request{Volume: declared, IsRunning: isRunning, MountPoints: mountPointsIn(t, m)}
 	held, err := r.projectFolder(volume, root).Deliver(request, time.Now())
+	// If the volume can't be opened, every change is held back as if a task had written there, so the reasons would
+	// mislead. As long as the project hasn't changed, there is nothing to report.
 	if root == nil && len(held) > 0 {
 		return nil, errNeedsRoot
 	}

@@ -84,6 +84,7 @@ func (e *mounter) mount(b bind) error {
 	if err := unix.Mount(b.Source, b.Target, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return err
 	}
+	// The kernel ignores MS_RDONLY when it creates a bind mount; see mount(2).
 	if b.ReadOnly {
 		return unix.Mount("", b.Target, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, "")
 	}
@@ -184,7 +185,9 @@ func (e *mounter) isFromHost(path string) bool {
 	return true
 }
 
-// mirror replaces dir, in this namespace, by a tmpfs with the same entries, but those that hide returns true for.
+// mirror replaces dir, in this namespace, with a tmpfs that has the same entries, except those for which hide returns
+// true. hide may be nil. The tmpfs is filled at e.staging and then moved, because once it is on dir, the original
+// entries are out of reach.
 func (e *mounter) mirror(dir string, hide func(os.DirEntry) bool) error {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {
@@ -264,6 +267,7 @@ func joinNamespace(p process, name string) error {
 		return err
 	}
 	defer ns.Close()
+	// A thread can't enter a mount namespace while it shares its root and working folder with others; see setns(2).
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ func (p process) signal(sig unix.Signal) error {
 		return ignoreGone(err)
 	}
 	defer unix.Close(fd)
+	// The descriptor stays with one process, so the id can't be reused between this check and the signal.
 	if !p.isAlive() {
 		return nil
 	}

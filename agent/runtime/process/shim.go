@@ -72,6 +72,8 @@ func shim(dir string, up func() bool) error {
 			return err
 		}
 	}
+	// The state is saved before the command starts, and again with its process id. If this shim is killed in between,
+	// the file tells the next one to look for the command, which would otherwise run twice.
 	st := state{Shim: processOf(os.Getpid())}
 	if err := save(dir, stateFile, st); err != nil {
 		return err

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inTask runs fn on a new thread, after moving that into the task's cgroup and, by
-// place, into a mount namespace. The thread ends with fn. fn gets the attributes for
-// processes that it starts.
+// inTask runs fn on a thread of its own, which place first moves into the task's namespaces. fn gets the attributes for
+// the processes that it starts. If cgroup is set, those processes are in the task's cgroup. The thread ends with fn, or
+// Go would run other goroutines in the task's namespaces.
 func inTask(l *launch, cgroup bool, place func() error, fn func(*syscall.SysProcAttr) error) error {
 	done := make(chan error)
 	go func() {
@@ -63,6 +63,7 @@ func spawn(l *launch, cgroup bool, staging string, files []uintptr) (pid int, er
 		if !l.hasNamespace() || unprivileged {
 			return nil
 		}
+		// The passage comes last, because it hides orch's data folder, which has staging and the sources of mounts.
 		if err := enter(l, staging); err != nil || l.Passage == nil {
 			return err
 		}

@@ -202,7 +202,8 @@ type output struct {
 	lingers bool                      // it was given up while a process had it open
 }
 
-// end limits the pause until more output once the command has ended. A slow reader of the output still gets all of it.
+// end is called once the command has ended. A read that is already waiting gives up after pause. Each later read gets
+// lingerTimeout anew, so that a slow consumer doesn't lose what is still in the pipe.
 func (o *output) end(pause time.Duration) {
 	o.ended.Store(true)
 	_ = o.f.SetReadDeadline(time.Now().Add(pause)) // fails if it was closed

@@ -36,7 +36,8 @@ func (r *Runtime) Volumes(context.Context) (all []task.Volume, failed error) {
 			failed = fmt.Errorf("cannot list volumes: %w", err)
 		}
 		for _, e := range entries {
-			if !strings.HasPrefix(e.Name(), ".") { // skip the files of deleteMark
+			// Hidden entries are the files of deleteMark and the unfinished folders of createFilled.
+			if !strings.HasPrefix(e.Name(), ".") {
 				names = append(names, e.Name())
 			}
 		}
@@ -154,7 +155,8 @@ func (r *Runtime) createFilled(path string, v *api.VolumeSpec, l *launch) (err e
 	return os.Rename(fresh, path)
 }
 
-// ensureVolumes calls ensureVolume for the volumes of a task that is prepared, as it may have waited since.
+// ensureVolumes repeats ensureVolume right before a prepared task starts. Its volumes may have been removed while it
+// waited, and prepare does nothing once the launch file exists.
 func (r *Runtime) ensureVolumes(t *task.Task) error {
 	if len(t.Volumes) == 0 {
 		return nil

@@ -21,6 +21,8 @@ func (f Folder) apply(c *comparison, plan Plan, now time.Time) error {
 			rec.rememberOriginal(name, c.actual[name])
 		}
 	}
+	// Pending must be on the disk before the volume changes. Otherwise, a crash would leave files that differ from
+	// Base, and their directories would count as data.
 	if len(changes) > 0 {
 		if err := f.saveRecord(rec); err != nil {
 			return err
@@ -29,6 +31,7 @@ func (f Folder) apply(c *comparison, plan Plan, now time.Time) error {
 
 	files := c.wantedTaskFiles()
 	for _, name := range changes {
+		// The plan only changes paths that match Base. A blocked one does too, once the deletions have made room.
 		has := readFile(f.Root, name)
 		if has.Digest != rec.Base[name].Digest {
 			continue // a task has changed it since the decision

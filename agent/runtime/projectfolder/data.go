@@ -12,8 +12,11 @@ func (c *comparison) isChangedByTask(name string) bool {
 	base := c.record.Base[name].Digest
 	has := c.actual[name].Digest
 	if base == missing && has == blocked {
-		return false // what is in the way is judged by its own path
+		// The project adds conf/a where the volume has a file conf, or the reverse. That may be the project's own old
+		// file, so whether a task has written it is decided under its own path.
+		return false
 	}
+	// The base may be unreadable too (see firstRecord), which doesn't make the two equal.
 	return has != base || has == unreadable
 }
 

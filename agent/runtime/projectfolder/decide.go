@@ -48,6 +48,7 @@ func (c *comparison) decide() Plan {
 			plan.Write = append(plan.Write, name)
 		}
 	}
+	// holdBlocked counts on the deletions to make room, so those must be final first.
 	c.holdNeeded(&plan)
 	c.holdBlocked(&plan)
 	replacesFile := func(name string) bool { return c.record.Base[name].Digest != missing }
@@ -107,7 +108,9 @@ func (c *comparison) reasonToHold(name string) (reason api.HoldReason, isHeld bo
 	if c.isChangedByTask(name) || c.undoesAdoption(name) {
 		return api.HoldReason_HOLD_REASON_CONFLICT, true
 	}
-	// A release that fails for lack of a file may leave a log beside it. Its rollback must still get the file back.
+	// What remains is a text file among data that no task has changed. Its edits and its deletion are delivered, but it
+	// is only added if an earlier delivery has deleted it: a release that fails for lack of a file may leave a log in
+	// its directory, and the rollback must still bring the file back.
 	if !isAddition || c.record.Deleted[name] {
 		return 0, false
 	}

@@ -15,9 +15,12 @@ func (c *comparison) heldDependency(name string, held []string) (string, bool) {
 	for _, other := range held {
 		isMentioned := c.actual[name].mentions(other)
 		willBeMentioned := c.wanted[name].mentions(other)
+		// The edit starts to use a file that won't arrive, as with a new include in nginx.conf.
 		if willBeMentioned && !isMentioned && c.actual[other].Digest == missing {
 			return other, true
 		}
+		// The edit drops a data file from a list such as Redis's manifest, while that file's deletion is held back. The
+		// program would no longer load the data.
 		isDataThatStays := c.wanted[other].Digest == missing && c.actual[other].isBinary() && c.isInData(other)
 		if isMentioned && !willBeMentioned && isDataThatStays {
 			return other, true
@@ -70,6 +73,7 @@ func (c *comparison) holdBlocked(plan *Plan) {
 	var free []string
 	for _, name := range plan.Write {
 		isInTheWay := func(other string) bool { return isBelow(other, name) || isBelow(name, other) }
+		// A folder only goes away with its last file, so one file of a task in it keeps it in the way.
 		getsRoom := slices.ContainsFunc(plan.Delete, isInTheWay) && !slices.ContainsFunc(plan.Written, isInTheWay)
 		if c.actual[name].Digest == blocked && !getsRoom {
 			plan.Held[name] = api.HoldReason_HOLD_REASON_CONFLICT

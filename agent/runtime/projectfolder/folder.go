@@ -112,6 +112,7 @@ func (f Folder) compare(req Request) (*comparison, error) {
 	rec.settleInterrupted(func(name string) string { return readFile(f.Root, name).Digest })
 
 	c := &comparison{record: rec, wanted: declaredFiles(req.Volume), wantedFolders: declaredFolders(req.Volume)}
+	// The task belongs to a release of 0.1.0, so it expects the originals; see legacy_originals.go.
 	if !req.Volume.DeliversEdits && rec.RemembersOriginals {
 		c.wanted = rec.originalFiles()
 		c.wantedFolders = nil

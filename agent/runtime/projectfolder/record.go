@@ -114,6 +114,7 @@ func (f Folder) firstRecord(v *api.VolumeSpec) *record {
 			// 0.1.0 went on serving files that a later checkout lacked, such as uploads.
 			rec.Kept[name] = want.Digest == missing
 		case want.Digest != missing: // a task has changed it, and it is unknown from which version
+			// No content matches this base, so the file counts as changed by a task, and no delivery replaces it.
 			rec.setBase(name, volumefiles.File{Digest: unreadable})
 		}
 	}

@@ -15,7 +15,8 @@ import (
 	"orch/engine/api"
 )
 
-// place returns where a file is below its task's folder. The files of a whole folder are below the number of the first.
+// place returns the path of files[i] below its task's folder, which is usually its index, such as "2". Files that are
+// mounted together as one folder share the index of the first of them, as in "3/a.conf" and "3/b.conf".
 func place(files []*api.TaskFile, i int) string {
 	f := files[i]
 	if f.Folder == "" {
@@ -122,6 +123,7 @@ func VolumeFiles(v *api.VolumeSpec) []*api.TaskFile {
 			Name: f.Name, Path: f.Path, Mode: f.Mode, Content: f.Content, IsLink: f.IsLink, IsFolder: f.IsFolder,
 		}
 	}
+	// "." is placed by hand, because a name such as "-x" sorts before it.
 	all := []*api.TaskFile{byPath["."]}
 	delete(byPath, ".")
 	for _, name := range slices.Sorted(maps.Keys(byPath)) {
