@@ -109,7 +109,8 @@ func (f *bootstrapFlags) saveOperator(
 		return f.useContext()
 	}
 
-	// After a restore, a context may only fail because its engines are gone. Otherwise its key may have been revoked.
+	// The old key is only signed again during a restore, where the context fails because its engines are gone. At other
+	// times it may have been revoked, and signing it would make it valid again.
 	var oldKey []byte
 	if f.Restore != nil {
 		oldKey = []byte(choice.oldKey)

@@ -24,8 +24,8 @@ const convergeTimeout = 5 * time.Minute
 // reportTimeout is how long it waits for the new nodes to report what they can do.
 const reportTimeout = time.Minute
 
-// recovery brings the data of a restored cluster back. The rows show what is left to do, so it has no state of its own
-// that a second run would miss.
+// recovery brings the data of a restored cluster back. It works out what is left to do from the rows and saves nothing
+// itself, so running the command again continues an interrupted restore.
 type recovery struct {
 	cmd     *cobra.Command
 	json    bool
@@ -222,6 +222,7 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 		}
 		op := r.volumes[i].Row.Operation
 		followed[op.Id] = true
+		// If this recovery fails, its volumes are lost again, and shouldStart must not retry it for each of them.
 		for _, key := range op.Rows {
 			tried[key] = true
 		}
@@ -271,7 +272,8 @@ func (r *recovery) start(ctx context.Context, row *api.Volume) error {
 	return nil
 }
 
-// removeLeftNodes removes the workers that `orch cluster restore` has kept, and that haven't come back.
+// removeLeftNodes removes the backup's nodes that haven't come back. There are such nodes if `orch bootstrap --restore`
+// continues what `orch cluster restore` has begun: that command keeps the workers, as they may reconnect.
 func (r *recovery) removeLeftNodes(ctx context.Context) error {
 	for _, n := range r.nodes {
 		if !r.replacesAll || r.record.Node(n.Id) == nil || n.Status == api.NodeUp {

@@ -145,7 +145,8 @@ func (b *backupSource) restorer(cmd *cobra.Command, o *hostOptions) func(*datadi
 func (b *backupSource) forBootstrap() *bootstrap.Restore {
 	r := &bootstrap.Restore{From: b.from, Source: b.source, Args: []string{"--source", b.source}, Input: b.state}
 	r.Rehearsal = b.rehearse
-	if b.rehearse { // a flag, so that an orch which doesn't know it restores nothing
+	// An older orch on the host refuses the unknown flag, and so can't turn a rehearsal into a real restore.
+	if b.rehearse {
 		r.Args = append(r.Args, "--rehearse")
 	}
 	if b.id != "" {

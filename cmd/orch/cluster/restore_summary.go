@@ -123,6 +123,8 @@ func (r *recovery) summarizeVolume(v *api.VolumeStatus) (result restoredVolume, 
 		result.TakenAt = op.TakenAt.AsTime()
 		return result, true
 	}
+	// Any other volume is listed as found on its node, unless it was only created after the restore, as a replica that
+	// has started empty was.
 	hasData := v.Row.Exists && !v.Unpinned
 	isNew := !v.Row.Restored && v.Row.CreatedAt.AsTime().After(r.record.TakenAt)
 	return result, hasData && !isNew

@@ -128,6 +128,7 @@ func findDeployedStack(ctx context.Context, client clients.Cluster, t *compose.T
 			return err
 		}
 		t.Stack = currentRelease(list.Releases).GetSpec()
+		// The former name may belong to another project's stack, which this deployment would replace.
 		if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
 			t.Stack = nil
 		}

@@ -32,6 +32,8 @@ func addSecrets(
 		if !s.Current {
 			continue
 		}
+		// An earlier orch may have stored the project's secrets as the cluster's, and FormerSecret may match them by
+		// name alone. One that only other stacks use must not be taken for this project's.
 		isOwn := func(service string) bool { return strings.HasPrefix(service, t.Stack.GetName()+"/") }
 		servesOnlyOthers := len(s.Services) > 0 && !slices.ContainsFunc(s.Services, isOwn)
 		// An entry says that the secret can be used. compareSecrets sets it to true if the values are the same.

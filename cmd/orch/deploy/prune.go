@@ -52,7 +52,8 @@ func deletedInGit(cmd *cobra.Command, client clients.Cluster, r *language.Evalua
 	return prune, nil
 }
 
-// missingFiles returns the deployed files of a volume that the checkout lacks. releases has the newest first.
+// missingFiles returns the deployed files of a volume that the checkout lacks. releases has the newest first. Those
+// since the last successful one count too, because their tasks may have delivered files before they failed.
 func missingFiles(checkout *api.VolumeSpec, releases []*api.Release) map[string]build.FileOrigin {
 	missing := map[string]build.FileOrigin{}
 	for _, r := range releases {
@@ -70,6 +71,8 @@ func missingFiles(checkout *api.VolumeSpec, releases []*api.Release) map[string]
 }
 
 // originOf returns where a file of a volume has come from, according to the newest release that knows.
+// That is for a shallow clone, whose history can't tell a file that a commit has deleted from one that was never in
+// Git.
 func originOf(volume, name string, releases []*api.Release) build.FileOrigin {
 	for _, r := range releases {
 		if slices.Contains(r.Source.GetUntracked(), path.Join(volume, name)) {

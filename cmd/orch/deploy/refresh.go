@@ -14,6 +14,7 @@ import (
 // keepsScripts is the command set since which engines know --refresh, and keep the deployed scripts without it.
 const keepsScripts = 13
 
+// hasOldEngines reports whether the cluster's command set is older than keepsScripts. It is false after an error.
 func hasOldEngines(ctx context.Context, client clients.Cluster) (bool, error) {
 	info, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
 	return err == nil && info.Cluster.GetVersion() < keepsScripts, err

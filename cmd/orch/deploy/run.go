@@ -154,6 +154,8 @@ func (o *runOptions) buildAndDeploy(
 			return err
 		}
 	}
+	// A generated playbook reads no Compose project, so its evaluation has found no values for secrets. givenSecrets
+	// takes the stack's own ones from r.Projects, and createImported stores the external ones.
 	if o.generated != nil {
 		r.Projects.Secrets = o.generated.Secrets
 		if err := createImported(cmd.Context(), cmd, client, o.generated); err != nil {

@@ -273,7 +273,9 @@ needs --yes.`,
 			return err
 		}
 		request = &api.DeleteBackupsRequest{Subject: args[0]}
-		for _, b := range plan.Backups { // not one that has ended while the question was open
+		// The backups are named even with --all, or one that was completed while the question was open would be deleted
+		// too.
+		for _, b := range plan.Backups {
 			request.Ids = append(request.Ids, b.Id)
 		}
 		_, err = clients.Call(cmd.Context(), client.DeleteBackups, request)

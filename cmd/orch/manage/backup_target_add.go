@@ -132,6 +132,7 @@ func (f targetFlags) add(cmd *cobra.Command, client clients.Cluster, name string
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+warning+".")
 	}
+	// The credentials have passed their test, so an existing key file can get them; see prepareKeyFile.
 	if err := file.Write(path); err != nil {
 		return fmt.Errorf("the target is stored, but %s may have old credentials: %w; "+
 			"`orch backup target key %s` saves the file again", path, err, name)

@@ -11,7 +11,8 @@ import (
 	"orch/engine/api"
 )
 
-// errIgnoresData is the error of --data if the response names no snapshot. An engine that knows the flag refuses then.
+// errIgnoresData is the error of --data if the response names no snapshot. An engine that knows the flag refuses the
+// request if there is none, so such a response comes from an older engine, which has ignored the flag.
 var errIgnoresData = errors.New("cannot take the data back: the cluster's engines are too old for --data; " +
 	"upgrade them with `orch bootstrap`")
 

@@ -121,6 +121,7 @@ func (f *rotationFollower) followStep(i int) error {
 // following the step's release, or nil. If the wait fails too, that is the better explanation.
 func (f *rotationFollower) await(deadline time.Time, releaseErr error, isDone func(*api.SecretRotation) bool) error {
 	name := f.started.Name
+	// The number is compared first: isDone may index Steps, of which a newer rotation may have fewer.
 	err := f.status.Await(deadline, func(r *api.SecretRotation) bool {
 		return r.Number != f.started.Number || r.Outcome != "" || isDone(r)
 	})
@@ -156,6 +157,7 @@ func (f *rotationFollower) result(r *api.SecretRotation) error {
 	}
 	switch {
 	case r.Outcome == api.OutcomeSucceeded:
+		// After `orch secret create --replace`, the digest stays the same, but services still get a new value.
 		released := slices.ContainsFunc(r.Steps, func(s *api.SecretRotationStep) bool { return len(s.Changes) > 0 })
 		return reportRotated(f.Command, r.Name, r.Digest, released || r.Digest != r.Replaced)
 	case r.Outcome == api.OutcomeSuperseded:

@@ -35,6 +35,7 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 	}
 	var lost []*api.VolumeStatus
 	for _, v := range list.Volumes {
+		// An unpinned volume has the same content on every node, so nothing was lost with this one.
 		if !isLostOn(v, o.from) || v.Unpinned {
 			continue
 		}
