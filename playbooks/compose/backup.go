@@ -17,8 +17,8 @@ var backupKeys = []string{
 	"verify_every",
 }
 
-// checkBackupKey reports a backupKey in the mapping at path that would have no effect. It keeps the functions that the
-// key needs from being hidden by a service of the same name.
+// checkBackupKey reports a backupKey in the mapping at path that would have no effect. It also reserves the names
+// backup and dump, because the variable of a service named backup would hide the builtin that the key needs.
 func (im *importer) checkBackupKey(path []string, m map[string]any) {
 	isVolume := isDefinitionIn("volumes", path)
 	if _, has := m[backupKey]; !has {

@@ -55,7 +55,8 @@ func (im *importer) readBuild(s *service) bool {
 		im.useBuild(s, c)
 		return true
 	}
-	// Nobody can edit this playbook, so a param may name an image to run instead. Only that has a pull policy.
+	// Nobody can edit this playbook, so a param such as web_image may name an image to run instead of the build. The
+	// pull policy only applies while that param is set.
 	image := im.imageParam(s, "")
 	pull := s.args["pull"]
 	im.useBuild(s, condition{cond: image, yes: image, no: c})
@@ -85,7 +86,8 @@ func (im *importer) buildIfMissing(s *service) bool {
 	return true
 }
 
-// useBuild replaces the image of a service.
+// useBuild replaces the image of a service with a build. It drops the pull policy, which has no effect on a build and
+// would only cause a warning.
 func (im *importer) useBuild(s *service, image node) {
 	if im.options.Deploy { // the variables in its name stay params, as scripts may set them
 		im.markUsed(scalar(s.keys["image"]))

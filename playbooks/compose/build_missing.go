@@ -73,7 +73,9 @@ func (t *Target) ChooseBuilds(
 	return nil
 }
 
-// choiceAfterLookup decides by what the cluster has found out about an image.
+// choiceAfterLookup decides by what the cluster has found out about an image. A lookup has four results: the image
+// exists, it is certainly missing (Absent), the lookup has failed (Problem without Absent), or no node has responded
+// (Unknown).
 func (t *Target) choiceAfterLookup(programs []*api.ServiceSpec, l *api.ImageLookup) (BuildChoice, error) {
 	why := cmp.Or(l.Problem, l.Unknown)
 	if why == "" {
@@ -108,6 +110,7 @@ func choosePull(image string) BuildChoice {
 // isBuilt reports whether the deployed stack runs a build in place of an image.
 func (t *Target) isBuilt(image string) bool {
 	return slices.ContainsFunc(spec.Programs(t.Stack).Services, func(s *api.ServiceSpec) bool {
+		// A sidecar has no labels, so markBuilt has put its label on the main service.
 		host, _, _ := strings.Cut(s.Name, "/")
 		labels := spec.Find(t.Stack.Services, host).Labels
 		return s.Task.GetBuild() != nil && labels[builtLabel+path.Base(s.Name)] == image
@@ -127,6 +130,8 @@ func (t *Target) pulledFor(programs []*api.ServiceSpec, image string) (all []str
 	for _, deployed := range spec.Programs(t.Stack).Services {
 		getsImage := func(s *api.ServiceSpec) bool { return s.Name == deployed.Name && s.Task.Image == image }
 		current := deployed.Task.GetImage()
+		// A failed first release may name an image that nobody has ever pushed, which must not prevent the build. A
+		// successful release or a digest shows that the image was real.
 		wasResolved := current != spec.WithoutDigest(current)
 		hasExisted := t.hasSucceeded || wasResolved
 		if deployed.Task.GetBuild() == nil && hasExisted && slices.ContainsFunc(programs, getsImage) {

@@ -92,8 +92,8 @@ func (im *importer) splitValues(at []string, line text, composeWords []string) [
 	return words
 }
 
-// yields reports whether a task gets wanted for a word of the playbook. Unlike Compose, orch drops the newlines at the
-// end of a secret.
+// yields reports whether a word of the playbook becomes exactly wanted once its variables are filled in. Unlike
+// Compose, orch drops the newlines at the end of a secret.
 func (im *importer) yields(word text, wanted string) bool {
 	var b strings.Builder
 	for _, r := range string(word) {

@@ -32,8 +32,8 @@ func (im *importer) newConfig(s *service, source string, target text) *call {
 	return c
 }
 
-// nameConfigs names all configs. A new one gets the last part of its path, and as many of those before it as no other
-// path has.
+// nameConfigs names all configs. A new one gets the shortest end of its path that is still free: app.yml for b/app.yml,
+// or b-app.yml if another file has that name.
 func (im *importer) nameConfigs() {
 	sourceOf := map[string]string{} // by name
 	names := map[*call]string{}
@@ -100,6 +100,7 @@ func hasContent(ref *api.FileRef, content []byte) bool {
 
 // isNameOf reports whether nameByParts may have given a name to a path.
 func isNameOf(name, full string) bool {
+	// A name such as b-app.yml-3 ends with its own n, which may exceed the number of parts that the loop tries.
 	suffix := name[strings.LastIndex(name, "-")+1:]
 	if n, err := strconv.Atoi(suffix); err == nil && nameByParts(full, n) == name {
 		return true

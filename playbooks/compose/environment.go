@@ -137,7 +137,9 @@ func (im *importer) secretFromShell(s *service, p pair) (text, bool) {
 	return im.secretVariable(p.name, s.site(p.name).sites(), im.place(p.path))
 }
 
-// adoptParam prepares a variable's param to stand for a name without a value, and reports whether it can.
+// adoptParam reports whether a variable's param can stand for a name without a value, as in `environment: [DEBUG]`, and
+// if so prepares it. The param's default must give the container what Compose would. It doesn't if DEBUG is unset and
+// ${DEBUG:-1} elsewhere has made 1 the default.
 func (im *importer) adoptParam(v *variable) bool {
 	value, isSet := im.vars.values[v.name]
 	if im.vars.notParams[v.name] || v.secret != nil {

@@ -99,7 +99,8 @@ func limitOf(f *Found) string {
 	return ""
 }
 
-// wasConfigs reports whether the deployed stack has a path of the project as configs in the place of a mount.
+// wasConfigs reports whether the deployed stack has a path of the project as configs in the place of a mount. A config
+// below the mount's target may come from another mount, so it only counts if the folder has that file.
 func (im *importer) wasConfigs(d *store, m mounted) bool {
 	st := im.storage()
 	isOfIt := func(c *api.FileRef) bool {

@@ -66,7 +66,9 @@ func (im *importer) basicKind(d *store, m mounted) mountKind {
 	return im.writtenKind(d) // it is missing, empty or too large, so :ro makes no difference
 }
 
-// fitsConfigs reports whether a path has files that a release can carry.
+// fitsConfigs reports whether a path has files that a release can carry one by one. Mounting a folder as a whole also
+// needs its Tree, which the reconsider functions check. The two can differ: a dangling link only fits a Tree, and
+// hundreds of empty subfolders only exceed a Tree's limit.
 func (im *importer) fitsConfigs(d *store) bool {
 	found := im.onDisk(d)
 	if found == nil || d.isProjectFolder() {

@@ -75,6 +75,8 @@ func (im *importer) isAmbiguous(c claim) bool {
 	if !c.partial {
 		return false
 	}
+	// If the service also has the name for all of its clients, as through container_name, Docker shares the name too,
+	// and this claim adds nothing.
 	isShared := false
 	for _, other := range im.claimsByName[c.name] {
 		if other.of != c.of {
@@ -96,6 +98,7 @@ func (s *service) hasAlias(name string) bool {
 // collectClaims records the names that the definition of s gives to s, and to the services that it links to.
 func (im *importer) collectClaims(s *service) {
 	if !s.isJob {
+		// The stack may spell the name differently, such as my-db for my_db, and clients still use the original.
 		im.addClaim(text(s.name), claim{of: s, at: s.path})
 	}
 	if s.isSidecar() {

@@ -82,7 +82,8 @@ func Import(p *Project, o Options) (*Playbook, error) {
 	}
 	playbook := im.steps.playbook()
 
-	// Only the translation shows all places that can't have a param, so it may need a second round.
+	// Some uses only turn out to need their values during the translation, such as FLAGS="-a -b" in a command that is
+	// split into words. If such a variable is a param elsewhere, a second round substitutes it everywhere.
 	if partial := im.vars.partialParams(); o.Deploy && len(partial) > 0 {
 		for _, name := range partial {
 			notParams[name] = true
@@ -134,6 +135,7 @@ func convert(p *Project, o Options, notParams map[string]bool) *importer {
 	im.vars.derive(p.Substituted, im.vars.derived)
 	im.settleVariables()
 	im.declareServices()
+	// This precedes all services, because a command may repeat the password of a service further down.
 	im.findLiterals()
 	for key := range im.supportedKeys(nil, im.model) {
 		switch key {

@@ -45,7 +45,8 @@ type Found struct {
 	Tree *Tree
 }
 
-// Tree is all that a folder has. Found.Files only has its content: it follows links, and leaves out Git's placeholders.
+// Tree is a folder with its structure, for mounting it as a whole. Found.Files is a flat view of the same folder, which
+// follows links to files and leaves out placeholders such as .gitkeep.
 type Tree struct {
 	Files   []File
 	Links   map[string]string      // their targets, by path from the folder

@@ -109,6 +109,7 @@ func (l *legacy) earlyWords(s *service, words []text) []text {
 	case !slices.ContainsFunc(words, hasSecret):
 		return words
 	case isScript && !hasSecret(words[0]):
+		// The caller has checked that the service is early, so here and below, keepsEarly only makes the note.
 		l.keepsEarly(s, s.path, "a script gets its secrets as variables, which don't work in single quotes")
 		return []text{words[0], words[1], l.forShell(s, words[2])}
 	}

@@ -14,7 +14,8 @@ import (
 // a secret may have been rotated, or created with a value that the project doesn't have. It stays in use until the
 // project has the same value; only then is it safe to let the project's value win.
 
-// FormerSecret returns the name of the cluster's secret that stands for a secret of the stack so far, or "".
+// FormerSecret returns the name of the cluster's secret that an early build has created in place of the stack's own
+// secret of this name. It returns "" if there is none, or if the stack already has its own.
 func (t *Target) FormerSecret(name string, o SecretOrigin) string {
 	if len(t.Secrets) == 0 || t.declaresOwn(name) {
 		return ""
@@ -24,7 +25,8 @@ func (t *Target) FormerSecret(name string, o SecretOrigin) string {
 			return candidates[0]
 		}
 	}
-	// The name alone only tells if no other secret of the project can have had it.
+	// No site has identified it, so only its name is left. If NAME-2 exists too, two secrets have competed for that
+	// name, and nothing says which of them got it.
 	_, exists := t.Secrets[o.Name]
 	_, isAmbiguous := t.Secrets[o.Name+"-2"]
 	if !exists || isAmbiguous {

@@ -42,10 +42,11 @@ func (t *Target) ReadReleases(releases []*api.Release) {
 	}
 }
 
-// findReleased sets ReleasedServices and IsReleasedStack for a first import.
+// findReleased sets ReleasedServices and IsReleasedStack, assuming that no service has changed.
 func (t *Target) findReleased() {
 	for _, s := range t.Stack.GetServices() {
-		// A rollback to the translation of 0.1.0 keeps the volumes of VOLUMEs, which that translation would drop.
+		// A service that was rolled back to a release of 0.1.0 lacks the label, but still mounts the volumes that it
+		// has got for its image's VOLUMEs since. The old translation would drop those mounts.
 		if s.Labels[translationLabel] == "" && len(spec.ImageVolumePaths(s.Task)) == 0 {
 			t.ReleasedServices = append(t.ReleasedServices, s.Name)
 		}
@@ -53,7 +54,8 @@ func (t *Target) findReleased() {
 	t.IsReleasedStack = t.Stack != nil && len(t.ReleasedServices) == len(t.Stack.Services)
 }
 
-// FindUnbuilt sets Unbuilt for a first import. next is the result of one without a target.
+// FindUnbuilt sets Unbuilt, assuming that no service has changed. 0.1.0 left out builds with named contexts or SSH
+// access, and building them unasked would replace tasks. next is the result of an import without a target.
 func (t *Target) FindUnbuilt(next *api.StackSpec) {
 	isUnbuilt := map[string]bool{}
 	for _, s := range spec.Programs(t.Stack).Services {
@@ -78,8 +80,9 @@ func (t *Target) Deferred() int {
 	return n
 }
 
-// DropChanged takes the result of the first import, and ends the older translations of the services whose tasks it
-// would replace anyway. It reports whether the target has changed, so that the project has to be imported again.
+// DropChanged takes the result of an import with this target, and ends the older translations of the services whose
+// tasks it would replace anyway. It reports whether the target has changed, so that the project has to be imported
+// again.
 func (t *Target) DropChanged(next *api.StackSpec) bool {
 	before := t.Deferred()
 	if before == 0 {
@@ -136,7 +139,8 @@ func asDeclared(s, evaluated *api.StackSpec) *api.StackSpec {
 	return s
 }
 
-// resetToDeclared removes from a task what a cluster would add to declared.
+// resetToDeclared removes from a task what a cluster would add to declared: the count of `orch service restart`,
+// digests and built images. Otherwise an unchanged service would seem changed, lose its older translation, and restart.
 func resetToDeclared(task, declared *api.TaskSpec) {
 	task.Generation = 0
 	if spec.WithoutDigest(task.Image) == declared.Image {
@@ -150,6 +154,8 @@ func resetToDeclared(task, declared *api.TaskSpec) {
 	for _, ref := range task.Secrets {
 		ref.Digest = ""
 		ref.DefaultMode = false
+		// The engine may keep a former default for a file without a mode
+		// (engine/clusterapi/draft/legacy_secret_mode.go), so such modes are cleared on both sides.
 		hasDefaultMode := func(f *api.FileRef) bool { return f.Path == ref.Path && f.DefaultMode }
 		if slices.ContainsFunc(declared.Secrets, hasDefaultMode) {
 			ref.Mode = 0

@@ -55,7 +55,8 @@ func (im *importer) settleVariable(v *variable, uses []*use) (substituted []Subs
 				prose.List(strings.Fields(u.from.Nested)))
 		}
 		if im.project.Run && u.from.Unset != "" {
-			// It stays a param, but gets Compose's warning or error. That is all that a Use without a name causes.
+			// The use stays a param, but still needs Compose's warning or error for the unset variable. Without a Name,
+			// recordSubstitution reports that, and doesn't mark the variable as substituted.
 			missing := Use{Unset: u.from.Unset, Failure: u.from.Failure}
 			substituted = append(substituted, Substituted{Use: missing, Place: im.place(u.path)})
 		}
@@ -101,7 +102,9 @@ func (im *importer) chooseDefault(v *variable, uses []*use) {
 	}
 }
 
-// canHaveDefault reports whether the param for some uses gets a default. Otherwise, it is required.
+// canHaveDefault reports whether the param for some uses gets a default. Otherwise, it is required. For a variable that
+// isn't set, ${TAG:?} always makes it required, and a plain ${TAG} does unless another use has a value, such as
+// ${TAG:-1}. ${TAG:+word} counts neither way.
 func (im *importer) canHaveDefault(uses []*use) bool {
 	if slices.ContainsFunc(uses, func(u *use) bool { return im.lacksValue(u) && u.from.isRequired() }) {
 		return false

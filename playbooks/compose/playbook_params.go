@@ -100,6 +100,7 @@ func (im *importer) describeParams() (all []Param) {
 		if !v.isParam() {
 			continue
 		}
+		// Only the project's own variables are ever settled, unlike added params such as web_image and folder.
 		param := Param{Name: v.name, Required: !v.hasDefault, Kind: v.kind, Variable: v.settled}
 		if value := im.defaultOf(v); value != nil && !v.defaultsToNone {
 			param.Default = fmt.Sprint(value)

@@ -66,8 +66,9 @@ func (im *importer) ownsSecrets() bool {
 	return im.project.Run || im.options.OwnSecrets || isDeployedModule
 }
 
-// addSecret names a secret after what has its value, and nothing else: so it can't pass to another service when the
-// project changes. scope is "" for a variable or a secret of the project.
+// addSecret names a secret after what holds its value, such as web.API_KEY. If names depended on the order of services,
+// an edit could give one service's stored value to another. scope is the service or file that has the value, or "" for
+// a variable or a secret of the project.
 func (im *importer) addSecret(s *secret, scope, name string) {
 	s.ident = im.names.pick(name, "secret")
 	s.origin.Name = im.externalName("", name)

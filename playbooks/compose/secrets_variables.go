@@ -65,6 +65,8 @@ func (im *importer) suggestsSecret(u *use) bool {
 // addSecretForUse adds the secret with the value that v has in a use, and returns a variable that stands for it. The
 // first such secret also becomes v's.
 func (im *importer) addSecretForUse(v *variable, u *use, sites []SecretSite) *variable {
+	// Unset may name a nested variable: ${PASSWORD:-x${SALT}} without either is "x" under Compose. With Run, that value
+	// is final. Otherwise, SALT may still be set later, so the value is unknown.
 	known := u.from.Unset == ""
 	if im.project.Run && u.from.Value != "" {
 		known = true // only a variable in its word isn't set, and that is empty

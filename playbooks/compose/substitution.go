@@ -41,6 +41,8 @@ func (im *importer) recordSubstitution(u Substituted) {
 		im.problems = append(im.problems, Note{Place: u.Place, Text: u.Failure})
 		return
 	}
+	// Without Run, a variable may still be set at the deployment, but that couldn't reach a substituted use: the
+	// playbook would keep the empty value. A use in an env file only gets a warning.
 	if u.Unset != "" && !im.project.Run && u.Entry == "" {
 		im.problems = append(im.problems, Note{Place: u.Place, Text: u.Unset + " can't be a param here, and has no " +
 			"value: set it in .env, or by --env-file"})

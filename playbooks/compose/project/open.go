@@ -16,7 +16,8 @@ const (
 	maxSize  = 1 << 20 // bytes of a file
 )
 
-// open returns a file or folder of the project, or nil if it can't be read.
+// open returns a file or folder of the project, or nil if it can't be found. One that exists but can't be read has More
+// set, so that it isn't mistaken for a missing one and replaced with an empty volume.
 func open(dir, path string) *compose.Found {
 	full := path
 	if !filepath.IsAbs(path) {

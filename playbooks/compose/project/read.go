@@ -76,6 +76,7 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 	given := values[projectVariable]
 	initial := maps.Clone(values) // loading adds the project's name
 	model, err := load(ctx, index, files, values, s)
+	// Each string is finished when the next one is substituted, so the last is still open.
 	s.finish()
 	if err != nil || len(s.problems) > 0 {
 		return nil, s.explain(index, err)

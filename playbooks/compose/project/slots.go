@@ -85,7 +85,8 @@ func (s *substitution) slotCast(slot slot, builtin interpolation.Cast) interpola
 
 func whole(_ *substitution, marked string) (any, string) { return marked, marked }
 
-// environmentEntry keeps the variables of a value. compose-go merges files by the names, so those get their values.
+// environmentEntry keeps the variables in the value of an entry. In a list element such as ${PREFIX}_URL=x, those in
+// the name are substituted, because compose-go merges the entries of several files by their names.
 func environmentEntry(s *substitution, marked string) (any, string) {
 	if source := s.current.source; s.entries[source] {
 		return s.assignment(marked, s.places[source]), marked

@@ -70,7 +70,7 @@ func (s *substitution) unsetVariable(u compose.Use) (compose.Substituted, bool) 
 }
 
 // cutSource splits a marked SOURCE:TARGET[:OPTIONS] before its first colon, which may be in the value of a variable.
-// The source keeps its marks.
+// The source keeps its marks. Without a colon, the mount is an anonymous volume, and both results are empty.
 func (s *substitution) cutSource(marked string) (source, rest string) {
 	for i, r := range marked {
 		if colon := strings.IndexByte(s.resolve(string(r), ""), ':'); colon >= 0 {

@@ -185,8 +185,9 @@ func (x *converter) nodes(service map[string]any) (names []string) {
 	return slices.Compact(names)
 }
 
-// nodeWithData returns the node of a service's only task if it has a volume there. Other nodes may have one of that
-// name from before the task moved.
+// nodeWithData returns the node to pin a service to: the one on which all its tasks run, if they write to a local
+// volume. Other nodes may have an outdated volume of the same name from before a task moved. It returns "" if there is
+// no such node, or no other.
 func (x *converter) nodeWithData(service map[string]any, info Service) string {
 	if !info.hasLocalData || len(x.all.Nodes) < 2 {
 		return ""

@@ -125,7 +125,8 @@ func (x *converter) network(target string) string {
 	return target
 }
 
-// owner returns the stack that declares a network: its own, or the first one of those that use it.
+// owner returns the stack whose playbook declares a network. That is the stack that has created it. For a network from
+// `docker network create`, it is the alphabetically first of its users, so that all stacks agree.
 func (x *converter) owner(network map[string]any) string {
 	if creator := field[string](network, "Labels", namespace); creator != "" {
 		return creator

@@ -156,7 +156,8 @@ func (s *site) consider(c *candidate) {
 	}
 }
 
-// checkRival refuses c if a rival keeps it from having a route. Its result is the same as checkStricterRival's.
+// checkRival refuses c if a rival keeps it from having a route. It returns a route that has to be widened for c to be
+// safe, or nil; see checkStricterRival.
 func (s *site) checkRival(c, rival *candidate, priority int) (toWiden *candidate) {
 	if c.skipsDefault && rival.isTLS && rival.tlsOptions != c.tlsOptions { // pkg/server/aggregator.go
 		c.refuse("the router %s has other TLS options for that hostname, so Traefik uses the default ones for "+
@@ -180,6 +181,8 @@ func (s *site) checkRival(c, rival *candidate, priority int) (toWiden *candidate
 // checkStricterRival refuses c if its route would get requests that Traefik gives to a stricter rival. It returns the
 // route that has to match within a segment to keep them from c, if there is one.
 func (s *site) checkStricterRival(c, rival *candidate) (toWiden *candidate) {
+	// An open route for / is safe beside a protected router for /admin only if a longer route takes those requests.
+	// That route was chosen earlier, and has been checked against the same rivals.
 	between := s.outermostRouteBetween(c, rival)
 	if between == nil {
 		c.refuse("it would also serve requests that the router %s protects; give it the same protection, or add "+

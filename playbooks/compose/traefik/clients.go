@@ -120,7 +120,8 @@ func (im *Project) allowList(c *candidate, d *definition, options *setting) {
 	c.allow = im.narrowed(c, c.allow, commaList(options.get("sourcerange").text()))
 }
 
-// applyClients carries over the rule's ClientIP. It is no guard, as other clients go on to the next router.
+// applyClients carries over the rule's ClientIP as the route's allow list. It doesn't make the candidate stricter than
+// its rivals, because Traefik passes other clients on to the next router instead of rejecting them.
 func (im *Project) applyClients(c *candidate) {
 	if c.rule.clients != nil {
 		c.ruleClients = im.narrowed(c, c.allow, c.rule.clients)
