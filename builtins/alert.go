@@ -71,8 +71,8 @@ func (c *call) alerts() (all []*api.AlertSpec) {
 	return all
 }
 
-// Watch is r, the argument of an alert's function: a Replay that only runs probes. The slots of its "begin" are the
-// tasks that serve.
+// Watch is r, the argument of an alert's function: a Replay that only runs probes. The first op of its journal lists
+// the slots whose tasks serve, so their number is r.ready.
 type Watch struct{ *Replay }
 
 // AttrNames implements starlark.HasAttrs.

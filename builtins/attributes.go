@@ -85,7 +85,8 @@ func argumentsOf(of string) []*Param {
 	return all
 }
 
-// computed has the attributes that can be read although their arguments have any type.
+// computed has the attributes that can be read although isReadable refuses their arguments. Their constructors put a
+// frozen copy into Value.attrs, which later changes to the playbook's dict can't reach.
 var computed = map[string]bool{"rollout.params": true, "autoscale.params": true}
 
 // Attribute returns the table of an attribute that Attributes returns, or nil if it has

@@ -38,6 +38,7 @@ var (
 		}
 		return nil, wrongHint("a job", v, "write it as in "+constructors["job"])
 	}}
+	// keepKind reads its counts as texts, because a dict can only hold those.
 	keepKind = dict(Kind{Name: "int", Stub: "int",
 		read: func(v starlark.Value) (any, error) {
 			n, err := intKind(0, spec.MaxKept).read(v)

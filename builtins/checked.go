@@ -17,8 +17,8 @@ import (
 // This file checks the form of texts that a host would refuse only long after
 // the playbook was read.
 
-// checked returns kind with an additional check of the text as one task would
-// have it. Errors of check are worded to follow the parameter's name.
+// checked returns kind with an additional check of the text. Placeholders get example values first, so that "kafka-" +
+// task.slot is checked as kafka-1. Errors of check are worded to follow the parameter's name.
 func checked(kind Kind, check func(string) error) Kind {
 	read := kind.read
 	kind.read = func(v starlark.Value) (any, error) {

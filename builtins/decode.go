@@ -48,7 +48,8 @@ func jsonModule() starlark.Value {
 		if encodingErr == nil {
 			args = append(starlark.Tuple{starlark.String(text)}, args[1:]...)
 		}
-		// The library reads other bytes as U+FFFD. An error would stop stored playbooks that never use such a value.
+		// The library reads bytes that aren't UTF-8 as U+FFFD. That is only a warning, because an error would break
+		// stored playbooks that never use the damaged value.
 		if run, _ := t.Local(runKey).(*Run); run != nil && t.CallStackDepth() > 1 {
 			if err := textfile.Check(text); err != nil {
 				p := Problem{Pos: t.CallFrame(1).Pos, Message: decode.Name() + ": " + err.Error(), Stack: t.CallStack()}

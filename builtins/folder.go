@@ -17,7 +17,7 @@ import (
 
 // A bundle has only the content of files, so all else that a folder has is in the arguments of config().
 
-// permissionsKind is the kind of permissions in a dict, whose values are texts.
+// permissionsKind reads permissions as a decimal text, because the kind dict can only hold texts.
 var permissionsKind = Kind{
 	Name: "int", Stub: "int", written: writeNumber,
 	read: func(v starlark.Value) (any, error) {

@@ -97,7 +97,8 @@ func (f *Func) builtinFor(build func(*call) (starlark.Value, error)) *starlark.B
 	})
 }
 
-// begin returns a call that uses the run's buffers: builtins never call one another.
+// begin returns a call that uses the run's buffers, which the next call overwrites. So a builtin that evaluates
+// Starlark, as compose() does, must read its arguments first, and a value keeps a copy (call.arguments).
 func (f *Func) begin(t *starlark.Thread) *call {
 	n, r := len(f.Params), runOf(t)
 	if cap(r.values) < n {
@@ -222,7 +223,8 @@ func (c *call) errorf(arg, format string, args ...any) {
 	c.problem(p)
 }
 
-// has reports whether a parameter was given, and not as None.
+// has reports whether a parameter was given, and not as None. That includes an argument that its Kind has refused, for
+// which get still returns the default, or in with_ the original value.
 func (c *call) has(name string) bool { return c.given[c.indexOf(name)] }
 
 // indexOf returns the index of a parameter.

@@ -321,6 +321,7 @@ func argv(of Kind) Kind {
 
 // dict returns the kind of dicts, which are read as map[string]string without the
 // entries that are None.
+// The kind of the values must read them as strings, even if they are numbers.
 func dict(of Kind) Kind {
 	read := func(v starlark.Value) (any, error) {
 		d, ok := v.(*starlark.Dict)

@@ -123,7 +123,8 @@ func (r *Run) Finish() {
 	if r.Spec == nil {
 		return
 	}
-	for _, m := range r.made { // what a service uses isn't forgotten, even if the service is
+	// A service that the stack lacks gets one warning, without further ones for its volumes, secrets and so on.
+	for _, m := range r.made {
 		if s, ok := m.value.(*Service); ok && !s.reached.Load() {
 			for _, v := range s.objects() {
 				r.reach(v)

@@ -104,6 +104,8 @@ func (s *Scaling) during(c *call) (starlark.Value, error) {
 		return nil, err
 	}
 	s.During = c.str("hours")
+	// A policy has no clock, so the end of the measured load stands for the present. After only returns that same time
+	// if it is within the hours.
 	now := s.Input.Load.GetUntil().AsTime()
 	return starlark.Bool(h.After(now, 0).Equal(now)), nil
 }

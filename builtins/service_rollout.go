@@ -21,6 +21,7 @@ func (c *call) restrictToRollback(given *Value, r *api.RolloutPolicy) {
 		name  string
 		given bool
 	}{
+		// Strategy is always set, if only to the default. A strategy from the playbook has params, at least "{}".
 		{"strategy", r.ParamsJson != ""},
 		{"before", len(r.Before) > 0},
 		{"after", len(r.After) > 0},

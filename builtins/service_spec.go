@@ -88,8 +88,8 @@ func (c *call) setServiceFields(s *api.ServiceSpec) {
 	t := s.Task
 	s.Mode = c.str("mode")
 	t.Drain, s.ServeUnready = c.duration("drain"), c.bool("serve_unready")
-	// A task that is only scaled away may drain for longer, unless the playbook sets drain. The duration alone shows
-	// that, except where the playbook spells out the default.
+	// A task that is only scaled away may drain for longer, unless the playbook sets drain. Any duration other than the
+	// default shows that it does, so FixedDrain is only needed for an explicit drain = "10s".
 	s.FixedDrain = c.has("drain") && t.Drain.AsDuration() == spec.DefaultDrain && s.Mode == api.ModeReplicated
 	if s.Mode == api.ModeGlobal {
 		if c.has("replicas") {
@@ -144,6 +144,7 @@ func hostPorts(runtime string, ports []*api.PortSpec) []*api.HostPort {
 		case runtime == api.RuntimeProcess:
 			h.Port = p.Target
 			if p.Mode != api.PortHost {
+				// In ingress mode, host_ip is where the nodes publish the port, not where the process listens.
 				h.HostIp = ""
 			}
 		case p.Mode != api.PortHost:

@@ -106,6 +106,7 @@ var urlScheme = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
 // scheme returns the scheme that a call of url() names.
 func (c *call) scheme() string {
 	scheme := c.str("scheme")
+	// In a placeholder, the scheme "host" marks .host, so such a URL would be filled in as a bare address.
 	if !urlScheme.MatchString(scheme) || scheme == "host" {
 		c.errorf("scheme", "scheme must be a word such as \"http\", not %q", scheme)
 	}
@@ -123,6 +124,8 @@ func (s *Service) url(c *call) starlark.Value {
 	return starlark.String(api.Url{Scheme: scheme, Service: s.spec.Name, Port: c.int("port")}.Placeholder())
 }
 
+// listensOn reports whether the service declares a port. A service with errors passes, because its ports may be the
+// argument that was refused.
 func (s *Service) listensOn(port int) bool {
 	return s.bad || slices.ContainsFunc(s.spec.Ports, func(p *api.PortSpec) bool { return int(p.Target) == port })
 }

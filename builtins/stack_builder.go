@@ -165,7 +165,8 @@ func (b *stackBuilder) collectNetworks(s *Service) {
 	}
 }
 
-// collectValueSecret collects the secret whose value is in a text of s. Texts only have its name.
+// collectValueSecret collects the secret whose value is in a text of s. A placeholder only has the secret's name, so it
+// takes every secret() of that name in the run, and collect reports them if they differ.
 func (b *stackBuilder) collectValueSecret(s *Service, name string) {
 	if b.secrets == nil {
 		b.secrets = map[string][]*Value{}

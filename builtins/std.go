@@ -123,6 +123,7 @@ var Predeclared = sync.OnceValue(func() starlark.StringDict {
 	}
 	modules := map[string]starlark.StringDict{}
 	for _, f := range Funcs {
+		// Such a table has its own builtin above, or describes an attribute or a method, such as r.replace.
 		if f.build == nil {
 			continue
 		}

@@ -14,7 +14,8 @@ const MaxParams = 64 << 10
 // maxEventText is the limit for the text of r.event, in bytes.
 const maxEventText = 4096
 
-// role is what a function is for that engines call by its name, for errors.
+// role distinguishes the two uses of a function that engines call by its name, a rollout's strategy and a scaling
+// policy, and has the words for their errors. It is unrelated to role(), which is about tasks.
 type role struct {
 	param string // that takes the function
 	first string // name of the function's first parameter
@@ -33,11 +34,9 @@ func (r role) wrapHint() string {
 	return fmt.Sprintf(hint, r.first, strings.ToUpper(r.param), r.param)
 }
 
-// kind reads functions that module and name alone identify, as a rollout
-// outlives the evaluation that names its strategy. A def in the first column is a
-// statement of the module itself, where names can't be assigned twice, so the
-// module's globals have the function; its free variables are names that the module
-// loads.
+// kind reads a function that an engine can find again as FILE:FUNCTION, long after this evaluation. That holds for a
+// def in the first column: it is a statement of the module itself, whose names can't be assigned twice. Such a function
+// may have free variables, but only names that the module loads, which the engine gets too.
 func (r role) kind() Kind { return Kind{Name: "function", Stub: "Any", read: r.read} }
 
 func (r role) read(v starlark.Value) (any, error) {

@@ -107,7 +107,8 @@ func stopSignal(given, runtime string) string {
 	return cmp.Or(given, api.StopByImage)
 }
 
-// addValueSecrets gives a task the secrets whose values are in its texts. A new value replaces the task.
+// addValueSecrets gives a task the secrets whose values are in its texts. A new value replaces the task even with
+// on_change, because reloading the secret's file would leave the old value in those texts.
 func (c *call) addValueSecrets(t *api.TaskSpec) {
 	for _, name := range c.secretsInTexts(t) {
 		if !slices.ContainsFunc(t.Secrets, func(r *api.FileRef) bool { return r.Name == name }) {
