@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"orch/agent/task"
@@ -19,6 +18,10 @@ import (
 )
 
 // due is a command `after` that has yet to run. Its file is written before `before` runs, and outlives the run.
+//
+// A volume has one such file, which only the holder of the volume's lock changes. A new run first tries the command
+// that it finds there (catchUp). If that stays due, the run replaces it with its own `after`, which then cleans up for
+// both: it is the same command, unless the user has changed the backup.
 type due struct {
 	Key          string // of the volume's row
 	Subject, Run string
@@ -53,9 +56,17 @@ func loadDue(path string) (d due, err error) {
 }
 
 // allDue returns the commands that are due on this node.
-func (n *Node) allDue() (all []due) {
+func (n *Node) allDue() []due {
+	var all []due
 	for _, path := range follow.Paths(filepath.Join(n.cfg.Dir, afterFolder)) {
-		if d, err := loadDue(path); err == nil && n.dueFile(d.Key) == path { // Temporary files have other names.
+		d, err := loadDue(path)
+		if err != nil {
+			// A step has just removed the file, or is still writing a temporary one. If the file is damaged instead,
+			// the volume's next backup replaces it, or fails with this error in Node.after.
+			continue
+		}
+		isTemporary := path != n.dueFile(d.Key)
+		if !isTemporary {
 			all = append(all, d)
 		}
 	}
@@ -82,10 +93,10 @@ func (n *Node) after(
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	case err == nil && d.Run != run.Id: // An earlier run has left it, so its failure must not fail this one.
-		return nil
 	case err != nil:
 		return fmt.Errorf("cannot read which command `after` is due: %w", err)
+	case d.Run != run.Id: // An earlier run's command is left to runOverdue, as its failure must not fail this run.
+		return nil
 	}
 	err = n.runDue(ctx, d, successorWait, progress)
 	if ctx.Err() != nil { // The run's result may never be reported.
@@ -97,9 +108,15 @@ func (n *Node) after(
 // catchUp runs the command that an earlier run or agent has left due for a volume, if there is a task for it. The
 // caller holds the volume's lock.
 func (n *Node) catchUp(ctx context.Context, key string, progress progressFunc) {
-	if d, err := loadDue(n.dueFile(key)); err == nil && len(n.tasksOf(key, d.Service)) > 0 {
-		n.logFailure(d, n.runDue(ctx, d, noSuccessor, progress))
+	d, err := loadDue(n.dueFile(key))
+	if err != nil {
+		return // Usually nothing is due. For a damaged file, see allDue.
 	}
+	if len(n.tasksOf(key, d.Service)) == 0 {
+		return // The service may be stopped for days, and each attempt would log a failure.
+	}
+	err = n.runDue(ctx, d, noSuccessor, progress)
+	n.logFailure(d, err)
 }
 
 func (n *Node) logFailure(d due, err error) {
@@ -117,6 +134,7 @@ func (n *Node) runDue(ctx context.Context, d due, successorWait time.Duration, p
 			"the command `after` could not run, as no task of %s does; the node runs it once there is one", d.Service)
 	}
 	progress("running the command `after`", 0, 0)
+	// A canceled run must still undo its `before`, so only the timeout and the agent's end stop the command.
 	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), afterTimeout)
 	defer cancel()
 	stopWatching := context.AfterFunc(n.life, func() {
@@ -147,70 +165,3 @@ func wasInterrupted(exit int, err error) bool {
 
 // The exit codes after SIGKILL and SIGTERM.
 const killed, terminated = 128 + 9, 128 + 15
-
-// overdueInterval is how often commands that are due are looked at.
-const overdueInterval = 2 * time.Second
-
-// runOverdue runs the commands that no step is going to, until ctx ends.
-func (n *Node) runOverdue(ctx context.Context) {
-	n.overdue.Each(ctx, func() {
-		all := n.allDue()
-		for _, d := range all {
-			if n.isOverdue(d) {
-				n.runOrDrop(ctx, d)
-			}
-		}
-		if len(all) > 0 && wake.Sleep(ctx, overdueInterval) {
-			n.overdue.Set()
-		}
-	})
-}
-
-// isOverdue reports whether no step, now or later, takes care of a command.
-func (n *Node) isOverdue(d due) bool {
-	now := n.loop.State()
-	for w := range now.Active {
-		if run := w.Step.order.Run; run.Kind == api.RunBackup && run.VolumeKey == d.Key {
-			return false
-		}
-	}
-	if now.Orders == nil { // The agent has just started, and the run may still be going on.
-		return false
-	}
-	// With the consistency "stop", no step is active while the engine stops the tasks, but a later one runs `after`.
-	return !slices.ContainsFunc(now.Orders.Orders, func(o *api.BackupOrder) bool {
-		return o.Run.Id == d.Run && mayContinue(o.Run, now.Steps[d.Run])
-	})
-}
-
-// mayContinue reports whether a run may have further steps. current is its step on this node, or nil.
-func mayContinue(run *api.BackupRun, current *follow.Work[api.BackupOrders, *step]) bool {
-	if run.Work.GetError() != "" {
-		return false
-	}
-	if current != nil && current.Step.result.Load().GetError() != "" { // The engine has yet to learn of it.
-		return false
-	}
-	return run.Deadline == nil || time.Now().Before(run.Deadline.AsTime())
-}
-
-// runOrDrop runs a command if there is a task for it, and gives it up if its volume has left this node.
-func (n *Node) runOrDrop(ctx context.Context, d due) {
-	unlock, err := n.volumes.Lock(ctx, d.Key)
-	if err != nil {
-		return
-	}
-	defer unlock()
-	orders, _ := n.cfg.Keeper.Orders()
-	switch row := n.row(d.Key); {
-	case orders == nil: // It isn't known yet where the volume is.
-		return
-	case !n.isOverdue(d): // A step has started during the wait for the lock.
-		return
-	case row == nil || row.NodeId != n.cfg.NodeID || row.InTrash():
-		gone := errors.New("the command `after` never ran, and the volume has left this node")
-		n.logFailure(d, joined(gone, os.Remove(n.dueFile(d.Key))))
-	default:
-		n.catchUp(ctx, d.Key, func(string, uint64, uint64) {})
-	}
-}
