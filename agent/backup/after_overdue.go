@@ -68,14 +68,20 @@ func mayContinue(run *api.BackupRun, current *follow.Work[api.BackupOrders, *ste
 }
 
 // runOrDrop runs a command if there is a task for it, and gives it up if its volume has left this node.
-func (n *Node) runOrDrop(ctx context.Context, d due) {
-	unlock, err := n.volumes.Lock(ctx, d.Key)
+func (n *Node) runOrDrop(ctx context.Context, listed due) {
+	unlock, err := n.volumes.Lock(ctx, listed.Key)
 	if err != nil {
 		return
 	}
 	defer unlock()
+	// The command was listed without the lock. A new run may have replaced it since with its own, which must not run
+	// while that run waits for its tasks to stop.
+	d, err := loadDue(n.dueFile(listed.Key))
+	if err != nil {
+		return // A step has run it meanwhile.
+	}
 	if !n.isOverdue(d) {
-		return // A step has started during the wait for the lock.
+		return
 	}
 	volumeOrders, _ := n.cfg.Keeper.Orders()
 	if volumeOrders == nil {
