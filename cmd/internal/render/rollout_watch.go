@@ -18,7 +18,7 @@ import (
 )
 
 // WatchRollout prints the progress of a service's newest rollout until it ends. It returns an error unless the rollout
-// succeeds. output is text or json.
+// succeeds or the user stops watching with Ctrl-C. output is text or json.
 func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output string) error {
 	if err := cli.CheckOutput(output, "text", "json"); err != nil {
 		return err
@@ -63,7 +63,7 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 // streamEnded returns the result of a command whose stream ended before the rollout did.
 func streamEnded(cmd *cobra.Command, ended <-chan error, service string) error {
 	if cmd.Context().Err() != nil {
-		return nil
+		return nil // the user has stopped watching
 	}
 	if err := <-ended; err != nil {
 		return err
@@ -75,11 +75,19 @@ func streamEnded(cmd *cobra.Command, ended <-chan error, service string) error {
 // elsewhere as a line for each op, or as JSON events.
 type rolloutProgress struct {
 	*term.Painter
-	out     io.Writer
-	json    bool
-	id      string // of the rollout and its phase
-	printed int    // how many ops
-	wait    string // the op whose wait was printed last
+	out  io.Writer
+	json bool
+
+	// What print has written so far.
+	titled     *api.Rollout // the rollout as it was at the last title; nil before the first
+	printedOps int          // how many ops of the journal follow that title
+	announced  *position    // where the rollout was at the last call of printWaitOrOutcome, or nil
+}
+
+// position is how far a rollout has got. Many statuses have the same one, as each change of a slot sends a status.
+type position struct {
+	ops     int // the length of the journal
+	outcome string
 }
 
 // status prints the status of the rollout.
@@ -96,28 +104,58 @@ func (p *rolloutProgress) status(s *api.RolloutStatus) {
 
 // print prints the ops that have ended since the last status, and what the current one waits for.
 func (p *rolloutProgress) print(s *api.RolloutStatus) {
-	r := s.Rollout
-	id := fmt.Sprint(r.Id, r.Generation, r.Phase)
-	// A rollback appends to the journal of its rollout, so starting over would print the earlier ops twice.
-	continuesJournal := p.id != "" && r.Phase == api.PhaseRollback
-	if id != p.id && !continuesJournal {
+	if p.needsTitle(s.Rollout) {
 		fmt.Fprintln(p.out, rolloutTitle(s))
-		p.printed, p.id = 0, id
+		p.titled = s.Rollout
+		p.printedOps = 0
 	}
-	p.printed = min(p.printed, len(r.Journal))
-	for ; p.printed < len(r.Journal) && r.Journal[p.printed].EndedAt != nil; p.printed++ {
-		op := r.Journal[p.printed]
+	p.printEndedOps(s.Rollout)
+	p.printWaitOrOutcome(s)
+}
+
+// needsTitle reports whether the output starts over, with a title and the journal from its first op.
+func (p *rolloutProgress) needsTitle(r *api.Rollout) bool {
+	if p.titled == nil {
+		return true
+	}
+	if r.Phase == api.PhaseRollback {
+		return false // a rollback appends to the journal, so starting over would print the earlier ops twice
+	}
+	if r.Id != p.titled.Id {
+		return true // another rollout has superseded it
+	}
+	// The rollout was retried or resumed, or has given up its rollback. Its journal may be a new one.
+	return r.Generation != p.titled.Generation || r.Phase != p.titled.Phase
+}
+
+// printEndedOps prints a line for each op that has ended and has no line yet.
+func (p *rolloutProgress) printEndedOps(r *api.Rollout) {
+	// A retry empties the journal. needsTitle misses that if the next status already shows the retry's rollback.
+	p.printedOps = min(p.printedOps, len(r.Journal))
+	for _, op := range r.Journal[p.printedOps:] {
+		if op.EndedAt == nil {
+			return
+		}
 		line := fmt.Sprintf("%s %s  %s  %s", OpMark(op), OpText(op), OpDuration(op), OpResult(r, op))
 		fmt.Fprintln(p.out, strings.TrimRight(line, " "))
+		p.printedOps++
 	}
-	wait := fmt.Sprint(len(r.Journal), r.Outcome)
-	if wait == p.wait {
+}
+
+// printWaitOrOutcome prints what the rollout waits for or how it has ended, once for each position.
+func (p *rolloutProgress) printWaitOrOutcome(s *api.RolloutStatus) {
+	r := s.Rollout
+	current := position{ops: len(r.Journal), outcome: r.Outcome}
+	if p.announced != nil && *p.announced == current {
 		return
 	}
-	p.wait = wait
+	p.announced = &current
 	if r.Outcome != "" {
 		fmt.Fprintln(p.out, withReason(r.Outcome, r.Reason)) // scripts read this line
-	} else if len(r.Journal) == 0 || r.Journal[len(r.Journal)-1].EndedAt == nil {
+		return
+	}
+	isBetweenOps := len(r.Journal) > 0 && r.Journal[len(r.Journal)-1].EndedAt != nil
+	if !isBetweenOps {
 		fmt.Fprintln(p.out, "… "+term.Line(s.WaitsFor))
 	}
 }
@@ -141,7 +179,10 @@ const (
 func rolloutBlock(s *api.RolloutStatus) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s, %s\n", rolloutTitle(s), inWords(RolloutState(s.Rollout)))
-	if r := s.Rollout; r.Reason != "" && (r.Outcome == "" || r.Outcome == api.OutcomeSucceeded) {
+	r := s.Rollout
+	// After other outcomes, WatchRollout's error has the reason, or the block of a successor replaces this one.
+	showsReason := r.Outcome == "" || r.Outcome == api.OutcomeSucceeded
+	if showsReason && r.Reason != "" {
 		fmt.Fprintln(&out, "  "+ResultText(r.Reason))
 	}
 	ops := s.Rollout.Journal
@@ -172,9 +213,14 @@ func rolloutBlock(s *api.RolloutStatus) string {
 
 // slotMarks returns a mark for each slot: ● ready with the new version, ◐ being updated, ○ ready with the old
 // version, ✗ not ready. Surge tasks follow: ◆ ready, ◇ not ready.
+//
+// The new version is the rollout's ToVersion, also during its rollback, which therefore turns ● back into ○. A slot is
+// Updated if its task runs that version, whereas its Version is the one that it should run.
 func slotMarks(s *api.RolloutStatus) string {
 	var slots, surge strings.Builder
 	for _, x := range s.Slots {
+		// In a rollback, a slot that still asks for the new version is about to be reverted, not updated.
+		awaitsNewTask := x.Version == s.Rollout.ToVersion && s.Rollout.Phase == api.PhaseForward
 		switch {
 		case x.Group != "" && x.Ready:
 			surge.WriteString("◆")
@@ -182,7 +228,7 @@ func slotMarks(s *api.RolloutStatus) string {
 			surge.WriteString("◇")
 		case x.Updated && x.Ready:
 			slots.WriteString("●")
-		case x.Updated, x.Version == s.Rollout.ToVersion && s.Rollout.Phase == api.PhaseForward:
+		case x.Updated, awaitsNewTask:
 			slots.WriteString("◐")
 		case x.Ready:
 			slots.WriteString("○")
