@@ -108,6 +108,7 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 		fmt.Fprintln(p.out, rolloutTitle(s))
 		p.titled = s.Rollout
 		p.printedOps = 0
+		p.announced = nil
 	}
 	p.printEndedOps(s.Rollout)
 	p.printWaitOrOutcome(s)
@@ -118,11 +119,11 @@ func (p *rolloutProgress) needsTitle(r *api.Rollout) bool {
 	if p.titled == nil {
 		return true
 	}
-	if r.Phase == api.PhaseRollback {
-		return false // a rollback appends to the journal, so starting over would print the earlier ops twice
-	}
 	if r.Id != p.titled.Id {
 		return true // another rollout has superseded it
+	}
+	if r.Phase == api.PhaseRollback {
+		return false // a rollback appends to the journal, so starting over would print the earlier ops twice
 	}
 	// The rollout was retried or resumed, or has given up its rollback. Its journal may be a new one.
 	return r.Generation != p.titled.Generation || r.Phase != p.titled.Phase
