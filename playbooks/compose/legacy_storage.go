@@ -4,6 +4,7 @@ package compose
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"orch/engine/api"
@@ -80,6 +81,18 @@ func (l *legacy) isVolumeFree(name string, d *store) bool {
 	st := l.storage()
 	isOfSameService := d.isAnonymous() && st.owners[name][0].service == d.service
 	return isOfSameService && st.deployed[d.places[0].service] == nil
+}
+
+// hasDataOf needs more evidence for the names of earlier versions, as "data" fits both ./blog/data and ./shop/data.
+func (l *legacy) hasDataOf(volume string, d *store) bool {
+	if slices.Contains(l.importer.volumeNames(d), volume) {
+		return l.importer.hasDataOf(volume, d)
+	}
+	users := l.storage().users[volume]
+	if len(users) == 0 {
+		return l.target.Stack == nil // the name alone only counts for a removed stack, whose mounts are unknown
+	}
+	return d.isMountedByAny(users)
 }
 
 func (l *legacy) volumeOf(d *store, at []string) string {

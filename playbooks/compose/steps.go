@@ -67,6 +67,7 @@ type steps interface {
 	keepImageVolumes(s *service)
 	volumeNames(d *store) []string
 	isVolumeFree(name string, d *store) bool
+	hasDataOf(volume string, d *store) bool
 	volumeOf(d *store, at []string) string
 	formerly(root []string, definition any) node
 	resolveDevice(at []string, device text) text

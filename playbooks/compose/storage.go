@@ -11,7 +11,7 @@ import (
 // readVolumes reads what a service mounts.
 func (im *importer) readVolumes(s *service, at []string, v any) {
 	for i, x := range listOf(v) {
-		if t, ok := x.(text); ok {
+		if t, ok := x.(text); ok { // as in parseMount, because the loop below needs the keys, too
 			x = shortVolume(t)
 		}
 		m := im.parseMount(s, x)
@@ -58,6 +58,7 @@ func (m mounted) isTakenForDrive() bool {
 	return drive.MatchString(m.place.target) || drive.MatchString(m.value)
 }
 
+// translateMount adds a mount to its service in the playbook, or reports why it has no translation.
 func (im *importer) translateMount(s *service, m mounted) {
 	im.checkSource(s, m)
 	switch {
@@ -66,16 +67,13 @@ func (im *importer) translateMount(s *service, m mounted) {
 		im.addMount(s, m, fn("mount", c, m.target))
 	case m.kind == "tmpfs":
 		im.steps.addTmpfs(s, m)
-	case m.isTakenForDrive():
+	case m.isTakenForDrive(): // it would pass for an anonymous volume or a bind below
 		im.problem(m.at, "a volume whose name is one letter is taken for a Windows drive: give the volume a longer "+
 			"name")
 	case m.kind != "bind" && m.kind != "volume":
 		im.todo(m.at, "%s can't be mounted as %s", m.value, m.kind)
 	case m.isAnonymous():
-		d := im.storage().anonymous[anonymousKey{m.owner, m.place.target}]
-		name := im.steps.volumeOf(d, m.at)
-		im.noteChange(m, name)
-		im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
+		im.mountAnonymous(s, m)
 	case m.kind == "volume":
 		im.addMount(s, m, fn("mount", im.volume(m.value), m.target))
 	case m.path != "":
@@ -85,12 +83,20 @@ func (im *importer) translateMount(s *service, m mounted) {
 	}
 }
 
-// mountHostPath mounts an absolute path of the node.
+func (im *importer) mountAnonymous(s *service, m mounted) {
+	d := im.storage().anonymous[anonymousKey{m.owner, m.place.target}]
+	name := im.steps.volumeOf(d, m.at)
+	im.noteChange(m, name)
+	im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
+}
+
+// mountHostPath mounts an absolute path of the node, or a source that depends on a required param.
 func (im *importer) mountHostPath(s *service, m mounted) {
 	if strings.HasSuffix(m.value, "/docker.sock") {
 		im.note(m.at, "Docker's socket gives it root access to its node")
 	}
-	if first, _ := utf8.DecodeRuneInString(string(m.source)); IsUse(first) && !m.known {
+	first, _ := utf8.DecodeRuneInString(string(m.source))
+	if IsUse(first) && !m.known { // it starts with a variable, as ${ROOT:?}/data does
 		im.vars.uses[UseIndex(first)].v.kind = "path" // so that Playbook.Examples gives it an absolute path
 	}
 	im.steps.bindHostPath(s, m)
@@ -104,8 +110,9 @@ func (im *importer) bindHostPath(s *service, m mounted) {
 	// Tasks that are deployed without `create` have the folder, and adding it would replace them. That is only worth it
 	// if the folder is known to be missing.
 	deployed := im.storage().deployedMounts[m.place]
-	if deployed != nil && deployed.Source == m.value && !deployed.Create {
-		m.create = m.create && im.isMissingOnNode(m.value)
+	isDeployedWithoutCreate := deployed != nil && deployed.Source == m.value && !deployed.Create
+	if m.create && isDeployedWithoutCreate {
+		m.create = im.isMissingOnNode(m.value)
 	}
 	if m.known && !im.vars.hasTaskAttribute(m.source) { // otherwise there is no single path to compare
 		im.noteChange(m, m.value)

@@ -18,14 +18,14 @@ type storage struct {
 	targets      map[mountPlace]bool     // the places of all mounts
 	declared     map[string]bool         // the names of the volumes that the project declares
 	named        map[string]bool         // the named volumes that a service mounts
-	unmoved      map[string]bool         // the named volumes that a service mounts where they are deployed
-	owners       map[string][]*store     // by the name of their volume
+	namedInPlace map[string]bool         // the named volumes that a service mounts where they are deployed
+	owners       map[string][]*store     // the stores that have got a volume, by its name
 
 	// What the cluster has.
 	deployedMounts map[mountPlace]*api.Mount
-	deployed       map[string]*api.ServiceSpec
-	users          map[string][]string // like Target.Volumes, with the volumes of the deployed stack
-	special        map[string]bool     // volumes that can't be a store's: external, or with a driver or options
+	deployed       map[string]*api.ServiceSpec // by name
+	users          map[string][]string         // the services that have used a volume, or a node's absolute path
+	customized     map[string]bool             // external, or with a driver or options, so not a store's volume
 }
 
 // mountPlace is where something is mounted: a service of the stack, and a clean path in its tasks.
@@ -42,7 +42,7 @@ func (im *importer) storage() *storage {
 	st := &storage{
 		folders: map[string]*store{}, anonymous: map[anonymousKey]*store{}, writtenBelow: map[string][]*store{},
 		targets: map[mountPlace]bool{}, declared: map[string]bool{}, named: map[string]bool{},
-		owners: map[string][]*store{}, images: map[string]string{}, unmoved: map[string]bool{},
+		owners: map[string][]*store{}, images: map[string]string{}, namedInPlace: map[string]bool{},
 	}
 	im.stored = st // the calls below already need it
 	st.readTarget(im.options.Target)
@@ -53,15 +53,7 @@ func (im *importer) storage() *storage {
 		st.images[s.nameInStack] = im.valueOf(s.keys["image"])
 		im.indexMounts(s)
 	}
-	// A deployed mount is the best evidence, so all stores get those volumes before any looks among the rest.
-	for _, d := range st.stores {
-		im.keepDeployed(d)
-	}
-	for _, d := range st.stores {
-		if !d.hasClusterVolume && !d.isOnNode && len(st.users) > 0 {
-			im.keepUnmounted(d)
-		}
-	}
+	im.findClusterData()
 	return st
 }
 
@@ -76,18 +68,21 @@ func (im *importer) indexMounts(s *service) {
 		st.targets[m.place] = true
 		switch {
 		case s.replaced:
-			continue // it doesn't run, so it needs no data
+			continue // orch's routes replace this proxy, so it doesn't run and needs no data
 		case m.path != "":
 			st.addProjectPath(m)
 		case m.isAnonymous():
 			st.addAnonymous(m)
 		case m.kind == "volume":
-			name := im.declaredName(m.value)
-			st.named[name] = true
-			if st.deployedMounts[m.place].GetSource() == name {
-				st.unmoved[name] = true
-			}
+			st.addNamed(im.declaredName(m.value), m.place)
 		}
+	}
+}
+
+func (st *storage) addNamed(volume string, at mountPlace) {
+	st.named[volume] = true
+	if st.deployedMounts[at].GetSource() == volume {
+		st.namedInPlace[volume] = true
 	}
 }
 
@@ -110,9 +105,13 @@ func (st *storage) addProjectPath(m mounted) {
 		st.stores = append(st.stores, d)
 	}
 	d.places = append(d.places, m.place)
-	if m.readOnly || d.written {
-		return
+	if !m.readOnly && !d.written {
+		st.markWritten(d)
 	}
+}
+
+// markWritten records that tasks write to a path of the project. It is called once for each such path.
+func (st *storage) markWritten(d *store) {
 	d.written = true
 	for _, outer := range outerPaths(d.path) {
 		st.writtenBelow[outer] = append(st.writtenBelow[outer], d)
@@ -125,18 +124,20 @@ func (st *storage) isInProject(service string) bool {
 	return found
 }
 
+// readTarget indexes what the cluster has.
 func (st *storage) readTarget(t Target) {
 	st.deployedMounts = map[mountPlace]*api.Mount{}
 	st.deployed = map[string]*api.ServiceSpec{}
 	st.users = map[string][]string{}
-	st.special = map[string]bool{}
+	st.customized = map[string]bool{}
 	for name, services := range t.Volumes {
 		st.users[name] = slices.Clone(services)
 	}
 	for _, s := range t.Stack.GetServices() {
 		st.deployed[s.Name] = s
 		for _, m := range s.Task.GetMounts() {
-			if m.FromImage { // the engine has added it, and reports if it is replaced
+			// The engine has added this mount for a VOLUME of the image, and reports itself if another replaces it.
+			if m.FromImage {
 				continue
 			}
 			st.deployedMounts[mountPlace{s.Name, path.Clean(m.Target)}] = m
@@ -147,13 +148,13 @@ func (st *storage) readTarget(t Target) {
 	}
 	for _, v := range t.Stack.GetVolumes() {
 		hasDriver := v.Driver != "" && v.Driver != "local"
-		st.special[v.Name] = v.External || len(v.Options) > 0 || hasDriver
+		st.customized[v.Name] = v.External || len(v.Options) > 0 || hasDriver
 	}
 }
 
 // writtenNear returns the paths that tasks write to, and that are in a path or around it.
 func (st *storage) writtenNear(d *store) []*store {
-	all := slices.Clip(st.writtenBelow[d.path])
+	all := slices.Clip(st.writtenBelow[d.path]) // so that append leaves the index alone
 	for _, outer := range outerPaths(d.path) {
 		if o := st.folders[outer]; o != nil && o.written {
 			all = append(all, o)

@@ -41,17 +41,13 @@ func (im *importer) readTmpfsOption(t *tmpfsMount, option string) {
 	key, value, _ := strings.Cut(option, "=")
 	isRelativeSize := key == "size" && strings.HasSuffix(im.valueOf(text(value)), "%")
 	switch {
-	case option == "rw":
+	case option == "rw": // it is the default, so it only undoes an earlier "ro"
 		t.removeFlag("ro")
-	case option == "noexec", option == "nosuid", option == "nodev": // Docker's defaults only undo an earlier option
+	case option == "noexec", option == "nosuid", option == "nodev":
+		// These are Docker's defaults, too, so they only undo an earlier "exec", "suid" or "dev".
 		t.removeFlag(strings.TrimPrefix(option, "no"))
 	case key == "nr_inodes", isRelativeSize: // tmpfs() has no arguments for these
-		flag := key + "=" + im.substitute(t.at, text(value))
-		if !api.IsTmpfsFlag(flag) {
-			im.problem(t.at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", flag)
-			return
-		}
-		im.steps.addTmpfsOption(t, flag)
+		im.readTmpfsLimit(t, key, value)
 	case key == "size":
 		t.call.with("size", im.size(t.at, text(value)))
 	case key == "mode":
@@ -67,6 +63,16 @@ func (im *importer) readTmpfsOption(t *tmpfsMount, option string) {
 	}
 }
 
+// readTmpfsLimit passes a limit on as a flag. Its variables are substituted, so that the flag can be checked.
+func (im *importer) readTmpfsLimit(t *tmpfsMount, key, value string) {
+	flag := key + "=" + im.substitute(t.at, text(value))
+	if !api.IsTmpfsFlag(flag) {
+		im.problem(t.at, "the tmpfs option %s is invalid: write it like size=10%% or nr_inodes=5k", flag)
+		return
+	}
+	im.steps.addTmpfsOption(t, flag)
+}
+
 // addTmpfsOption carries over an owner, which tmpfs() has arguments for, or a flag.
 func (im *importer) addTmpfsOption(t *tmpfsMount, option string) {
 	key, value, _ := strings.Cut(option, "=")
@@ -80,7 +86,7 @@ func (im *importer) addTmpfsOption(t *tmpfsMount, option string) {
 // ownerID returns the value of the option uid or gid.
 func (im *importer) ownerID(at []string, key, value string) node {
 	value = im.substitute(at, text(value))
-	n, err := strconv.ParseUint(value, 10, 31)
+	n, err := strconv.ParseUint(value, 10, 31) // 31 bits fit an int on every platform
 	if err != nil {
 		im.problem(at, "the tmpfs option %s must be a number such as 1000, not %q", key, value)
 		return nil

@@ -27,13 +27,16 @@ type mounted struct {
 
 func (m mounted) isAnonymous() bool { return m.kind == "volume" && m.source == "" }
 
+// isUnpinned reports whether pinKey is false for the mount. Pinning is the default, so the only argument is False.
+func (m mounted) isUnpinned() bool { return m.pin != nil }
+
 // createsSource reports whether a bind gets the argument `create`. An unpinned folder is shared between nodes, and a
 // node that lacks it must not start with an empty one.
-func (m mounted) createsSource() bool { return m.create && m.pin == nil }
+func (m mounted) createsSource() bool { return m.create && !m.isUnpinned() }
 
 // parseMount reads what an element of volumes mounts, and where. It makes no notes.
 func (im *importer) parseMount(s *service, x any) mounted {
-	if t, ok := x.(text); ok { // Compose's parser leaves some with variables as they are
+	if t, ok := x.(text); ok { // Compose's parser leaves some mounts with variables in the short syntax
 		x = shortVolume(t)
 	}
 	keys := mapOf(x)
@@ -47,12 +50,11 @@ func (im *importer) parseMount(s *service, x any) mounted {
 	}
 	m.place = mountPlace{im.mainService(s).nameInStack, path.Clean(im.valueOf(m.target))}
 	m.value, m.known = im.vars.resolve(m.source)
-	// An absolute path in the project's folder, such as ${PWD}/data, is the same as ./data.
-	if rest, ok := strings.CutPrefix(m.value+"/", im.project.Dir+"/"); ok && m.known && im.project.Dir != "" {
-		m.value = strings.TrimSuffix("./"+rest, "/")
+	if m.known {
+		m.value = im.relativeIfInProject(m.value)
 	}
 	if im.isPerTask(m.source) {
-		return m
+		return m // its value differs between tasks, and translateMount makes it a volume whatever its kind
 	}
 	if len(im.vars.used(m.source)) > 0 {
 		m.chooseKindByValue()
@@ -63,29 +65,52 @@ func (im *importer) parseMount(s *service, x any) mounted {
 	return m
 }
 
+// relativeIfInProject returns ./data for an absolute path in the project's folder, such as the value of ${PWD}/data, so
+// that both spellings are the same store. Other sources stay as they are.
+func (im *importer) relativeIfInProject(source string) string {
+	rest, isInside := strings.CutPrefix(source+"/", im.project.Dir+"/")
+	if !isInside || im.project.Dir == "" {
+		return source
+	}
+	return strings.TrimSuffix("./"+rest, "/")
+}
+
 // chooseKindByValue corrects the kind of a mount whose source has variables. Compose's parser hasn't seen their values,
 // so it takes ${DATA}:/data for a named volume even if DATA is a path.
+//
+// The parser has expanded the short syntax, so its rule is applied to the long one, too: unlike in Compose, even
+// `type: bind` becomes a volume if the value is "data" and not "./data". Deployed stacks may have their data there.
 func (m *mounted) chooseKindByValue() {
-	if m.kind != "volume" && !m.known {
-		return // nothing contradicts the parser
+	isParsedAsVolume := m.kind == "volume"
+	if isParsedAsVolume {
+		m.create = true // if it becomes a bind, it is created like any path in the short syntax
 	}
-	if m.kind == "volume" {
-		m.create = true // as for any path in the short syntax
-	}
-	isPath := m.value != "" && strings.ContainsRune("./~", rune(m.value[0]))
-	if isPath || !m.known { // a required param counts as a path
+	switch {
+	case m.known && startsLikePath(m.value):
 		m.kind = "bind"
-	} else {
+	case m.known:
 		m.kind = "volume"
+	case isParsedAsVolume:
+		// The value only comes when the playbook runs. A bind can take it then, whereas a volume's name is needed
+		// during the import, to find its definition.
+		m.kind = "bind"
 	}
 }
 
+// startsLikePath reports whether the short syntax takes a source for a path, and not for the name of a volume.
+func startsLikePath(source string) bool {
+	return source != "" && strings.ContainsRune("./~", rune(source[0]))
+}
+
+// setProjectPath sets the path of a bind whose source isn't absolute. An empty source is a relative path like any
+// other, and leads to the project's folder. checkSource catches a bind whose source was left out.
 func (im *importer) setProjectPath(m *mounted) {
 	m.path = path.Clean(m.value)
 	if strings.HasPrefix(m.value, "~/..") { // Clean would drop the ~
 		m.path = path.Clean(im.expandHome(m.value))
 	}
-	if m.value == m.path || m.value == "" { // compose-go drops the ./ in files that it extends or includes
+	// Notes show the value, which should read as a path. compose-go drops the ./ in files that it extends or includes.
+	if m.value == m.path || m.value == "" {
 		m.value = shownPath(m.path)
 	}
 }
@@ -95,18 +120,23 @@ func (im *importer) isTrue(v any) bool {
 	return slices.Contains([]string{"true", "y", "yes", "on", "1"}, strings.ToLower(im.valueOf(v)))
 }
 
-// isPerTask reports whether a source names a volume for each slot.
+// isPerTask reports whether a source names a volume for each task, as data-{{.Task.Slot}} does.
 func (im *importer) isPerTask(source text) bool {
+	if strings.Contains(string(source), "/") {
+		return false // no volume's name has a slash: /srv/{{.Task.Slot}} is a bind
+	}
+	// A variable before the template may hold the start of a path, as in ${DIR}{{.Task.Slot}}, so its value decides.
 	used := im.vars.used(source)
-	return len(used) > 0 && used[0].v.isTaskAttribute && !strings.Contains(string(source), "/")
+	return len(used) > 0 && used[0].v.isTaskAttribute
 }
 
-// shortVolume reads SOURCE:TARGET:OPTIONS.
+// shortVolume expands TARGET or SOURCE:TARGET[:OPTIONS] to the long syntax. chooseKindByValue corrects the type.
 func shortVolume(t text) map[string]any {
 	parts := strings.Split(string(t), ":")
 	m := map[string]any{"type": text("volume"), "target": text(parts[len(parts)-1])}
 	if len(parts) > 1 {
-		m["source"], m["target"] = text(parts[0]), text(parts[1])
+		m["source"] = text(parts[0])
+		m["target"] = text(parts[1])
 	}
 	if len(parts) > 2 && slices.Contains(strings.Split(parts[2], ","), "ro") {
 		m["read_only"] = true

@@ -34,7 +34,9 @@ func (u UnsetMount) Problem() Note {
 		return Note{Place: u.Place, Text: "a bind mount needs a source: add one, such as `source: ./data`"}
 	}
 	where := "in .env, in your shell or with --set " + u.Variable + "=VALUE"
-	if u.Through != "" { // only this works for every env file, and for compose()
+	if u.Through != "" {
+		// Place is a line of an env file, such as DATA=${ROOT}/data. An earlier line of that file is the only place
+		// for ROOT that works for every env file, and for compose().
 		where = "above this line"
 	}
 	return Note{Place: u.Place, Text: fmt.Sprintf("the variable %s is not set, so the source of a mount would be %q: "+
@@ -46,8 +48,9 @@ func (im *importer) checkSource(s *service, m mounted) {
 	if m.kind == "tmpfs" {
 		return // it has no source
 	}
-	// A bind without a source would mount the project's folder.
-	if st := im.storage(); m.lacksSource && !im.isBindOf(st.deployedMounts[m.place], st.folders[m.path]) {
+	// A bind without a source would mount the project's folder. That is only accepted if it is deployed that way.
+	st := im.storage()
+	if m.lacksSource && !im.isBindOf(st.deployedMounts[m.place], st.folders[m.path]) {
 		im.unset = append(im.unset, UnsetMount{Program: im.programName(s), Source: m.value, Place: im.place(m.at)})
 	}
 	if len(im.project.Unset) == 0 {
@@ -57,23 +60,27 @@ func (im *importer) checkSource(s *service, m mounted) {
 		im.recordIfUnset(s, m, SourceKey{Service: m.owner, Key: m.place.target}, m.value)
 	}
 	if m.kind == "volume" {
-		im.checkVolumeSource(s, m)
+		// Two keys in the definition of a volume also select its data.
+		deployed := spec.DeclaredVolume(im.options.Target.Stack, im.declaredName(m.value))
+		im.checkVolumeName(s, m, deployed)
+		im.checkVolumeDevice(s, m, deployed)
 	}
 }
 
-// checkVolumeSource checks the two keys in the definition of a mount's volume that select its data.
-func (im *importer) checkVolumeSource(s *service, m mounted) {
-	deployed := spec.DeclaredVolume(im.options.Target.Stack, im.declaredName(m.value))
-
+// checkVolumeName checks a definition such as `name: ${STAGE}-data`. deployed is nil for a new volume.
+func (im *importer) checkVolumeName(s *service, m mounted, deployed *api.VolumeSpec) {
 	// Unless the volume is external, `name` isn't the mount's source. It names the Docker volume to take over, which
-	// the deployed volume has in Formerly.
+	// the deployed volume has in Formerly. So a mount that is deployed may still ask for other data.
 	name := im.valueOf(im.defined([]string{"volumes", m.value, "name"}))
 	takenOver := deployed.GetFormerly()
 	hasOtherName := name != "" && len(takenOver) > 0 && !slices.Contains(takenOver, name)
 	if !im.isDeployed(m) || hasOtherName {
 		im.recordIfUnset(s, m, SourceKey{Volume: m.value, Key: "name"}, name)
 	}
+}
 
+// checkVolumeDevice checks a driver's option such as `device: ${DATA}/pg`. deployed is nil for a new volume.
+func (im *importer) checkVolumeDevice(s *service, m mounted, deployed *api.VolumeSpec) {
 	device := im.valueOf(im.defined([]string{"volumes", m.value, "driver_opts", "device"}))
 	if deployed == nil || deployed.Options["device"] != device {
 		im.recordIfUnset(s, m, SourceKey{Volume: m.value, Key: "device"}, device)
@@ -102,8 +109,8 @@ func (im *importer) programName(s *service) string {
 	return s.nameInStack
 }
 
-// isDeployed reports whether the deployed stack has a mount's source in the same place. If it has nothing there, any
-// volume or folder of the stack counts.
+// isDeployed reports whether the deployed stack has a mount's source in the same place. If it has nothing there, as
+// after the stack was removed or the service renamed, it is enough that the cluster has that volume or folder.
 func (im *importer) isDeployed(m mounted) bool {
 	st := im.storage()
 	deployed := st.deployedMounts[m.place]

@@ -8,7 +8,8 @@ import (
 
 // A text such as {{.Task.Slot}} has two meanings. Docker Swarm fills it in for each task, whereas Docker Compose passes
 // it to the program. By default, orch does as Swarm does (templates_swarm.go). This file handles the other meaning, for
-// which the playbook wraps the text in verbatim(), to say that the template is meant to stay.
+// which the playbook wraps the text in verbatim(), to say that the template is meant to stay. That call returns its
+// argument unchanged, and only silences the warning that orch doesn't fill in such templates.
 
 // verbatimKey says whether templates such as {{.Service.Name}} are meant for the program, as with Docker Compose, or
 // are filled in for each task, as with Docker Swarm. It may be set for the project, a service or a config.
@@ -27,8 +28,9 @@ func (im *importer) isVerbatim(path []string) bool {
 // a service or a config wins over the one at the top of the file.
 func (im *importer) verbatimSetting(path []string) (verbatim, isSet bool) {
 	model := im.project.Model // templates are filled in while im.model is still being built
-	if len(path) >= 2 {
-		section, name := path[0], path[1]
+	if len(path) >= 2 {       // it leads into a definition, such as services.web
+		section := path[0]
+		name := path[1]
 		definition := mapOf(mapOf(model[section])[name])
 		if verbatim, isSet := definition[verbatimKey].(bool); isSet {
 			return verbatim, true
@@ -38,7 +40,8 @@ func (im *importer) verbatimSetting(path []string) (verbatim, isSet bool) {
 	return verbatim, isSet
 }
 
-// checkVerbatimKey reports a verbatimKey in the mapping at path that would have no effect.
+// checkVerbatimKey reports a verbatimKey in the mapping at path that isn't a bool, or is neither at the top of the
+// file nor directly in a definition. It accepts those of all sections, as verbatimSetting reads them all.
 func (im *importer) checkVerbatimKey(path []string, m map[string]any) {
 	v, has := m[verbatimKey]
 	if !has {
@@ -54,7 +57,8 @@ func (im *importer) checkVerbatimKey(path []string, m map[string]any) {
 	}
 }
 
-// markVerbatim records that the templates in s are meant for the program.
+// markVerbatim records that the templates in s are meant for the program. The record is for the whole project, as
+// a text has no key path when it is printed. A needless verbatim() around another text changes no value.
 func (vs *variables) markVerbatim(s string) {
 	vs.verbatimFields = append(vs.verbatimFields, swarmField.FindAllString(s, -1)...)
 }
