@@ -31,6 +31,8 @@ const (
 // of the one that they are in or will join; empty: a new one.
 func check(all []*HostState, o *Options, cluster string) []Finding {
 	c := &checks{o: o, cluster: cluster, all: all}
+	// Each skew is measured against this machine's clock. Subtracting the median compares the hosts with each other, so
+	// that a wrong clock here doesn't fail them all.
 	skew := medianSkew(all)
 	for _, s := range all {
 		c.current = s

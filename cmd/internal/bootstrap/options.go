@@ -122,12 +122,13 @@ func (o *Options) defaults() error {
 	if o.Report == nil {
 		o.Report = func(Event) {}
 	}
-	// Reset removes these folders, so they must not be the system's own.
+	// The paths are written into the unit and into scripts without quotes.
 	for _, dir := range []string{o.DataDir, o.BinDir} {
 		if err := systemd.CheckPath(dir); err != nil {
 			return err
 		}
 	}
+	// Reset deletes the data folder with all that is in it, so it must not be one of the system's, such as /var.
 	if strings.Count(o.DataDir, "/") < 2 {
 		return fmt.Errorf("--data-dir %s: want a folder of its own, such as /var/lib/orch", o.DataDir)
 	}

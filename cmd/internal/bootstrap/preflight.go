@@ -138,7 +138,8 @@ func (r *run) firstEngine(good []*HostState) (*HostState, error) {
 		"fix the errors above and run it again; nothing was changed")
 }
 
-// checkExplicitRoles returns the error that AssignRoles will return if all lines have a role.
+// checkExplicitRoles refuses a wrong number of engines before any host is contacted. That is only possible if every
+// line has a role and no cluster is joined. Otherwise the number depends on the probes, and AssignRoles checks it.
 func checkExplicitRoles(hosts []*Host, others int) error {
 	if others > 0 || slices.ContainsFunc(hosts, func(h *Host) bool { return h.Role == "" }) {
 		return nil // the others may be engines already

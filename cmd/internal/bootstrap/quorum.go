@@ -54,7 +54,8 @@ func (r *run) checkQuorum(good []*HostState) (stopped []*HostState, err error) {
 }
 
 // isMajorityLost reports whether so many engines are on hosts that are unreachable or have lost their data that the
-// others have no majority. Only a running engine can name them all.
+// others have no majority. The list of engines comes from a running one. If none runs, it returns false, so that the
+// stopped ones get a try.
 func isMajorityLost(all []*HostState, cluster string) bool {
 	i := slices.IndexFunc(all, func(s *HostState) bool { return s.isEngine(cluster) && s.Facts.Status != nil })
 	if i < 0 {

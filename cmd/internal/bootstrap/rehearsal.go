@@ -36,6 +36,8 @@ func (r *run) checkRehearsed() error {
 		if s.Err != nil || s.Facts.clusterID() != "" || s.Facts.Rehearsed == "" {
 			continue
 		}
+		// The volumes carry the real cluster's id, so only that cluster would take them for its own. Which id a restore
+		// brings isn't known until the backup is read, so every restore is refused.
 		if r.Restore != nil || r.id == s.Facts.Rehearsed {
 			return datadir.RehearsedError(s.String(), r.DataDir)
 		}

@@ -19,7 +19,8 @@ type ownership struct {
 	Images   []fetchedImage `json:"images"`
 }
 
-// fetchedImage is an entry of the agent's ledger, see agent/image/clean.
+// fetchedImage is an entry of the agent's ledger, which lists the images that it has put into Docker: see
+// agent/image/clean.
 type fetchedImage struct {
 	ID    string   `json:"id"` // empty: it is a stored image, whose name never moves to another
 	Names []string `json:"names"`
@@ -49,7 +50,8 @@ func removal(kind string, names ...string) string {
 	return command
 }
 
-// parse returns the remnants in the output of remainsScript.
+// parse returns the remnants in the output of remainsScript, in an order in which they can be deleted. A line is "KIND
+// NAME CLUSTER", "volume NAME CLUSTER DRIVER" or "image NAME ID".
 func (o ownership) parse(listing string) (all []remnant) {
 	for line := range strings.Lines(listing) {
 		words := strings.Fields(line)
@@ -58,6 +60,7 @@ func (o ownership) parse(listing string) (all []remnant) {
 		}
 		name := words[1]
 		id := words[2] // of the image, or of the cluster that owns anything else
+		// A pulled tag that has moved to another image since, as by the user's own `docker pull`, isn't orch's.
 		isFetched := func(i fetchedImage) bool {
 			return slices.Contains(i.Names, name) && (i.ID == "" || i.ID == id)
 		}

@@ -50,8 +50,9 @@ func restoredOf(all []*HostState, cluster string) *datadir.Restored {
 	return nil
 }
 
-// checkRestored returns an error if a host is in a cluster that stands in the way of a restore: one that is asked for,
-// or the one of the record, which may be nil.
+// checkRestored returns an error if a host's membership conflicts with a restore. requested is the restore of this run,
+// and record is the earlier one that the hosts' cluster came from. Either may be nil. If both are set and have the same
+// source, the run continues its own interrupted work.
 func checkRestored(all []*HostState, requested *Restore, record *datadir.Restored) error {
 	const giveUp = "remove it from the inventory, or run `orch cluster leave --force` on it, which keeps its volumes"
 	for _, s := range all {
@@ -62,6 +63,7 @@ func checkRestored(all []*HostState, requested *Restore, record *datadir.Restore
 		switch {
 		case requested != nil && requested.Rehearsal && !isInRehearsal(record, node):
 			return fmt.Errorf("a rehearsal needs spare hosts, but %s is a node of cluster %q", s, s.Facts.clusterName())
+		// A restored cluster keeps its id, so a host that has survived from the old one would pass for a member.
 		case record.Node(node) != nil && record.Node(node).Removed:
 			return fmt.Errorf("%s is still a node of the cluster from before the restore: %s", s, giveUp)
 		case requested == nil:

@@ -201,6 +201,8 @@ func (r *run) plans(good []*HostState, first *HostState, nodes map[string]*api.N
 	plans := map[*HostState][]Op{}
 	for _, s := range good {
 		id := s.Facts.nodeID()
+		// A running daemon leaves by itself when its node is removed. A stopped one still looks like a member, so its
+		// plan has to make it leave before it can join again.
 		isStoppedNode := id != "" && !s.Facts.isDaemonUp()
 		isUnknownToCluster := len(nodes) > 0 && nodes[id] == nil
 		s.removed = isStoppedNode && isUnknownToCluster

@@ -57,8 +57,9 @@ func newAlias(in *inputs, entries []entry, isFresh bool) (*alias, error) {
 
 func (a *alias) path() string { return filepath.Join(a.work, a.Name) }
 
-// admit adds entries, and reports whether the name is still good. Earlier versions of a file stay, because a build only
-// updates the files that it needs, on one builder.
+// admit records entries, and reports whether the name can be used again. It can't if a file has new contents with a
+// size and time that BuildKit has seen, because that would build the old contents. Earlier versions of a file stay in
+// the record, because a build only updates the files that it needs, on one builder.
 func (a *alias) admit(entries []entry) bool {
 	for _, e := range entries {
 		// The mode counts as content, because BuildKit also misses a change to a folder's mode.

@@ -72,6 +72,8 @@ func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {
 	defer release()
 
 	sources = append(sources, dockerSource(id))
+	// After an edit during the build, the image may hold either version of a file. It gets no hash of the files then,
+	// or later deployments would reuse it for contents that it may not have.
 	if isUnchanged {
 		sources = append(sources, j.stamp.withFormer(before.source)...)
 	} else if ctx.Err() == nil {

@@ -30,6 +30,8 @@ func Commits(ctx context.Context, log io.Writer, path string, bundle *api.Bundle
 		return &api.Source{}
 	}
 	trees := &workTrees{log: log, byRoot: map[string]*workTree{}, unknown: &workTree{source: &api.Source{}}}
+	// The playbook's tree has to be read first: each is read once, and only this call checks that git tracks the
+	// playbook.
 	own := trees.containing(ctx, dir, filepath.Join(dir, filepath.Base(path)))
 	for _, f := range bundle.GetFiles() {
 		if file, err := filepath.Rel(filepath.Dir(bundle.Root), f.Path); err == nil {

@@ -36,6 +36,8 @@ func withoutOwnFilters(ctx context.Context, root string) (options []string, err 
 			return nil, fmt.Errorf("git would run the program in the repository's setting %q; "+
 				"if you trust it, move it to your global Git configuration", key)
 		case !slices.Contains(lfsFilters, value):
+			// The user's or the system's command takes its place. Without one, the filter is turned off, and git would
+			// fail if it were still required.
 			options = append(options, "-c", key+"="+trusted[key], "-c", section+"required=false")
 		}
 	}

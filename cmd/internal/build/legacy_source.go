@@ -106,8 +106,9 @@ func (j *job) warnOfFormer(ctx context.Context, images []*api.Image) {
 	}
 }
 
-// hasNewAttributes reports whether a working copy existed at a time, and one of its files has since changed without
-// being written. In a later copy, all files have.
+// hasNewAttributes reports whether a file has changed since a time without being written, as by chmod: its ctime is
+// later, and its mtime isn't. That is also true of every file in a later copy that has kept the mtimes. So it only
+// counts if some other ctime shows that this working copy existed at that time.
 func hasNewAttributes(entries []entry, since time.Time) bool {
 	var existed, hasChanged bool
 	for _, e := range entries {

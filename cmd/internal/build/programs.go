@@ -25,7 +25,8 @@ var machines = map[string][]elf.Machine{
 
 // checkPrograms returns an error if an image's programs aren't for its platform. BuildKit labels an image with the
 // platform that was asked for, whatever is in it. Some foreign programs are normal, as in npm packages, so it only
-// objects if all are, or if the image starts one. Finding that one may take all layers, so it needs isCrossBuilt.
+// objects if all are, or if the entrypoint is one. Finding the entrypoint may mean reading all layers, so that is only
+// done if isCrossBuilt, that is, if this machine has another architecture than the image.
 func checkPrograms(image *imagearchive.Image, isCrossBuilt bool) error {
 	search := &programSearch{platform: image.Platform}
 	if isCrossBuilt {

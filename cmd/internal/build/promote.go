@@ -9,8 +9,9 @@ import (
 	"orch/internal/imagearchive"
 )
 
-// promote puts images of other stacks among the found ones, and returns their rows there. It takes those that the
-// stack would have to build or, if the user has named a stack, all that differ from its own.
+// promote reuses images that other stacks have of the same source, as when production takes the image of staging. It
+// adds them to found.Images, and returns references to the other stacks' rows. It only takes those that would have to
+// be built. With --images-from, it also replaces the stack's own.
 func (j *job) promote(ctx context.Context, found *api.FoundImages) (taken []*api.ImageRef, err error) {
 	if j.Rebuild {
 		return nil, nil

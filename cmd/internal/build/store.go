@@ -22,7 +22,8 @@ type Store interface {
 	Find(ctx context.Context, sources map[string]string) (map[string]*api.FoundImages, error)
 	// Push stores an image. name is for messages.
 	Push(ctx context.Context, name string, image *imagearchive.Image, sources []string) (*api.Image, error)
-	// Tag adds sources to a stored image, or returns push.ErrLayersMissing. It takes another stack's image.
+	// Tag adds sources to a stored image, or returns push.ErrLayersMissing. If the image belongs to another stack, the
+	// store's stack gets its own row for it.
 	Tag(ctx context.Context, image *api.Image, sources []string) (*api.Image, error)
 }
 

@@ -62,6 +62,7 @@ func dialSaved(name string, c *Context) (Cluster, *renewer, error) {
 	h := enginepool.New(engines.addresses, wallet.Client(ca.ProtoHTTP))
 	options := connect.WithClientOptions(connect.WithInterceptors(engines.interceptor()), ClientOptions())
 	r := &renewer{name: name, saved: c, engines: engines, key: key, wallet: wallet, http: h}
+	// The renewer's own requests bypass it. They are sent under its lock, which its interceptor would wait for.
 	r.client = apiconnect.NewClusterServiceClient(h, enginepool.URL, options)
 	return apiconnect.NewClusterServiceClient(h, enginepool.URL, connect.WithInterceptors(r), options), r, nil
 }

@@ -32,7 +32,8 @@ type renewer struct {
 // isHalfExpired reports whether the certificate is past half of its lifetime.
 func (r *renewer) isHalfExpired() bool { return ca.IsDue(r.wallet.Leaf(), 0.5, time.Now()) }
 
-// renew gets a new certificate and saves it in the context, unless that is only given.
+// renew gets a new certificate and saves it in the context. A context from a file or from $ORCH_CONTEXT_DATA is never
+// written, so its new certificate only lasts for this command.
 func (r *renewer) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -46,6 +46,7 @@ func (d *Daemon) tellNodes(ctx context.Context) error {
 		calls.SetLimit(maxCalls)
 		for _, n := range e.View().Nodes() {
 			known, _ := told.Load(n.Id)
+			// The call goes to the node's relay, which can't be dialed if the node is behind NAT.
 			isReachable := n.Facts.GetRelay() != "" && n.Facts.GetPlane().GetBehind() == ""
 			if n.Id == d.folder.ID || !isReachable {
 				continue

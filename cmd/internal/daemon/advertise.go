@@ -44,6 +44,7 @@ func inspectAddress(f *datadir.Folder, s datadir.Settings) (datadir.Settings, da
 		return s, dataplane.Address{Host: host}, nil
 	}
 	// In the usual case, the address is still on its link, which saves listing all links.
+	// A stand-in (see followAddress) needs that list, to notice when the original link has an address again.
 	if !s.StandIn && linkHas(s.Link, ip) {
 		return s, dataplane.Address{Host: host}, nil
 	}

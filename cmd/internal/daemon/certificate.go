@@ -20,8 +20,8 @@ const (
 	dueInterval = 30 * time.Second
 )
 
-// keepCertificate renews the certificate after 50 to 80 % of its lifetime, and
-// when the cluster requests it.
+// keepCertificate renews the certificate after 50 to 80 % of its lifetime, and whenever d.renew is set: when the
+// cluster requests it, or the certificate doesn't name the host's role.
 func (d *Daemon) keepCertificate(ctx context.Context) error {
 	share := 0.5 + 0.3*rand.Float64() // random, so that hosts that joined together don't renew together
 	due := time.NewTimer(0)

@@ -72,6 +72,7 @@ func (d *Daemon) refused(reason string) {
 		if !d.startLeaving() {
 			return // it is leaving already
 		}
+		// The agent's session has called this function, and evict waits for that session to end.
 		go func() { // both steps have a time limit
 			defer d.finish()
 			_ = d.evict()          // logs its error
@@ -93,7 +94,8 @@ func (d *Daemon) startLeaving() bool {
 	return true
 }
 
-// depart stops this host's tasks, and then ends Run, even if some don't stop: the agent has no way back.
+// depart stops this host's tasks, and then ends Run. It does so even if some don't stop, because an evicted agent never
+// connects to the cluster again.
 func (d *Daemon) depart() error {
 	defer d.finish()
 	return d.evict()

@@ -12,8 +12,8 @@ import (
 	"orch/engine/store"
 )
 
-// hasRole reports whether this host has a role, by the cluster's record and by
-// its certificate.
+// hasRole reports whether both the cluster's record and the certificate give this host a role. After a promotion or a
+// demotion, the record changes first, and the host has neither role until its certificate is renewed.
 func (d *Daemon) hasRole(role ca.Role) bool {
 	leaf := d.wallet.Leaf()
 	return d.folder.Membership().GetRole() == string(role) &&
@@ -101,6 +101,7 @@ func (d *Daemon) runEngine(ctx context.Context) error {
 	if store.IsDamage(err) {
 		err = d.rejoin(within, cfg, err)
 	}
+	// Only stopOnDemotion ends within without ctx. A shutdown or a new address ends both, and must keep the log.
 	wasDemoted := ctx.Err() == nil && within.Err() != nil
 	if wasDemoted {
 		d.log.Info("this host is now a worker: its engine has stopped")

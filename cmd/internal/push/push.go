@@ -39,7 +39,8 @@ func Image(ctx context.Context, client clients.Cluster, r Request) (*api.Image, 
 	return newPusher(client, r, usualPace).run(ctx)
 }
 
-// Tag adds sources to a stored image, without sending a layer. If that is another stack's image, this one takes it.
+// Tag adds sources to a stored image, without sending a layer. If the image belongs to another stack, stack gets its
+// own row for it, which Tag returns.
 func Tag(
 	ctx context.Context, client clients.Cluster, stack string, image *api.Image, sources []string,
 ) (*api.Image, error) {

@@ -45,6 +45,7 @@ func checkPorts(ctx context.Context, client clients.Cluster, s *api.StackStatus)
 func applyCheck(svc *api.ServiceStatus, found []*api.ServiceProblem) {
 	isNotListening := func(p *api.ServiceProblem) bool { return p.Code == api.SymptomNotListening }
 	svc.Problems = slices.DeleteFunc(svc.Problems, isNotListening)
+	// A check reports at most one problem for each service.
 	isOwn := func(p *api.ServiceProblem) bool { return p.Service == svc.Name }
 	if i := slices.IndexFunc(found, isOwn); i >= 0 {
 		svc.Problems = found[i : i+1]

@@ -45,8 +45,8 @@ func PrintLastOutput(ctx context.Context, out io.Writer, cluster clients.Cluster
 	}
 }
 
-// failedAttempts returns the newest started task of each slot, if it failed or isn't ready. In a crash loop, that task
-// may not have written anything yet, so the one before it counts.
+// failedAttempts returns the newest started task of each slot, if it failed or isn't ready. In a crash loop, a task
+// that is still starting may not have written anything yet, so the failed one before it is returned instead.
 func failedAttempts(tasks []*api.Task) []*api.Task {
 	newest := map[string]*api.Task{}
 	for _, t := range tasks {

@@ -16,8 +16,8 @@ import (
 )
 
 // PrintLeftovers prints, under a heading, what the cluster keeps under some stack names, and the commands that remove
-// it. Whoever deploys such a name gets all of that. A stack that exists stands for all that it has. Without patterns,
-// or if nothing is kept, it prints nothing.
+// it. Whoever deploys such a name gets all of that. A stack that still exists gets one line, without its objects.
+// Without patterns, or if nothing is kept, it prints nothing.
 func PrintLeftovers(ctx context.Context, out io.Writer, client clients.Cluster, heading string, patterns ...string) {
 	if len(patterns) == 0 {
 		return

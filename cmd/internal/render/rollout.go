@@ -33,8 +33,8 @@ func RolloutState(r *api.Rollout) string {
 	return "in progress"
 }
 
-// IsOperatorRollback reports whether a rollout leads to an earlier version, without the strategy. A kept one has no
-// strategy either, but returns to the new version. r may be nil.
+// IsOperatorRollback reports whether a rollout leads to an earlier version, without the strategy (Plain). That excludes
+// one whose rollback has failed (Kept): it has no strategy either, but returns to the new version. r may be nil.
 func IsOperatorRollback(r *api.Rollout) bool { return r.GetPlain() && !r.Kept }
 
 // StrategyName returns the name of a rollout's strategy, without the file that defines it.

@@ -25,6 +25,7 @@ const servicesPerPart = 250
 // so equal specs give equal text. protojson with json.Indent writes the same at half the speed, which is noticeable
 // with ten thousand services. Services are encoded in parallel.
 func PrintSpec(to io.Writer, spec *api.StackSpec) error {
+	// These must be all fields of StackSpec but Services. One that is missing here is left out of the output.
 	rest := &api.StackSpec{
 		Name: spec.Name, Networks: spec.Networks, Volumes: spec.Volumes, Secrets: spec.Secrets, Configs: spec.Configs,
 		OnFailure: spec.OnFailure, MaxParallel: spec.MaxParallel, Labels: spec.Labels, Origin: spec.Origin,

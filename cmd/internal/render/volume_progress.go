@@ -28,8 +28,9 @@ type volumeProgress struct {
 	pass       passStart
 }
 
-// passStart is the first progress that was seen of a pass. The time left is measured from there with this machine's
-// clock, which may differ from the cluster's.
+// passStart is the first progress that was seen of a pass, which is one round of copying: a move makes several, each
+// with what has changed meanwhile. The time left is measured from there with this machine's clock, which may differ
+// from the cluster's.
 type passStart struct {
 	seq, done uint64
 	at        time.Time

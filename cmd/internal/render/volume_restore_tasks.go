@@ -34,6 +34,7 @@ func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.Volu
 			problem = cmp.Or(problem, "its tasks can't be listed: "+clients.Explain(err))
 			return false
 		}
+		// The first list is the baseline for hasNewFailure.
 		if earlier == nil {
 			earlier = tasks.Tasks
 		}

@@ -28,7 +28,8 @@ func WatchStack(
 // firstStatusTimeout is how long a shorter timeout waits for the first status, without which it has no result.
 const firstStatusTimeout = 15 * time.Second
 
-// watchStack is WatchStack for the statuses that judge makes of the engine's. It calls judge again each second.
+// watchStack is like WatchStack, but passes each status through judge, which may change whether it counts as converged
+// or failed. That verdict may depend on the time, as in Pins.monitor, so judge is also called each second.
 func watchStack(
 	ctx context.Context, client clients.Cluster, stack string, release uint64, timeout time.Duration, p *Progress,
 	judge func(*api.StackStatus, time.Time) *api.StackStatus,

@@ -11,7 +11,8 @@ import (
 )
 
 // WatchStart is like WatchStack for a stack that was just started. If its newest release had failed or was rolled back
-// before that, only the tasks count.
+// before that, only the tasks count. The stack still reports that outcome, which would otherwise fail the start at
+// once.
 func WatchStart(ctx context.Context, client clients.Cluster, stack string, timeout time.Duration, p *Progress) error {
 	var first *api.StackStatus
 	return watchStack(ctx, client, stack, 0, timeout, p, func(s *api.StackStatus, _ time.Time) *api.StackStatus {

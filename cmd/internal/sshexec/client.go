@@ -98,7 +98,8 @@ func (c *client) Run(ctx context.Context, command string, stdin io.Reader, stdou
 	return 0, ctx.Err()
 }
 
-// detachable is a writer that drops its input once it has no destination.
+// detachable is a writer that drops its input once it has no destination. A session may outlive a cancelled Run, and
+// must not write to the caller's buffers then.
 type detachable struct {
 	mu sync.Mutex
 	to io.Writer

@@ -41,6 +41,7 @@ func (k *hostKeys) verifier(t *target) (*verifier, error) {
 	defer k.mu.Unlock()
 	v := &verifier{keys: k, t: t, name: t.address()}
 	if t.keyAlias != "" {
+		// OpenSSH records an alias without a port, whichever it connects to, and the library only omits the default.
 		v.name = net.JoinHostPort(t.keyAlias, strconv.Itoa(defaultPort))
 	}
 	if t.hostKey != "" {

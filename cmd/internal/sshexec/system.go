@@ -54,8 +54,8 @@ func (d *Dialer) system(ctx context.Context, h Destination, t *target) (s *syste
 	return s, err
 }
 
-// usersMaster returns the connection that the user's own ControlMaster has open, perhaps after a second factor, or nil.
-// Its host key can't be compared with a pinned one.
+// usersMaster returns the connection that the user's own ControlMaster has open, or nil. Using it saves another login,
+// which may need a second factor. Its host key is unknown, so it isn't used for a host with hostkey=.
 func (d *Dialer) usersMaster(ctx context.Context, h Destination, t *target) *system {
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()

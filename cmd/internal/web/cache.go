@@ -130,7 +130,8 @@ func (f *followed[T]) get(ctx context.Context, id string, open clients.Stream[T]
 			}
 			return stream.Err()
 		})
-		// Until the lists have caught up, the last message stays, and the stream isn't opened again.
+		// A stream ends with its operation, but a page's cached list still shows that as running for a while. The last
+		// message stays meanwhile, or each frame would open the stream again.
 		wake.Sleep(ctx, pollRetry)
 		f.mu.Lock()
 		defer f.mu.Unlock()

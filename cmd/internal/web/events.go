@@ -47,6 +47,7 @@ func (s *session) events(q url.Values) content {
 		} else {
 			end := min(start+eventsPerPage, len(all))
 			rows = cs.eventRows(all[start:end])
+			// Closer to the top, "Newer" keeps leading to the newest page, which follows new events.
 			if start > eventsPerPage {
 				pages.Previous.Address = filter.address(all[start-eventsPerPage].id)
 			}

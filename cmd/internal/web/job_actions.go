@@ -15,6 +15,7 @@ var jobActions = map[string]action{
 		return fmt.Sprintf("Started run %d of %s.", r.GetNumber(), f.Get("job")), err
 	},
 	"cancel-job": func(ctx context.Context, c clients.Cluster, f url.Values) (string, error) {
+		// The request can't name a run, so an old page would cancel one that has started since.
 		listed, err := clients.Call(ctx, c.ListJobs, &api.ListJobsRequest{Job: f.Get("job")})
 		if err != nil {
 			return "", err

@@ -141,7 +141,8 @@ func (s *server) admit(w http.ResponseWriter, client clients.Cluster, failed err
 	}
 	s.mu.Unlock()
 	s.setCookie(w, sessionCookie, key, http.SameSiteStrictMode)
-	// The page leads on by itself: a browser that comes from elsewhere doesn't send the cookie with a redirect.
+	// The page redirects by itself. After an HTTP redirect, a browser that has come from another site, such as the
+	// provider's, wouldn't send the SameSite=Strict cookie, and would seem to be logged out.
 	renderTemplate(w, "welcome", nil)
 }
 

@@ -51,6 +51,7 @@ func (p *rolloutPreview) after(r *api.Rollout) (coming []*api.Op, outlook string
 	case p.response.Outcome == "":
 		outlook = "More steps may follow: " + p.response.Reason + "."
 	}
+	// The preview is cached, so some of its ops may have reached the journal since. They would be shown twice.
 	isPast := func(op *api.Op) bool { return op.Seq < uint64(len(r.Journal)) }
 	return slices.DeleteFunc(slices.Clone(p.response.Ops), isPast), outlook
 }

@@ -53,7 +53,8 @@ func (s rolloutStep) element() *tree.Element {
 }
 
 // foldedSteps returns steps behind a summary. The summary is an item of its own, so that a new count doesn't send all
-// steps again. The id depends on the end of the fold that stays while the rollout advances.
+// steps again. For the same reason, the id stays while the rollout advances: a fold of completed steps grows at its
+// end, and is named for its first step. The fold of coming steps shrinks at its start, and has a fixed id.
 func foldedSteps(steps []rolloutStep) *tree.Element {
 	id, noun := fmt.Sprint("fold:", steps[0].Number), "completed step"
 	if last := steps[len(steps)-1]; last.State == stepComing {

@@ -22,7 +22,8 @@ const (
 	healthEntries = 20
 )
 
-// loadExplanation refreshes why a service or a task doesn't run; at once if its status, in any words, has changed.
+// loadExplanation refreshes why a service or a task doesn't run. status is any text that changes with its state. If
+// that differs from the last call's, the cached explanation is replaced at once.
 func (s *session) loadExplanation(ctx context.Context, e *recent[api.Explanation], id, status string) {
 	e.refresh(ctx, status, explanationLife, clients.Bind(s.client.Explain, &api.ExplainRequest{Id: id}))
 }

@@ -14,7 +14,8 @@ import (
 	"orch/engine/spec"
 )
 
-// serviceRollback caches the dry run of a service's rollback.
+// serviceRollback caches the dry run of a service's rollback. That is a request with Confirm, which despite its name
+// changes nothing.
 type serviceRollback struct{ recent[api.ApplyResponse] }
 
 func (p *serviceRollback) isRefused() bool {

@@ -40,7 +40,8 @@ func newSession(ctx context.Context, client clients.Cluster) *session {
 	return s
 }
 
-// sign puts the session's token and the page's address into the forms of a page.
+// sign puts the session's token and the page's address into the forms of a page. The token prevents cross-site request
+// forgery, and the address is where session.do sends the browser afterward.
 func (s *session) sign(text string, address *url.URL) string {
 	return strings.ReplaceAll(text, tokenPlace, `<input type="hidden" name="token" value="`+s.token+
 		`"><input type="hidden" name="back" value="`+html.EscapeString(address.RequestURI())+`">`)

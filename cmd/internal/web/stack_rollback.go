@@ -29,6 +29,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	if st.Stopped {
 		text = append(text, "The stack is stopped. Rolling back starts it.")
 	}
+	// Confirm asks for a preview to confirm. Despite its name, nothing is changed.
 	dryRun := &api.RollbackStackRequest{Stack: r.Stack, Release: r.Number, Confirm: true}
 	preview, err := clients.Call(ctx, c.RollbackStack, dryRun)
 	isServing := render.IsRestored(st) && r.Number == st.StableRelease && len(preview.GetChanges()) == 0

@@ -75,7 +75,8 @@ func (l *volumeList) only(id string) *volumeList {
 // volumeSizes has the bytes of copies by copyID, and nil for those that their nodes didn't measure.
 type volumeSizes map[string]*uint64
 
-// volumeSizes returns the newest sizes. They are measured again sooner if one of some copies is newer than they are.
+// volumeSizes returns the newest sizes. If the last measurement lacks one of the wanted copies, as after a move, the
+// next one is made after pollRetry instead of sizesEvery.
 func (s *session) volumeSizes(cs *clusterState, wanted ...*api.VolumeStatus) volumeSizes {
 	measure := func(ctx context.Context) (*volumeSizes, error) {
 		l, err := fetchVolumeList(ctx, s.client, cs, "", true)

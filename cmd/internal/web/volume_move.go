@@ -105,6 +105,7 @@ func replanMove(ctx context.Context, c clients.Cluster, f url.Values) (*api.Move
 		return nil, nil, fmt.Errorf("invalid downtime %q: %w", f.Get("max-stop"), err)
 	}
 	r := &api.MoveVolumeRequest{Volume: f.Get("volume"), From: f.Get("from"), To: f.Get("to"), MaxStop: limit.Duration}
+	// A plan's form names both nodes. Without them, the cluster would choose, and not the operator.
 	if r.From == "" || r.To == "" {
 		return nil, nil, errPlanChanged
 	}
@@ -132,6 +133,7 @@ func limitMove(ctx context.Context, c clients.Cluster, f url.Values) (string, er
 	if err != nil {
 		return "", err
 	}
+	// The same request starts a move if none is in progress, which an old page must not do.
 	if plan.Operation == "" || plan.Operation != f.Get("operation") {
 		return "", fmt.Errorf("that move of %s has ended", r.Volume)
 	}

@@ -76,6 +76,8 @@ func (p storagePlan) element(cs *clusterState, back string) *tree.Element {
 		p.Text = append(p.Text, errNotAllowed.Error())
 	}
 	for _, b := range buttons {
+		// After the change, the plan's own page would plan it again. This field precedes the one from session.sign in
+		// the form, so it wins.
 		b.Fields["back"] = back
 	}
 	return element("plan", "storage-plan", struct {

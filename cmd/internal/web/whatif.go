@@ -32,6 +32,7 @@ const previewTimeout = time.Minute
 func (s *session) whatIf(q url.Values) content {
 	var result *tree.Element
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
+		// A page is rendered for its GET, and again each time its live stream connects. Only the GET has to simulate.
 		if result == nil && isLive(ctx) {
 			result = s.previews.find(q.Encode())
 		}
