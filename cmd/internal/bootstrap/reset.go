@@ -3,7 +3,9 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 )
@@ -78,6 +80,22 @@ func (r *run) resetHost(ctx context.Context, s *HostState, result *Result) {
 	r.say(Event{Host: s.Name, State: EventDone, Text: "removed"})
 }
 
+// sharedFolders are the well-known folders that hold the files of other programs.
+var sharedFolders = strings.Fields(`
+	/usr/bin /usr/lib /usr/lib64 /usr/sbin /usr/share
+	/usr/local /usr/local/bin /usr/local/etc /usr/local/lib /usr/local/share /usr/local/var
+	/var/backups /var/cache /var/lib /var/lib/docker /var/local /var/log /var/opt /var/run /var/spool /var/tmp /var/www
+`)
+
+// folderToDelete returns the data folder, or "" if a reset must keep it, because it isn't only orch's.
+func (o *Options) folderToDelete() string {
+	isUsersHome := path.Dir(o.DataDir) == "/home" && o.DataDir != "/home/orch"
+	if isUsersHome || slices.Contains(sharedFolders, o.DataDir) {
+		return ""
+	}
+	return o.DataDir
+}
+
 // resetPlan returns the steps that remove what is on a host.
 func resetPlan(s *HostState, o *Options) []Op {
 	f := s.Facts
@@ -87,7 +105,11 @@ func resetPlan(s *HostState, o *Options) []Op {
 	}
 	isInstalled := f.Binary != "" || f.Unit != "" || f.Supervisor != ""
 	if isInstalled || f.Data || f.Lock != "" {
-		ops = append(ops, Op{OpRemove, fmt.Sprintf("remove the service, %s and %s", o.binary(), o.DataDir)})
+		text := fmt.Sprintf("remove the service, %s and %s", o.binary(), o.DataDir)
+		if o.folderToDelete() == "" {
+			text = "remove the service and " + o.binary()
+		}
+		ops = append(ops, Op{OpRemove, text})
 	}
 	if o.DeleteData {
 		ops = append(ops, Op{OpDelete, "delete its volumes and images in Docker"})
@@ -156,13 +178,23 @@ func (h *hostRun) dismantle(ctx context.Context, ops []Op, owned ownership) erro
 		case OpDelete:
 			err = h.deleteRemains(ctx, owned)
 		default:
-			_, err = h.shell.Output(ctx, removeScript, nil, h.DataDir, h.binary(), h.supervisor(), unitPath, h.lock())
+			err = h.uninstall(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot %s: %w", op.Text, err)
 		}
 	}
 	return nil
+}
+
+// uninstall removes the service, the binary, the data folder and the lock.
+func (h *hostRun) uninstall(ctx context.Context) error {
+	folder := h.folderToDelete()
+	if folder == "" {
+		h.warn(OpRemove, "%s stays, because other programs use it too: delete orch's files in it yourself", h.DataDir)
+	}
+	_, err := h.shell.Output(ctx, removeScript, nil, folder, h.binary(), h.supervisor(), unitPath, h.lock())
+	return err
 }
 
 // leave removes the host from its cluster, by force if the cluster refuses.

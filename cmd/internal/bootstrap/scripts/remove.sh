@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Removes everything that bootstrap and orch have put on the host, the tasks'
 # data in the data folder included.
-# $1 data folder, $2 binary, $3 supervisor, $4 unit file, $5 lock
+# $1 data folder (empty: it stays), $2 binary, $3 supervisor, $4 unit file, $5 lock
 if [ -d /run/systemd/system ]; then
 	systemctl disable -q --now orch.service 2>/dev/null
 	rm -f "$4"
@@ -39,9 +39,11 @@ if command -v nft >/dev/null; then
 fi
 
 rm -f "$2" "$3"
-rm -rf "$1" 2>/dev/null # fails for a mount point, which only needs to be empty
-if [ -n "$(ls -A "$1" 2>/dev/null)" ]; then
-	echo "$1 can't be emptied: is something mounted in it?" >&2
-	exit 1
+if [ -n "$1" ]; then
+	rm -rf "$1" 2>/dev/null # fails for a mount point, which only needs to be empty
+	if [ -n "$(ls -A "$1" 2>/dev/null)" ]; then
+		echo "$1 can't be emptied: is something mounted in it?" >&2
+		exit 1
+	fi
 fi
 rm -rf "$5"
