@@ -68,7 +68,7 @@ the file's ci_audience as its aud.`,
 			return err
 		}
 		c.Login = saved.Login
-		if err := clients.WriteContext(name, c); err != nil {
+		if err := saveLogin(cmd, name, c); err != nil {
 			return err
 		}
 		if creds.Note != "" {
@@ -84,6 +84,16 @@ the file's ci_audience as its aud.`,
 	cmd.Flags().BoolVar(&ci, "ci", false, "log in as the CI job that runs this command")
 	cmd.Flags().StringVar(&rule, "rule", "", "`name` of the trust rule to use, if several admit the job")
 	return cmd
+}
+
+// saveLogin saves the context of a login. It keeps a key that it replaces, unless another login can renew that one.
+func saveLogin(cmd *cobra.Command, name string, c *clients.Context) error {
+	if old, err := clients.ReadContext(name); err == nil && len(old.Login) == 0 {
+		if err := keepReplaced(cmd, name, c); err != nil {
+			return err
+		}
+	}
+	return clients.WriteContext(name, c)
 }
 
 // loginAsPerson logs in through the browser, and returns the credentials and their key.
