@@ -64,6 +64,9 @@ func (w *Worker) changeWaiting(as *api.Assignment) {
 	waiting.Desired = max(waiting.Desired, as.Desired)
 	waiting.Drained = as.Drained
 	waiting.Hold = waiting.Hold && as.Hold
+	if hasEnded(as.Status) { // LOST: the engine has given up the task, so it must not start
+		waiting.Status = as.Status
+	}
 }
 
 // add creates the actor of a new task; w.mu is held.
