@@ -57,7 +57,7 @@ func (x *converter) service(s map[string]any) {
 	x.Services = append(x.Services, info)
 }
 
-// pinToNode adds a constraint for a node, unless the service has one on hostnames already.
+// pinToNode adds a constraint for a node, unless the service already requires a hostname.
 func pinToNode(deploy map[string]any, node string) {
 	placement, _ := deploy["placement"].(map[string]any)
 	if placement == nil {
@@ -65,7 +65,8 @@ func pinToNode(deploy map[string]any, node string) {
 		deploy["placement"] = placement
 	}
 	constraints, _ := placement["constraints"].([]any)
-	if !strings.Contains(fmt.Sprint(constraints), "node.hostname") {
+	withoutSpaces := strings.ReplaceAll(fmt.Sprint(constraints), " ", "")
+	if !strings.Contains(withoutSpaces, "node.hostname==") {
 		placement["constraints"] = append(constraints, "node.hostname == "+node)
 	}
 }
