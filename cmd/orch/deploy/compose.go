@@ -131,6 +131,7 @@ func findDeployedStack(ctx context.Context, client clients.Cluster, t *compose.T
 		// The former name may belong to another project's stack, which this deployment would replace.
 		if stack != r.Spec.Name && compose.IsOtherProject(t.Stack, r.Spec.Name) {
 			t.Stack = nil
+			continue
 		}
 		t.ReadReleases(list.Releases)
 	}

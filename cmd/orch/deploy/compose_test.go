@@ -10,8 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/cmd/internal/clients"
+	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/playbooks/compose"
+	"orch/playbooks/eval"
 )
 
 // secretStore is a cluster with secrets whose digests are their values.
@@ -48,4 +51,30 @@ func TestAComposeFileDoesNotReplaceAStacksOwnValue(t *testing.T) {
 			require.Equal(t, map[string]bool{"shop-key": isSame}, target.Secrets, inFile)
 		}
 	}
+}
+
+// oneStack is a cluster with one successful release.
+type oneStack struct {
+	clients.Cluster
+	stack *api.StackSpec
+}
+
+func (c oneStack) ListReleases(
+	_ context.Context, r *connect.Request[api.ListReleasesRequest],
+) (*connect.Response[api.ListReleasesResponse], error) {
+	if r.Msg.Stack != c.stack.Name {
+		return nil, connect.NewError(connect.CodeNotFound, nil)
+	}
+	releases := []*api.Release{{Spec: c.stack, Outcome: api.OutcomeSucceeded}}
+	return connect.NewResponse(&api.ListReleasesResponse{Releases: releases}), nil
+}
+
+func TestReleasesOfAnotherProjectAreIgnored(t *testing.T) {
+	other := &api.StackSpec{Name: "app", Labels: map[string]string{spec.ComposeLabel: "app"}}
+	r := &language.Evaluated{
+		Result: &eval.Result{Spec: &api.StackSpec{Name: "shop"}}, Projects: language.Projects{FormerName: "app"},
+	}
+	var target compose.Target
+	require.NoError(t, findDeployedStack(t.Context(), oneStack{stack: other}, &target, r))
+	require.Zero(t, target)
 }
