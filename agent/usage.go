@@ -50,6 +50,7 @@ func (a *Agent) usedNow() (*api.NodeUsage, error) {
 
 // recordUsage records what this node and its tasks use, and the node's traffic, until ctx ends.
 func (a *Agent) recordUsage(ctx context.Context) {
+	a.history.StartedAt = a.worker.StartedAt
 	ticker := time.NewTicker(usage.Interval) // pauses would drift by the time that each sample takes
 	defer ticker.Stop()
 	for failed := false; ; {

@@ -20,6 +20,9 @@ const (
 // Recorder keeps what a host and its tasks used during the last hour, in at most 3 KB for each task, and the host's
 // traffic. The zero value is ready. It is safe for concurrent use.
 type Recorder struct {
+	// StartedAt returns when a task was started; nil: just before its first sample. Only Add uses it.
+	StartedAt func(id string) time.Time
+
 	mu    sync.Mutex
 	last  time.Time // of the newest usage that was added; zero: none
 	node  series
@@ -45,6 +48,7 @@ func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) {
 	if r.last.IsZero() || seconds <= 0 { // it has just started, or the clock was set back
 		seconds = 0
 	}
+	previous := r.last
 	r.last = now
 	r.node.add(u.CpuSeconds, u.MemoryUsed, seconds)
 	r.traffic.add(totals, seconds > 0)
@@ -52,10 +56,15 @@ func (r *Recorder) Add(u *api.NodeUsage, totals *api.TotalsResponse) {
 	r.tasks = make(map[string]*series, len(u.Tasks))
 	for _, t := range u.Tasks {
 		s := before[t.TaskId]
+		elapsed := seconds
 		if s == nil {
 			s = &series{}
+			// An adopted task has used its CPU time over its whole life, so its first sample is only a baseline.
+			if r.StartedAt != nil && r.StartedAt(t.TaskId).Before(previous) {
+				elapsed = 0
+			}
 		}
-		s.add(t.CpuSeconds, t.Memory, seconds)
+		s.add(t.CpuSeconds, t.Memory, elapsed)
 		r.tasks[t.TaskId] = s
 	}
 }

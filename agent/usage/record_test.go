@@ -55,3 +55,25 @@ func TestRecorder(t *testing.T) {
 		t.Errorf("a task that has ended has a history: %v", h)
 	}
 }
+
+func TestAdoptedTaskHasNoSpike(t *testing.T) {
+	start := time.Unix(1_800_000_000, 0)
+	started := map[string]time.Time{"adopted": start.Add(-time.Hour), "new": start.Add(time.Second)}
+	r := usage.Recorder{StartedAt: func(id string) time.Time { return started[id] }}
+	u := &api.NodeUsage{Time: timestamppb.New(start)}
+	r.Add(u, nil)
+	u.Tasks = []*api.TaskUsage{{TaskId: "adopted", CpuSeconds: 3000}, {TaskId: "new"}}
+	for range 2 {
+		u.Time = timestamppb.New(u.Time.AsTime().Add(usage.Interval))
+		for _, task := range u.Tasks {
+			task.CpuSeconds += usage.Interval.Seconds()
+		}
+		r.Add(u, nil)
+	}
+	r.Fill(u)
+	for i, want := range [][]float32{{1}, {1, 1}} {
+		if got := u.Tasks[i].History.GetCpus(); !slices.Equal(got, want) {
+			t.Errorf("the %s task: %v, want %v", u.Tasks[i].TaskId, got, want)
+		}
+	}
+}
