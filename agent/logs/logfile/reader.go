@@ -101,17 +101,30 @@ func (r *Reader) follow(ctx context.Context, current *os.File, entries *splitter
 	}
 }
 
-// openIfRotated returns the log's newest file if that isn't current, and otherwise nil.
+// openIfRotated returns the file that follows current, or nil if there is none yet.
 func (r *Reader) openIfRotated(current *os.File) *os.File {
-	newest, err := os.Open(r.Path)
+	next, err := os.Open(r.Path)
 	if err != nil {
 		return nil // during a rotation, there is briefly no such file
 	}
-	if isSameFile(current, newest) {
-		newest.Close()
+	if isSameFile(current, next) {
+		next.Close()
 		return nil
 	}
-	return newest
+	// A slow reader may be several rotations behind. If current is gone, it continues with the oldest file.
+	for age := 1; age < files; age++ {
+		older, err := os.Open(name(r.Path, age))
+		if err != nil {
+			continue // a rotation is in progress, or the log has fewer files
+		}
+		if isSameFile(current, older) {
+			older.Close()
+			break
+		}
+		next.Close()
+		next = older
+	}
+	return next
 }
 
 // openAll opens the existing files of a log and returns them, oldest first. It opens the

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestFailedReadLeavesNoFileOpen(t *testing.T) {
@@ -22,5 +24,28 @@ func TestFailedReadLeavesNoFileOpen(t *testing.T) {
 		if target, _ := os.Readlink(fd); target == path {
 			t.Errorf("%s is still open", path)
 		}
+	}
+}
+
+func TestSlowFollowerReadsAllKeptFiles(t *testing.T) {
+	for written, want := range map[string]string{"a": "a", "ab": "ab", "abc": "abc", "abcde": "acde"} {
+		path := filepath.Join(t.TempDir(), "log")
+		w, err := Open(path)
+		require.NoError(t, err)
+		w.maxSize = 2 // each line gets a file
+		first, err := os.Open(path)
+		require.NoError(t, err)
+		for _, letter := range []byte(written) {
+			_, err := w.Write([]byte{letter, '\n'})
+			require.NoError(t, err)
+		}
+		require.NoError(t, w.Close())
+		got := ""
+		r := Reader{Path: path, Growing: func() bool { return false }}
+		require.NoError(t, r.follow(t.Context(), first, &splitter{entry: func(entry []byte) error {
+			got += string(entry)
+			return nil
+		}}))
+		require.Equal(t, want, got)
 	}
 }
