@@ -80,8 +80,9 @@ func writePlaybook(cmd *cobra.Command, dir string, p *api.GetPlaybookResponse) e
 	files := sources(p.Bundle)
 	run := "orch deploy " + shellwords.Quote(filepath.Join(dir, filepath.FromSlash(p.Bundle.Root)))
 	if p.ParamsJson != "" && p.ParamsJson != "{}" {
-		files["params.json"] = []byte(p.ParamsJson + "\n")
-		run += " --params " + shellwords.Quote(filepath.Join(dir, "params.json"))
+		name := paramsFileName(files)
+		files[name] = []byte(p.ParamsJson + "\n")
+		run += " --params " + shellwords.Quote(filepath.Join(dir, name))
 	}
 	for name, content := range files {
 		if !filepath.IsLocal(filepath.FromSlash(name)) {
@@ -96,4 +97,15 @@ func writePlaybook(cmd *cobra.Command, dir string, p *api.GetPlaybookResponse) e
 		}
 	}
 	return cli.Report(cmd, nil, "Wrote %s to %s; deploy it with: %s", cli.Counted(len(files), "file"), dir, run)
+}
+
+// paramsFileName returns a name for the parameters' file that none of a playbook's own files has.
+func paramsFileName(files map[string][]byte) string {
+	name := "params.json"
+	for n := 2; ; n++ {
+		if _, isTaken := files[name]; !isTaken {
+			return name
+		}
+		name = fmt.Sprintf("params-%d.json", n)
+	}
 }
