@@ -60,6 +60,8 @@ func ignoreGone(err error) error {
 func (p process) await(ctx context.Context) error {
 	fd, err := unix.PidfdOpen(p.PID, unix.PIDFD_NONBLOCK)
 	if err != nil {
+		// The process may still run: kernels before 5.10 lack this flag, for example.
+		_ = pollUntil(ctx, func() bool { return !p.isAlive() })
 		return ctx.Err()
 	}
 	if !p.isAlive() { // this is checked after the descriptor was opened, which may belong to a later process
