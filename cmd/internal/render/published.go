@@ -58,10 +58,11 @@ func (e endpoint) address(port *api.PortSpec) string {
 		text += "/udp"
 	case api.ProtocolTCP, api.ProtocolHTTPS: // the default, which needs no mark; routes have URLs of their own
 	}
+	isOnOneHost := net.ParseIP(port.HostIp).IsGlobalUnicast() // whereas every host has a loopback address
 	switch {
 	case port.Mode == api.PortHost && e.others > 0:
 		return fmt.Sprintf("port %d of the hosts where its tasks run", port.Publish)
-	case e.others > 0:
+	case e.others > 0 && !isOnOneHost:
 		return fmt.Sprintf("%s, and on %s", text, cli.Counted(e.others, "other host"))
 	}
 	return text

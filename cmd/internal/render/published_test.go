@@ -18,6 +18,8 @@ func TestPublishedPorts(t *testing.T) {
 		{alone, &api.PortSpec{Publish: 53, Protocol: "udp", HostIp: "10.0.0.1"}, "10.0.0.1:53/udp"},
 		{alone, &api.PortSpec{Publish: 80, Protocol: "http", HostIp: "fd00::1"}, "http://[fd00::1]:80"},
 		{alone, &api.PortSpec{Publish: 80, Protocol: "http", Mode: "host"}, "http://127.0.0.1:80"},
+		{three, &api.PortSpec{Publish: 80, HostIp: "10.0.0.12"}, "10.0.0.12:80"},
+		{three, &api.PortSpec{Publish: 80, HostIp: "127.0.0.1"}, "127.0.0.1:80, and on 2 other hosts"},
 		{three, &api.PortSpec{Publish: 80, Protocol: "http"}, "http://10.0.0.11:80, and on 2 other hosts"},
 		{three, &api.PortSpec{Publish: 80, Protocol: "http", Mode: "host"}, "port 80 of the hosts where its tasks run"},
 	} {
