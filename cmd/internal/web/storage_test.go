@@ -223,3 +223,12 @@ func TestThePlanOfAnUndeleteHasItsWarning(t *testing.T) {
 		t.Errorf("the plan has %q, and its question %q", p.Warnings, p.Buttons[0].Dialog.Text)
 	}
 }
+
+func TestThePlanOfAMoveHasItsWarning(t *testing.T) {
+	m := &api.VolumeMove{From: "n1", To: "n2", Slots: []string{"shop/db.1"}, Warning: "it won't wait"}
+	p := describeMove(nil, "shop/data", m)
+	const want = "It won't wait."
+	if !slices.Contains(p.Warnings, want) || !slices.Contains(p.Buttons[0].Dialog.Text, want) {
+		t.Errorf("the plan has %q, and its question %q", p.Warnings, p.Buttons[0].Dialog.Text)
+	}
+}

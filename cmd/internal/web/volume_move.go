@@ -86,6 +86,10 @@ func describeMove(cs *clusterState, id string, m *api.VolumeMove) storagePlan {
 		dialog.Inputs = []input{maxStopInput(durationpb.New(defaultDowntime))}
 	}
 	p.Text = []string{effect, "If the move fails before it is committed, the data stays on " + m.From + "."}
+	if m.Warning != "" {
+		p.Warnings = []string{asSentence(m.Warning)}
+		dialog.Text = append(dialog.Text, p.Warnings...)
+	}
 	p.Buttons = []button{{
 		Label: "Move to " + m.To, Style: primary, Action: "move-volume",
 		Fields: map[string]string{"volume": id, "from": m.From, "to": m.To, "plan": planDigest(moveIdentities(m))},
