@@ -70,6 +70,9 @@ func fetchNetwork(ctx context.Context, client clients.Cluster, args []string) ([
 	if err != nil {
 		return nil, err
 	}
+	if len(all) == 0 {
+		return nil, cli.Exit(2, fmt.Sprintf("orch: there is no network %q; the cluster has no networks", args[0]))
+	}
 	i := slices.IndexFunc(all, func(n *api.NetworkStatus) bool { return n.Network.Id == args[0] })
 	if i < 0 {
 		names := cli.Texts(all, func(n *api.NetworkStatus) string { return n.Network.Id })
