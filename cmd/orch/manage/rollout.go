@@ -96,7 +96,8 @@ func rolloutWatch() *cobra.Command {
 		Use: "watch STACK/SERVICE", Short: "Follow a service's rollout until it ends",
 		Long: `Show the ops of a rollout, its slots, what it is waiting for and what you can do
 about it, until it ends. Exits with 0 if the rollout succeeded; otherwise it
-prints the reason and exits with 1. Ctrl-C doesn't affect the rollout.`,
+prints the reason and exits with 1. Ctrl-C stops watching and exits with 0; it
+doesn't affect the rollout.`,
 		Args: cli.ServiceArg,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			return render.WatchRollout(cmd, client, args[0], output)
