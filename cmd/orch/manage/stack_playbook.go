@@ -84,10 +84,6 @@ func writePlaybook(cmd *cobra.Command, dir string, p *api.GetPlaybookResponse) e
 		files[name] = []byte(p.ParamsJson + "\n")
 		run += " --params " + shellwords.Quote(filepath.Join(dir, name))
 	}
-	// The files may be private configs. The folder protects them, as Compose projects pass a file's mode on to tasks.
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("cannot write the playbook: %w", err)
-	}
 	for name, content := range files {
 		if !filepath.IsLocal(filepath.FromSlash(name)) {
 			return fmt.Errorf("the release has a file outside its folder: %q", name)
