@@ -36,10 +36,7 @@ func (im *importer) readRestart(s *service, at []string, v any) {
 
 func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 	if s.isJob {
-		if restartCondition(im.valueOf(mapOf(v)["condition"])) != api.RestartNone {
-			im.note(at, "restart_policy is left out for a one-off service: to retry it, set `restart: on-failure:3`")
-		}
-		return
+		return // a job takes its retries from the key restart
 	}
 	r := fn("restart")
 	for key, v := range im.supportedKeys(at, v) {
