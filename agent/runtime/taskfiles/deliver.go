@@ -14,6 +14,12 @@ const TemporaryName = ".orch-new"
 
 // Deliver gives a path of a volume what files has there, or removes it; files is from VolumeFiles. A task that reads it
 // meanwhile sees the old or the new content. A file keeps its owner, and a new one gets the owner of its folder.
+//
+// Missing parent folders are created, but nothing that is in their way is removed, so the caller must deliver deletions
+// first. If the file "conf" becomes a folder, package projectfolder delivers "conf", which only deletes the file, and
+// then "conf/app.ini", which creates the folder too. If the folder is to stay empty, it delivers "conf" a second time.
+//
+// The caller must not name a folder that exists: Deliver would treat it as a file, and remove it if it is empty.
 func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
 	wanted := findFile(files, name)
 	existing, err := root.Lstat(name)
@@ -24,14 +30,13 @@ func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
 	if wanted == nil {
 		return removeWithParents(root, files, name)
 	}
-	if wanted.IsFolder && exists { // a file gives way to a folder, which is created by a later call
+	isFileInPlaceOfFolder := wanted.IsFolder && exists
+	if isFileInPlaceOfFolder {
 		return removeWithParents(root, files, name)
 	}
 	dir := path.Dir(name)
-	if _, err := root.Lstat(dir); err != nil && dir != "." {
-		if err := Deliver(root, files, dir); err != nil {
-			return err
-		}
+	if err := createIfMissing(root, files, dir); err != nil {
+		return err
 	}
 	ownedLike := existing
 	if !exists {
@@ -42,6 +47,14 @@ func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
 	}
 	owner := ownedLike.Sys().(*syscall.Stat_t)
 	return replaceAtomically(root, wanted, int(owner.Uid), int(owner.Gid))
+}
+
+// createIfMissing creates a folder of files with its parents, unless its path exists.
+func createIfMissing(root *os.Root, files []*api.TaskFile, dir string) error {
+	if _, err := root.Lstat(dir); err == nil || dir == "." {
+		return nil
+	}
+	return Deliver(root, files, dir)
 }
 
 // findFile returns the file with a path, or nil.
@@ -72,6 +85,8 @@ func replaceAtomically(root *os.Root, f *api.TaskFile, uid, gid int) error {
 	_ = root.Remove(temporary) // an agent that was killed may have left it
 	err := writeOwned(root, temporary, f, uid, gid)
 	if err == nil && !f.IsLink {
+		// Tasks can write to this folder. If one has swapped the file for a named pipe, opening that without
+		// O_NONBLOCK would wait for a writer forever.
 		err = flush(root.OpenFile(temporary, os.O_RDONLY|syscall.O_NONBLOCK, 0))
 	}
 	if err != nil {
