@@ -73,8 +73,12 @@ func (k *Keeper) scan(ctx context.Context, s *store, orders *api.VolumeOrders) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	equal := func(a, b *api.HostVolume) bool { return proto.Equal(a, b) }
-	if s.scanned != orders || !slices.EqualFunc(s.held, held, equal) {
-		s.scanned, s.held = orders, held
+	// Report compares the pointers too: it leaves a runtime out until that is scanned under the newest orders, even if
+	// they equal the previous ones. So the first scan under new orders always changes the report.
+	hasOtherOrders := s.scanned != orders
+	if hasOtherOrders || !slices.EqualFunc(s.held, held, equal) {
+		s.scanned = orders
+		s.held = held
 		k.changed.Set()
 	}
 }
@@ -94,25 +98,19 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 	if err != nil {
 		return nil, err
 	}
-	add := func(h holding) {
-		if h.HostVolume == nil {
-			return
-		}
-		if at := k.replacedAt(h.Id, h.Generation); !at.IsZero() {
-			h.ReplacedAt = timestamppb.New(at)
-		}
-		all = append(all, h)
-	}
 	for i, v := range found {
 		// If several volumes claim to be the same generation, only the one that GenerationIn chooses counts.
 		if v.ID == "" || r.GenerationIn(found, v.ID, v.Generation) != &found[i] {
 			continue
 		}
 		if r.MayPurge(s.Name(), v.ID, v.Generation, v.Unowned) {
-			v.Folder = "" // It is held until the runtime has forgotten it, even if its files are gone.
+			// A purge may fail after it has deleted the folder. If the volume then counted as absent, no scan would
+			// retry the purge, and the engine would delete the row, so the runtime would list the volume forever.
+			// Without a folder to read, examine reports it as held.
+			v.Folder = ""
 		}
 		h, _ := k.examine(ctx, s, &api.Volume{Id: v.ID, Kind: api.VolumeManaged, Generation: v.Generation}, &v)
-		add(h)
+		all = k.appendIfHeld(all, h)
 	}
 	for _, row := range r.All {
 		if row.Runtime != s.Name() {
@@ -123,14 +121,32 @@ func (k *Keeper) holdings(ctx context.Context, s *store, r volumeorders.Rows) (a
 			return nil, err
 		}
 		h, _ := k.examine(ctx, s, row, v)
-		add(h)
+		all = k.appendIfHeld(all, h)
 	}
+	return sortedWithoutDuplicates(all), nil
+}
+
+// appendIfHeld appends a result of examine with the time at which it was replaced, if any, unless it is absent.
+func (k *Keeper) appendIfHeld(all []holding, h holding) []holding {
+	if h.HostVolume == nil {
+		return all
+	}
+	if at := k.replacedAt(h.Id, h.Generation); !at.IsZero() {
+		h.ReplacedAt = timestamppb.New(at)
+	}
+	return append(all, h)
+}
+
+// sortedWithoutDuplicates sorts holdings in place, and keeps one for each volume.
+//
+// Duplicates come from several rows that name the same volume, so it doesn't matter which one stays. A former volume
+// never competes with one that is listed under the same id and generation, because GenerationIn rejects the listed one.
+func sortedWithoutDuplicates(all []holding) []holding {
 	order := func(a, b holding) int {
 		return cmp.Or(cmp.Compare(a.Id, b.Id), cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Kind, b.Kind))
 	}
 	slices.SortFunc(all, order)
-	// A volume may have been found twice, as when several rows name it.
-	return slices.CompactFunc(all, func(a, b holding) bool { return order(a, b) == 0 }), nil
+	return slices.CompactFunc(all, func(a, b holding) bool { return order(a, b) == 0 })
 }
 
 // findByName returns the volume of a row that the runtime doesn't list under the row's id, or nil. That is a folder, an
@@ -201,7 +217,11 @@ func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v 
 	switch {
 	case isAbsent(err):
 		return holding{}, nil
-	case err != nil && !errors.Is(err, fs.ErrPermission):
+	case errors.Is(err, fs.ErrPermission):
+		// An agent without root can't look into /var/lib/docker, but Docker can still mount the volume, so its tasks
+		// must be admitted. A caller that needs the files recognizes this case by the missing mark.
+		return h, nil
+	case err != nil:
 		return h, fmt.Errorf("cannot read %s: %w", v.Folder, err)
 	}
 	h.Mark, h.Empty = m.mark, m.empty
