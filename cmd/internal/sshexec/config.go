@@ -105,6 +105,8 @@ func (c *configuration) resolve(h Destination) *target {
 		t.identitiesOnly = true
 	}
 	if h.Jump != "" {
+		// This leaves t.unsupported as it is. A host that needs the system's ssh for its ProxyCommand still uses that
+		// client, which gets these jump hosts as -J and prefers them to its configuration.
 		t.jumps = strings.Split(h.Jump, ",")
 	}
 	return t
@@ -136,13 +138,23 @@ func (c *configuration) route(t *target) ([]string, error) {
 		if t, err = c.hop(first); err != nil {
 			return nil, fmt.Errorf("jump host %q: %w", first, err)
 		}
-		if len(t.jumps) > 0 && c.get(t.alias, "ProxyCommand") != "" {
-			// Whichever comes first wins, even `ProxyCommand none`, and only the system's ssh knows the order.
+		if c.hasBothProxySettings(t) {
+			// Dial tries the system's ssh next, if there is one, and only shows this error if that doesn't connect.
 			return nil, &refused{fmt.Errorf(
 				"jump host %q has both ProxyCommand and ProxyJump, and the system's ssh could not connect", first)}
 		}
 	}
 	return route, nil
+}
+
+// hasBothProxySettings reports whether a host has a ProxyJump and a ProxyCommand, which may be `none`. OpenSSH uses
+// whichever comes first in its configuration, but get doesn't tell the order of different keys.
+//
+// For a destination, Go's client assumes that the ProxyJump comes first, and Dial can fall back to the system's ssh if
+// that fails. For a jump host, route doesn't guess: `ProxyCommand none` is a common way to exempt a gateway from a
+// later `Host *` with `ProxyJump gateway`, and following that jump would lead from the gateway to itself.
+func (c *configuration) hasBothProxySettings(t *target) bool {
+	return len(t.jumps) > 0 && c.get(t.alias, "ProxyCommand") != ""
 }
 
 // lookup returns the target of a host's alias. A user's name or a port, if given, wins over the configuration.
@@ -204,6 +216,8 @@ func (c *configuration) setIdentities(t *target) {
 
 // setHostKeyPolicy sets where a target's host key is looked up, and what happens to an unknown one.
 func (c *configuration) setHostKeyPolicy(t *target) {
+	// With `UserKnownHostsFile none`, a global file comes first and receives new keys, which OpenSSH never does. The
+	// alternatives are to refuse a login that works in 0.2.0, or to save no key and so never notice a changed one.
 	t.known = slices.Concat(
 		t.knownHosts(c.get(t.alias, "UserKnownHostsFile"), "~/.ssh/known_hosts ~/.ssh/known_hosts2"),
 		t.knownHosts(c.get(t.alias, "GlobalKnownHostsFile"), "/etc/ssh/ssh_known_hosts /etc/ssh/ssh_known_hosts2"))
@@ -225,12 +239,14 @@ func (c *configuration) whyUnsupported(alias string, t *target) string {
 		"ProxyCommand", "PKCS11Provider", "KnownHostsCommand", "CanonicalizeHostname", "RevokedHostKeys",
 		"BindAddress", "BindInterface",
 	} {
-		if v := c.get(alias, key); v != "" && v != "none" && v != "no" {
-			if key == "ProxyCommand" && len(t.jumps) > 0 {
-				continue // the jump wins, as it does in ssh where it comes first
-			}
-			return fmt.Sprintf("ssh's configuration has %s %s", key, v)
+		value := c.get(alias, key)
+		if value == "" || value == "none" || value == "no" {
+			continue
 		}
+		if key == "ProxyCommand" && c.hasBothProxySettings(t) {
+			continue // Go's client tries the ProxyJump
+		}
+		return fmt.Sprintf("ssh's configuration has %s %s", key, value)
 	}
 	return ""
 }
