@@ -37,6 +37,20 @@ type rolloutStep struct {
 	origin string    // of the op that it is at
 }
 
+// A journal has a "begin" for each direction that its rollout takes; engine/control/rollout/direction.go lists them.
+// In these examples for an update from v1 to v2, "begin*" satisfies beginsRollback, "..." stands for replacements and
+// waits, and the brackets enclose the ops that undo a rollback, which means that they return to v2.
+//
+//	the update succeeds                 begin ... succeed
+//	it fails, and is rolled back        begin ... fail begin* ... succeed
+//	another service fails the release   begin ... succeed begin* ... succeed
+//	v1 fails in the rollback too        begin ... fail begin* ... fail [begin* ... succeed]
+//	an operator's rollback              begin* ... succeed
+//	v1 fails in that                    begin* ... fail [begin* ... succeed]
+//	it is turned around from outside    begin* ... [begin* ... succeed]
+//
+// Each turn is shown as one step. That is the "fail" if there is one, and otherwise the "begin*".
+
 // rolloutStepsOf returns the steps for a rollout's journal and the ops that are expected after it.
 func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 	ops := slices.Concat(r.Journal, coming)
@@ -45,9 +59,8 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 	for i := 0; i < len(ops); i++ {
 		first, last := ops[i], ops[i]
 		if first.Kind == api.OpBegin {
-			isRollback = first.Text != "" // the engine only gives a text to the "begin" of a rollback
-			// A "begin" is only a step where the rollout turns around, and no "fail" before it already says so.
-			if !isRollback || i == 0 || ops[i-1].Kind == api.OpFail {
+			isRollback = beginsRollback(first)
+			if !isTurnWithoutFail(ops, i) {
 				continue
 			}
 		}
@@ -67,29 +80,60 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 		if first.BegunAt != nil {
 			step.record(r, first, last)
 		}
-		if n := len(steps); first.Kind == api.OpFail && n > 0 && steps[n-1].State == stepFailed {
-			step.State, step.Tone = stepDone, warn // it only reacts to the failure
-			if step.Result == steps[n-1].Result {
-				step.Result = ""
-			}
+		if first.Kind == api.OpFail && len(steps) > 0 {
+			step.avoidRepeatingFailure(steps[len(steps)-1])
 		}
 		steps = append(steps, step)
 	}
 	return steps
 }
 
-// undoStart returns the index of the op from which on a rollback is undone, or one that no op has.
+// beginsRollback reports whether a "begin" starts a rollback or its undoing. The engine gives a text only to those.
+func beginsRollback(begin *api.Op) bool { return begin.Text != "" }
+
+// isTurnWithoutFail reports whether the "begin" at index i turns the rollout around, and no "fail" already shows that.
+func isTurnWithoutFail(ops []*api.Op, i int) bool {
+	return beginsRollback(ops[i]) && i > 0 && ops[i-1].Kind != api.OpFail
+}
+
+// avoidRepeatingFailure shows the step of a "fail" as done if it only reacts to the failure of the previous step.
+// Otherwise, as when a deadline passes between two ops, no other step shows the failure. The step then stays failed,
+// even if its text names the reaction, such as "Undo the rollback".
+func (s *rolloutStep) avoidRepeatingFailure(previous rolloutStep) {
+	if previous.State != stepFailed {
+		return
+	}
+	s.State, s.Tone = stepDone, warn
+	if s.Result == previous.Result {
+		s.Result = ""
+	}
+}
+
+// noUndo is greater than any index, so that all ops count as coming before the undoing.
+const noUndo = math.MaxInt
+
+// undoStart returns the index of the "begin" that starts to undo a rollback, or noUndo.
 func undoStart(r *api.Rollout, ops []*api.Op) int {
-	// Kept means that the rollback of a failed rollout has failed too, and Plain that an operator asked for one.
-	isOperatorRollbackUndone := r.Plain && r.Phase == api.PhaseRollback
-	if r.Kept || isOperatorRollbackUndone {
-		for i, op := range slices.Backward(ops) {
-			if op.Kind == api.OpBegin && i > 0 {
-				return i
-			}
+	if !isRollbackUndone(r) {
+		return noUndo
+	}
+	for i, op := range slices.Backward(ops) {
+		// The first op starts the rollout itself. Just after the turn, it may still be the only "begin".
+		if op.Kind == api.OpBegin && i > 0 {
+			return i
 		}
 	}
-	return math.MaxInt
+	return noUndo
+}
+
+// isRollbackUndone reports whether a rollout has given up a rollback in favor of the newer version.
+func isRollbackUndone(r *api.Rollout) bool {
+	if r.Kept {
+		return true // its automatic rollback has failed
+	}
+	// An operator's rollback (Plain) is a rollout of its own, which moves to the earlier version in PhaseForward. In
+	// PhaseRollback, it is itself being rolled back.
+	return r.Plain && r.Phase == api.PhaseRollback
 }
 
 func isWaitAfterReplace(op, next *api.Op) bool {
