@@ -83,6 +83,7 @@ func (f *baseFinder) addIfImage(word string) {
 	if _, err := reference.ParseNormalizedNamed(name); err != nil {
 		return
 	}
+	// A stage's name with capitals is no valid image name, so only those in lower case get here.
 	_, err := strconv.Atoi(name)
 	isStage := err == nil || slices.Contains(f.stages, name) // by its index, as in --from=0, or by its name
 	hasDigest := strings.Contains(name, "@")
@@ -92,6 +93,9 @@ func (f *baseFinder) addIfImage(word string) {
 }
 
 // expand removes the quotes of a word, and replaces $A, ${A}, ${A:-default} and ${A:+other}.
+//
+// It treats ${A-default} and ${A+other} like the forms with a colon, which differs from Docker if A is set but empty.
+// Telling them apart could find a base that 0.2.0 hasn't recorded, and so rebuild an unchanged project.
 func expand(word string, args map[string]string) string {
 	return os.Expand(strings.NewReplacer(`"`, "", "'", "").Replace(word), func(name string) string {
 		m := withDefault.FindStringSubmatch(name)
