@@ -28,6 +28,11 @@ func TestBaseNames(t *testing.T) {
 	}
 }
 
+func TestAPythonImportIsNoBase(t *testing.T) {
+	const dockerfile = "FROM python:3 AS build\nRUN python <<EOF\nfrom app import setup\nfrom os import a, b\nEOF\n"
+	require.Equal(t, []string{"python:3"}, baseNames(dockerfile, &api.BuildSpec{}))
+}
+
 func described(t *testing.T, fields ...string) (image *localImage) {
 	require.NoError(t, json.Unmarshal([]byte("{"+strings.Join(fields, ",")+"}"), &image))
 	return image

@@ -62,7 +62,12 @@ func (f *baseFinder) readInstruction(instruction string, words []string) {
 			}
 		}
 	case instruction == "FROM":
-		f.addIfImage(words[0])
+		// The lines of a heredoc are read as instructions too, and `from app import setup` names no image. Its last
+		// word still counts as a stage, because finding a base that 0.2.0 has missed could cause a rebuild.
+		isPythonImport := len(words) > 1 && words[1] == "import"
+		if !isPythonImport {
+			f.addIfImage(words[0])
+		}
 		f.isInStage = true
 		if len(words) == 3 { // IMAGE AS STAGE
 			f.stages = append(f.stages, strings.ToLower(words[2]))
