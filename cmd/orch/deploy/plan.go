@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -251,8 +250,18 @@ func planFor(
 
 // privateConfigs returns the configs that are private for reasons that this machine knows.
 func privateConfigs(r *language.Evaluated) *spec.Private {
-	values, _ := projectSecrets(&r.Projects) // a plan without a cluster doesn't need them
-	return spec.NewPrivate().Add(r.Spec, slices.Collect(maps.Values(values))...)
+	var values [][]byte
+	for _, s := range r.Projects.Secrets {
+		if !s.Own || !s.Known {
+			continue
+		}
+		// With a cluster, planFor has already failed if a secret is unreadable. A plan without one doesn't need that
+		// secret, but must still conceal the configs that contain the others.
+		if value, err := secretValue(s); err == nil {
+			values = append(values, value)
+		}
+	}
+	return spec.NewPrivate().Add(r.Spec, values...)
 }
 
 // firstBuilds returns the builds of a stack for a cluster that would start on this machine.
