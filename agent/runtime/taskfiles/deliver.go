@@ -17,7 +17,7 @@ const TemporaryName = ".orch-new"
 //
 // Missing parent folders are created, but nothing that is in their way is removed, so the caller must deliver deletions
 // first. If the file "conf" becomes a folder, package projectfolder delivers "conf", which only deletes the file, and
-// then "conf/app.ini", which creates the folder too. If the folder is to stay empty, it delivers "conf" a second time.
+// then "conf/app.ini", which creates the folder too. An empty folder is created once a later plan finds it missing.
 //
 // The caller must not name a folder that exists: Deliver would treat it as a file, and remove it if it is empty.
 func Deliver(root *os.Root, files []*api.TaskFile, name string) error {
