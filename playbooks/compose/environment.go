@@ -39,6 +39,9 @@ func (im *importer) envEntries(s *service, site envSite, all []pair) (d dict) {
 			continue
 		}
 		if p.value == nil {
+			// The name has no value, as in `environment: [DB_HOST]`. It usually becomes a param, a secret or None,
+			// which leaves no literal text for the steps below. As with a param for ${DB_HOST}, a fixed address in its
+			// value is neither replaced nor reported. That holds even if fromShell substitutes the value.
 			value := im.fromShell(s, p)
 			if t, isText := value.(text); isText {
 				im.noteCredential(p, t)
@@ -125,6 +128,8 @@ func (im *importer) fromShell(s *service, p pair) node {
 		return im.fillTemplates(value, p.path)
 	}
 	// The default of another use, as in ${NAME:-1}, doesn't apply here, so the container doesn't get the variable.
+	// A param can't reach this use either, which partialParams has to know. recordSubstitution would also note that the
+	// playbook has the variable's value, but there is none.
 	im.vars.substituted[p.name] = true
 	return word("None")
 }
@@ -140,6 +145,12 @@ func (im *importer) secretFromShell(s *service, p pair) (text, bool) {
 // adoptParam reports whether a variable's param can stand for a name without a value, as in `environment: [DEBUG]`, and
 // if so prepares it. The param's default must give the container what Compose would. It doesn't if DEBUG is unset and
 // ${DEBUG:-1} elsewhere has made 1 the default.
+//
+// settleVariables has already seen the uses such as ${DEBUG} in all services, so those choose the default wherever they
+// stand. Names without a value all ask for the same default, so it doesn't matter which of them comes first.
+//
+// Setting asText keeps a later `mem_limit: ${MEM}` from respelling the default 512m as 512Mi, which the container would
+// see. If that use was read first, the default already differs from the value, and the param isn't adopted.
 func (im *importer) adoptParam(v *variable) bool {
 	value, isSet := im.vars.values[v.name]
 	if im.vars.notParams[v.name] || v.secret != nil {
@@ -148,7 +159,7 @@ func (im *importer) adoptParam(v *variable) bool {
 	if swarmField.MatchString(value) {
 		return false // a template in the value of a param wouldn't be filled in
 	}
-	if !v.settled { // this is its first use, which chooses the default
+	if !v.settled { // no other use has chosen a default
 		v.value = text(value)
 		v.hasDefault = true
 		v.defaultsToNone = !isSet // None leaves the variable out of the container, as Compose does
@@ -157,7 +168,7 @@ func (im *importer) adoptParam(v *variable) bool {
 		return true
 	}
 	if !v.hasDefault {
-		return true // a required param has no default that could be wrong here
+		return true // a required param has no default that could be wrong here, or that asText would protect
 	}
 	hasSameDefault := isSet && fmt.Sprint(im.defaultOf(v)) == value
 	if v.defaultsToNone || hasSameDefault {
