@@ -46,10 +46,13 @@ func PrintLastOutput(ctx context.Context, out io.Writer, cluster clients.Cluster
 }
 
 // failedAttempts returns the newest started task of each slot, if it failed or isn't ready. In a crash loop, a task
-// that is still starting may not have written anything yet, so the failed one before it is returned instead.
+// that isn't ready may not have written anything yet, so the failed one before it is returned instead.
 func failedAttempts(tasks []*api.Task) []*api.Task {
 	newest := map[string]*api.Task{}
 	for _, t := range tasks {
+		// Failures counts those before this task, so a crash loop means at least two in a row. After a single failure,
+		// a retry that has started hides the task that crashed. In a crash loop, an unready retry is skipped however
+		// long it has run.
 		isRetrying := t.Failures > 1 && state.Live(t) && !t.Status.GetReady()
 		if t.Status.GetStartedAt() == nil || isRetrying {
 			continue

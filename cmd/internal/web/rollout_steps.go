@@ -65,13 +65,18 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
+		// The ops in brackets above start at index undo. They follow a "begin*" too, but lead to v2, so they are worded
+		// like an update: "Replace", not "Roll back". The ops before them keep their wording.
 		step.Text, step.Note = rollout.Sentence(first, isRollback && i < undo)
+		// The turn to v2 is the "fail" just before the bracket, or else the "begin*" that opens it. The "succeed"
+		// closes the bracket.
 		causesUndo := i == undo-1 && first.Kind == api.OpFail // it stands in for the "begin" that is skipped
 		if i == undo || causesUndo {
 			step.Text = "Undo the rollback"
 		} else if i > undo && first.Kind == api.OpSucceed {
 			step.Text = "Finish undoing the rollback"
 		}
+		// A replacement and its wait share a step. Only the wait is skipped, so the loop never misses a turn.
 		if i+1 < len(ops) && isWaitAfterReplace(first, ops[i+1]) {
 			i++
 			last = ops[i]
@@ -113,6 +118,9 @@ func (s *rolloutStep) avoidRepeatingFailure(previous rolloutStep) {
 const noUndo = math.MaxInt
 
 // undoStart returns the index of the "begin" that starts to undo a rollback, or noUndo.
+//
+// It takes the last "begin" for that. The engine sets Kept together with the "fail", and journals the next "begin" in a
+// later entry. In between, unless the expected ops supply that "begin", the result is wrongly the rollback's own.
 func undoStart(r *api.Rollout, ops []*api.Op) int {
 	if !isRollbackUndone(r) {
 		return noUndo
@@ -192,7 +200,7 @@ func samplesSoFar(op *api.Op) string {
 		return ""
 	}
 	if op.Kind == api.OpWatch {
-		return "So far, " + op.Samples[0].Reason
+		return "So far, " + op.Samples[0].Reason // a watch has only one sample, which each new count replaces
 	}
 	text := fmt.Sprintf("%d of %d samples", len(op.Samples), op.Count)
 	isBad := func(s *api.Sample) bool { return !s.Ok }

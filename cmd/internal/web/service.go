@@ -48,14 +48,19 @@ func (s *session) service(id string, q url.Values) content {
 		rollout.Comparison = compareVersions(svc.Rollout, usage.response, usage.err)
 		s.loadDetails(ctx, &details, cs, id)
 		head := serviceHeading(cs, id, tasks, details)
+		// noRollback is a notice with the error if the cluster can't tell whether a rollback is possible, or else nil.
 		back, noRollback := rollback.button(ctx, s.client, cs, id)
 		head.Buttons = append(head.Buttons, back...)
+		// The page has one place for a problem, and one below it for an open rollout, so both notices can appear.
+		// Without an open rollout, that notice is the zero value, which has no tone.
 		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
 		if !isRolloutOpen(svc.Rollout) { // otherwise its notice has both sources
 			head.Facts = append(head.Facts, source.serviceFact(ctx, s.client, cs.stack(stack), svc.Name))
 		}
-		// The service is healthy again after the newest release was rolled back. The stack's notice says what serves.
+		// The service is healthy again after the newest release was rolled back. The stack's notice says what serves,
+		// so it replaces the service's own. It lacks the service's warning, though, and must not hide one, such as that
+		// clients are failing.
 		if st := cs.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
 			problem = cmp.Or(stackFailure(st).element("problem"), problem)
 		}
@@ -120,6 +125,8 @@ func serviceImageFacts(svc *api.ServiceStatus, tasks []*api.Task, imageByTask ma
 	for _, image := range others {
 		add("Image", image)
 	}
+	// An operator's rollback is a rollout of its own, whose ToVersion is the earlier version. A failed or aborted
+	// rollout turns around instead, which sets the service's version back to FromVersion.
 	if svc.Rollout != nil && (render.IsOperatorRollback(svc.Rollout) || svc.Version == svc.Rollout.FromVersion) {
 		add("Restored image", own)
 	} else {
