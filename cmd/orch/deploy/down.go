@@ -25,7 +25,7 @@ func downCommand() *cobra.Command {
 Releases, secrets and volumes are kept: ` + "`orch run`" + ` starts the cluster again with
 them. If the cluster was killed, it is restarted once to stop the tasks it left
 behind. If no cluster runs, the command does nothing and succeeds. Asks for
-confirmation on a terminal.
+confirmation on a terminal, unless the cluster was killed.
 
 To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `.`,
 		Args: cli.Exactly(),
