@@ -206,7 +206,7 @@ func (a *Agent) runSession(ctx context.Context, facts *session.Facts) {
 		// When an engine's host dies, nothing else closes the connection.
 		HTTP2: &http.HTTP2Config{SendPingTimeout: api.PingAfter, PingTimeout: 2 * time.Second},
 	}
-	_ = session.Run(ctx, session.Config{ // its only error is that of the context
+	_ = session.Run(ctx, session.Config{ // it only fails when the context ends
 		NodeID: a.cfg.NodeID, Name: a.cfg.Name, Client: &http.Client{Transport: transport}, Engines: a.cfg.Engines,
 		Worker: a.worker, Network: a.plane, Volumes: a.volumes, Backups: a.backups, Answer: a.answer,
 		Requests: a.plane, Facts: facts, Observed: a.plane.Observed,

@@ -34,11 +34,19 @@ func shownPath(p string) string {
 
 // outerPaths returns the folders that a path of the project is in.
 func outerPaths(p string) (all []string) {
-	for p != "." && p != "~" && p != "/" && path.Base(p) != ".." {
+	for !isOutermost(p) {
 		p = path.Dir(p)
 		all = append(all, p)
 	}
 	return all
+}
+
+// isOutermost reports whether a path's text names no folder around it.
+func isOutermost(p string) bool {
+	if path.Base(p) == ".." {
+		return true // path.Dir would lead back toward the project, not out of it
+	}
+	return p == "." || p == "~" || p == "/"
 }
 
 // expandHome returns a path with the user's folder instead of ~.

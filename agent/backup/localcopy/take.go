@@ -48,7 +48,7 @@ func (t Taker) take(ctx context.Context, row *api.Volume, c Copy, maxPause time.
 	}
 	pass, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The tasks are only frozen once the child process has started, so that its start is no part of the pause.
+	// The tasks are only frozen once the child process has started, so that its start doesn't prolong the pause.
 	var pause *freeze.Pause
 	stats, err := c.run(pass, job{Kind: last}, func() (err error) {
 		if pause, err = t.Worker.FreezeWriters(ctx, row, maxPause); err == nil {

@@ -97,7 +97,7 @@ func isInSubnet(address, subnet string) bool {
 	return err1 == nil && err2 == nil && p.Contains(a.Unmap())
 }
 
-// areAllInternal reports whether all zones are those of internal networks.
+// areAllInternal reports whether all zones belong to internal networks.
 func areAllInternal(zones []*zone) bool {
 	return !slices.ContainsFunc(zones, func(z *zone) bool { return !z.Internal })
 }

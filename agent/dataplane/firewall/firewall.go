@@ -186,7 +186,7 @@ func (f *Firewall) isUndecided(set string) bool {
 
 // sync writes the table unless it is up to date; f.mu is held.
 func (f *Firewall) sync() error {
-	there, err := read(f.Table) // a table that can't be read is written anew
+	there, err := read(f.Table) // a table that can't be read is rewritten
 	if err == nil && !f.adopted {
 		f.adopt(there)
 	}
