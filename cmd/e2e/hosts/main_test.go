@@ -18,7 +18,7 @@ import (
 )
 
 // coreTests run for every change. They are listed as functions, so that none can drop out of CI by being renamed.
-// They don't call t.Parallel, because .ci/run runs `make test` beside them.
+// They don't call t.Parallel, because .ci/run runs the linters beside them.
 var coreTests = []func(*testing.T){
 	TestClusterOnHosts, TestTutorial, TestUpgradeTakesOver, TestDatabase, TestEverythingComesBackFromNothing,
 	TestRoutesOnHosts,
