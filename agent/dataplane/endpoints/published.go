@@ -97,9 +97,12 @@ func (t *table) routes(node string, local map[string]Local) []*api.Route {
 
 // isBoundByTask reports whether a task on the node listens on the published port itself.
 func isBoundByTask(p *api.PortSpec, node string, endpoints []*api.Endpoint) bool {
+	isSamePort := func(h *api.HostPort) bool {
+		sameTransport := (h.Protocol == api.ProtocolUDP) == (p.Protocol == api.ProtocolUDP) // all others use TCP
+		return sameTransport && h.Port == p.Publish
+	}
 	return slices.ContainsFunc(endpoints, func(e *api.Endpoint) bool {
-		is := func(h *api.HostPort) bool { return h.Port == p.Publish }
-		return e.NodeId == node && slices.ContainsFunc(e.HostPorts, is)
+		return e.NodeId == node && slices.ContainsFunc(e.HostPorts, isSamePort)
 	})
 }
 
