@@ -46,6 +46,7 @@ type upstream struct {
 
 type cacheEntry struct {
 	message *dns.Msg
+	since   time.Time
 	until   time.Time
 }
 
@@ -53,7 +54,7 @@ type cacheEntry struct {
 func (u *upstream) ask(ctx context.Context, q *dns.Msg, file string) *dns.Msg {
 	key := q.Question[0]
 	key.Name = strings.ToLower(key.Name)
-	a := u.cached(key)
+	a, age := u.cached(key)
 	if a == nil {
 		defer u.pending.Add(-1)
 		if u.pending.Add(1) > maxPending {
@@ -65,17 +66,32 @@ func (u *upstream) ask(ctx context.Context, q *dns.Msg, file string) *dns.Msg {
 	a = a.Copy() // other clients get the same message
 	a.Id = q.Id
 	a.Question = q.Question
+	reduceTTLs(a, age)
 	return a
 }
 
-// cached returns the cached answer, or nil.
-func (u *upstream) cached(key dns.Question) *dns.Msg {
+// reduceTTLs subtracts the time that an answer has spent in the cache, so that clients don't keep it past its expiry.
+func reduceTTLs(a *dns.Msg, age time.Duration) {
+	seconds := uint32(age / time.Second)
+	for _, section := range [][]dns.RR{a.Answer, a.Ns, a.Extra} {
+		for _, rr := range section {
+			header := rr.Header()
+			if header.Rrtype == dns.TypeOPT { // its TTL field holds flags (RFC 6891)
+				continue
+			}
+			header.Ttl -= min(seconds, header.Ttl) // an additional record may expire before the answer
+		}
+	}
+}
+
+// cached returns the cached answer and its age, or nil.
+func (u *upstream) cached(key dns.Question) (*dns.Msg, time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if k, ok := u.cache[key]; ok && time.Now().Before(k.until) {
-		return k.message
+		return k.message, time.Since(k.since)
 	}
-	return nil
+	return nil, 0
 }
 
 // find asks one resolver after the other, until one answers.
@@ -165,7 +181,8 @@ func (u *upstream) put(key dns.Question, a *dns.Msg, keep time.Duration) {
 	if u.cache == nil || len(u.cache) >= maxCached { // entries are short-lived, so a full cache simply starts over
 		u.cache = map[dns.Question]cacheEntry{}
 	}
-	u.cache[key] = cacheEntry{a, time.Now().Add(keep)}
+	now := time.Now()
+	u.cache[key] = cacheEntry{message: a, since: now, until: now.Add(keep)}
 }
 
 // read returns the resolvers, and reads their file again if it has changed; u.mu is held.

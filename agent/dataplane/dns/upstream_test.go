@@ -113,3 +113,27 @@ func TestOwnResolvers(t *testing.T) {
 		}
 	})
 }
+
+func TestCachedTTLsDecrease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := &upstream{fixed: []string{"192.0.2.1"}}
+		u.exchange = func(_ context.Context, q *dns.Msg, _ string) *dns.Msg {
+			a := new(dns.Msg).SetReply(q)
+			a.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Rrtype: dns.TypeA, Ttl: 30}}}
+			a.Ns = []dns.RR{&dns.NS{Hdr: dns.RR_Header{Rrtype: dns.TypeNS, Ttl: 300}}}
+			a.Extra = []dns.RR{&dns.A{Hdr: dns.RR_Header{Rrtype: dns.TypeA, Ttl: 15}}}
+			return a.SetEdns0(dns.DefaultMsgSize, true)
+		}
+		for i, want := range [][3]uint32{{30, 300, 15}, {20, 290, 5}, {10, 280, 0}, {30, 300, 15}} {
+			a := u.ask(t.Context(), new(dns.Msg).SetQuestion("a.test.", dns.TypeA), "")
+			got := [3]uint32{a.Answer[0].Header().Ttl, a.Ns[0].Header().Ttl, a.Extra[0].Header().Ttl}
+			if got != want {
+				t.Errorf("query %d: the TTLs are %v, want %v", i+1, got, want)
+			}
+			if !a.IsEdns0().Do() {
+				t.Errorf("query %d: the EDNS flags have changed", i+1)
+			}
+			<-time.After(10 * time.Second)
+		}
+	})
+}
