@@ -71,7 +71,7 @@ func copyConn(to, from net.Conn, count *byteCounter) error {
 		if err := writeCounted(to, little[:n], count); err != nil {
 			return err
 		}
-		if n == smallChunk { // there is probably more
+		if err == nil && n == smallChunk { // there is probably more
 			var writeErr error
 			err, writeErr = copyBurst(to, from, count)
 			if writeErr != nil {
