@@ -16,6 +16,7 @@ import (
 type launch struct {
 	TaskID, Version string
 	Argv, Env       []string
+	MarkSuffix      string // see markVariable; empty unless the service sets ORCH_TASK itself
 	SecretEnv       string // path of a file in memory with more of Env, in JSON; empty: none
 	SecretArgv      string // path of a file in memory with Argv, in JSON; empty: Argv has no secrets
 	Dir             string // working folder
@@ -30,6 +31,20 @@ type launch struct {
 	StopSignal      int
 	Grace           time.Duration
 	Stdin           bool // standard input is a named pipe instead of /dev/null
+}
+
+// markVariable returns the name of the variable that identifies the task's processes.
+func (l *launch) markVariable() string { return "ORCH_TASK" + l.MarkSuffix }
+
+// chooseMarkVariable picks a name that the service's env doesn't have. All replicas share the service's value, so with
+// that as their mark, one would kill the processes of the others.
+func (l *launch) chooseMarkVariable(env map[string]string) {
+	for {
+		if _, isTaken := env[l.markVariable()]; !isTaken {
+			return
+		}
+		l.MarkSuffix += "_"
+	}
 }
 
 // hasNamespace reports whether the task runs in a mount namespace of its own.

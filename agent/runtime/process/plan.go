@@ -77,8 +77,9 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 			return nil, err
 		}
 	}
+	l.chooseMarkVariable(s.Env)
 	env := map[string]string{
-		"PATH": cmp.Or(os.Getenv("PATH"), defaultPath), "HOME": home, "ORCH_TASK": r.mark(t.ID),
+		"PATH": cmp.Or(os.Getenv("PATH"), defaultPath), "HOME": home, l.markVariable(): r.mark(t.ID),
 	}
 	if err := r.mount(t, l, env); err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func (r *Runtime) newLaunch(t *task.Task) (*launch, error) {
 // defaultPath is the tasks' PATH if orch itself was started without one.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// mark returns the value of ORCH_TASK in a task's environment, which identifies the
+// mark returns the value of markVariable in a task's environment, which identifies the
 // task's processes.
 func (r *Runtime) mark(id string) string { return r.cfg.Cluster + " " + id }
 

@@ -222,7 +222,7 @@ func (r *Runtime) clear(ctx context.Context, l *launch, st state) error {
 
 // procs returns the live processes of a task and of the commands in it, without its shim.
 func (r *Runtime) procs(l *launch, st state) []int {
-	all := append(l.Cgroup.procs(), proctree.Marked("ORCH_TASK="+r.mark(l.TaskID))...)
+	all := append(l.Cgroup.procs(), proctree.Marked(l.markVariable()+"="+r.mark(l.TaskID))...)
 	if st.Child.isAlive() {
 		all = append(all, st.Child.PID)
 	}

@@ -36,7 +36,7 @@ var errSupervised = errors.New("the task has a supervisor already")
 // mark returns the entry of the task's environment that identifies its processes.
 func (l *launch) mark() string {
 	for _, e := range l.Env {
-		if strings.HasPrefix(e, "ORCH_TASK=") {
+		if strings.HasPrefix(e, l.markVariable()+"=") {
 			return e
 		}
 	}
