@@ -22,7 +22,13 @@ func (r Repository) create(ctx context.Context) error {
 			os.RemoveAll(filepath.Join(r.URL, "keys"))
 		}
 	}
-	if _, err := r.run(ctx, call{args: []string{"init"}}); err != nil {
+	_, err := r.run(ctx, call{args: []string{"init"}})
+	if errors.Is(err, errLeftoverKey) {
+		// The key stays, because a node that is cut off from the cluster may be about to write its config.
+		return fmt.Errorf("cannot create the repository: %w; an earlier creation was probably interrupted, and no "+
+			"backups were found there: move the folder %s away, and try again", err, r.URL)
+	}
+	if err != nil {
 		return fmt.Errorf("cannot create the repository: %w", err)
 	}
 	return nil

@@ -25,6 +25,7 @@ var (
 	errArchived    = errors.New("the target has moved the data to an archive")
 	errRegion      = errors.New("the target rejects the request")
 	errWrongKey    = fmt.Errorf("%w: no key fits its config", ErrDamaged)
+	errLeftoverKey = fmt.Errorf("%w: it has a key but no config", ErrDamaged)
 )
 
 const replaceHint = "`orch backup target add NAME URL --replace` "
@@ -64,7 +65,8 @@ var causes = []struct {
 		`|repository does not exist`), ""},
 	{ErrNoSnapshot,
 		regexp.MustCompile(`no matching ID found|(Load\(<snapshot/|failed to find snapshot).*` + notFound), ""},
-	{errWrongKey, regexp.MustCompile(`config or key \w+ is damaged|repository already contains keys`),
+	{errLeftoverKey, regexp.MustCompile(`repository already contains keys`), ""},
+	{errWrongKey, regexp.MustCompile(`config or key \w+ is damaged`),
 		"if it has never had a backup, its creation was interrupted: delete its folder on the target"},
 	{ErrDamaged, regexp.MustCompile(`ciphertext verification failed|not found in (repository|index)|[uU]nknown blob|` +
 		`invalid data returned|wrong data returned|does not match id|config file has zero size|` +
