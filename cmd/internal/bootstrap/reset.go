@@ -3,15 +3,15 @@ package bootstrap
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"orch/engine/api"
+	"orch/internal/prose"
 )
 
 // Reset removes orch from the hosts: each leaves its cluster, which stops its
-// tasks, then the service, the binary and the data folder are removed. Workers
+// tasks, then the service, the binary and orch's files are removed. Workers
 // go first, in parallel; engines follow one by one, even if the cluster refuses.
 // What stays in Docker is reported, or deleted with DeleteData.
 func Reset(ctx context.Context, o Options) (*Result, error) {
@@ -80,22 +80,6 @@ func (r *run) resetHost(ctx context.Context, s *HostState, result *Result) {
 	r.say(Event{Host: s.Name, State: EventDone, Text: "removed"})
 }
 
-// sharedFolders are the well-known folders that hold the files of other programs.
-var sharedFolders = strings.Fields(`
-	/usr/bin /usr/lib /usr/lib64 /usr/sbin /usr/share
-	/usr/local /usr/local/bin /usr/local/etc /usr/local/lib /usr/local/share /usr/local/var
-	/var/backups /var/cache /var/lib /var/lib/docker /var/local /var/log /var/opt /var/run /var/spool /var/tmp /var/www
-`)
-
-// folderToDelete returns the data folder, or "" if a reset must keep it, because it isn't only orch's.
-func (o *Options) folderToDelete() string {
-	isUsersHome := path.Dir(o.DataDir) == "/home" && o.DataDir != "/home/orch"
-	if isUsersHome || slices.Contains(sharedFolders, o.DataDir) {
-		return ""
-	}
-	return o.DataDir
-}
-
 // resetPlan returns the steps that remove what is on a host.
 func resetPlan(s *HostState, o *Options) []Op {
 	f := s.Facts
@@ -105,10 +89,7 @@ func resetPlan(s *HostState, o *Options) []Op {
 	}
 	isInstalled := f.Binary != "" || f.Unit != "" || f.Supervisor != ""
 	if isInstalled || f.Data || f.Lock != "" {
-		text := fmt.Sprintf("remove the service, %s and %s", o.binary(), o.DataDir)
-		if o.folderToDelete() == "" {
-			text = "remove the service and " + o.binary()
-		}
+		text := fmt.Sprintf("remove the service, %s and orch's files in %s", o.binary(), o.DataDir)
 		ops = append(ops, Op{OpRemove, text})
 	}
 	if o.DeleteData {
@@ -187,14 +168,28 @@ func (h *hostRun) dismantle(ctx context.Context, ops []Op, owned ownership) erro
 	return nil
 }
 
-// uninstall removes the service, the binary, the data folder and the lock.
+// uninstall removes the service, the binary, orch's files in the data folder and the lock.
 func (h *hostRun) uninstall(ctx context.Context) error {
-	folder := h.folderToDelete()
-	if folder == "" {
-		h.warn(OpRemove, "%s stays, because other programs use it too: delete orch's files in it yourself", h.DataDir)
+	if _, err := h.shell.Output(ctx, removeScript, nil, h.binary(), h.supervisor(), unitPath); err != nil {
+		return err
 	}
-	_, err := h.shell.Output(ctx, removeScript, nil, folder, h.binary(), h.supervisor(), unitPath, h.lock())
-	return err
+	if err := h.deleteOwnFiles(ctx); err != nil {
+		return err
+	}
+	h.release(ctx)
+	return nil
+}
+
+// deleteOwnFiles deletes orch's files in the data folder, and the folder unless it has others, which it warns about.
+func (h *hostRun) deleteOwnFiles(ctx context.Context) error {
+	out, err := h.shell.Output(ctx, dataScript, nil, h.DataDir)
+	if err != nil || out == "" {
+		return err
+	}
+	const shown = 10
+	others := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
+	h.warn(OpRemove, "%s stays, because it has files that may not be orch's: %s", h.DataDir, prose.First(shown, others))
+	return nil
 }
 
 // leave removes the host from its cluster, by force if the cluster refuses.

@@ -1,41 +1,83 @@
 package bootstrap
 
 import (
-	"context"
-	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"orch/cmd/internal/sshexec"
 )
 
-// recordingHost records the commands that it gets, and runs none of them.
-type recordingHost struct {
-	sshexec.Transport
-	commands strings.Builder
-}
-
-func (h *recordingHost) Run(_ context.Context, command string, _ io.Reader, stdout, _ io.Writer) (int, error) {
-	h.commands.WriteString(command)
-	_, err := io.WriteString(stdout, sshexec.Mark+"\n")
-	return 0, err
-}
-
-func TestResetKeepsASharedFolder(t *testing.T) {
-	for dir, isDeleted := range map[string]bool{
-		"/var/lib": false, "/home/ann": false, "/var/lib/orch": true, "/home/ann/orch": true, "/srv/cluster": true,
-	} {
-		host := &recordingHost{}
-		o := &Options{DataDir: dir, Report: func(Event) {}}
-		facts := &Facts{Data: true, Lock: "an earlier run"}
-		s := &HostState{Host: &Host{}, Facts: facts, shell: &sshexec.Shell{Transport: host}}
-		h := &hostRun{run: &run{Options: o}, HostState: s}
-		ops := resetPlan(s, o)
-		require.NoError(t, h.dismantle(t.Context(), ops, ownership{}))
-		sent := strings.ReplaceAll(host.commands.String(), o.lock(), "")
-		require.Equal(t, isDeleted, strings.Contains(sent, dir), dir)
-		require.Equal(t, isDeleted, strings.Contains(ops[0].Text, dir), ops[0].Text)
+// ownFiles returns a file for each path that the manual lists in the data folder, and what crashes leave there.
+func ownFiles(t *testing.T) []string {
+	page, err := os.ReadFile("../../../docs/reference/files.md")
+	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "## Data folder")
+	section, _, _ = strings.Cut(section, "\n## ")
+	inside := map[string]string{"backup/": "runs/", "process/": "volumes/", "damaged/": "20260102-150405-1/"}
+	files := []string{"keys.json.new", "inside.json.new-ABCDEFGHIJKL", "raft.db.new/raft.db"}
+	for _, cell := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
+		for path := range strings.SplitSeq(cell[1], "`, `") {
+			if strings.HasSuffix(path, "/") {
+				path += inside[path] + "file"
+			}
+			files = append(files, path)
+		}
 	}
+	return files
+}
+
+func folderWith(t *testing.T, files []string) string {
+	dir := t.TempDir() + "/data"
+	for _, name := range files {
+		write(t, 0o600, dir+"/"+name, "")
+	}
+	return dir
+}
+
+// resetFolder deletes orch's files in a folder, and returns the warnings.
+func resetFolder(t *testing.T, dir string) (warnings string) {
+	o := &Options{DataDir: dir, Report: func(e Event) { warnings += e.Text }}
+	h := &hostRun{run: &run{Options: o}, HostState: onThisMachine(&Host{})}
+	require.NoError(t, h.deleteOwnFiles(t.Context()))
+	return warnings
+}
+
+func TestResetDeletesAFolderThatOnlyOrchUses(t *testing.T) {
+	for _, s := range shells(t) {
+		dir := folderWith(t, ownFiles(t))
+		out, err := exec.Command(s[0], append(s[1:], "-c", dataScript, "orch", dir)...).CombinedOutput()
+		require.NoError(t, err, s)
+		require.Empty(t, string(out), s)
+		require.NoDirExists(t, dir, s)
+		require.Empty(t, resetFolder(t, dir), "a second reset")
+	}
+}
+
+func TestResetKeepsTheFilesOfOthers(t *testing.T) {
+	others := []string{"backup/monday.tar", "keys.json.old", "lost+found/1", "my photos/cat.jpg", ".profile"}
+	dir := folderWith(t, slices.Concat(ownFiles(t), others))
+	want := dir + " stays, because it has files that may not be orch's: backup, keys.json.old, my photos, .profile"
+	require.Equal(t, want, resetFolder(t, dir))
+	for _, name := range others {
+		require.FileExists(t, dir+"/"+name)
+	}
+	require.NoDirExists(t, dir+"/backup/runs")
+}
+
+func TestResetKeepsAFolderThatOrchNeverUsed(t *testing.T) {
+	dir := folderWith(t, []string{"node-id", "raft.db", "snapshots/monday"})
+	require.Contains(t, resetFolder(t, dir), "node-id, raft.db, snapshots")
+}
+
+func TestResetFollowsNoLinkOutOfTheFolder(t *testing.T) {
+	outside := folderWith(t, []string{"cache/file"})
+	dir := folderWith(t, []string{"node-id", "keys.json"})
+	require.NoError(t, os.Symlink(outside, dir+"/backup"))
+	require.NoError(t, os.Symlink(outside, dir+"/layers"))
+	resetFolder(t, dir)
+	require.FileExists(t, outside+"/cache/file")
 }

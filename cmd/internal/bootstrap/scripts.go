@@ -26,6 +26,8 @@ var (
 	bootScript string
 	//go:embed scripts/remove.sh
 	removeScript string
+	//go:embed scripts/data.sh
+	dataScript string
 	//go:embed scripts/remains.sh
 	remainsScript string
 )

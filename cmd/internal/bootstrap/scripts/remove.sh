@@ -1,13 +1,13 @@
 # shellcheck shell=sh
-# Removes everything that bootstrap and orch have put on the host, the tasks'
-# data in the data folder included.
-# $1 data folder (empty: it stays), $2 binary, $3 supervisor, $4 unit file, $5 lock
+# Removes everything that bootstrap and orch have put on the host, except for
+# the data folder: see data.sh.
+# $1 binary, $2 supervisor, $3 unit file
 if [ -d /run/systemd/system ]; then
 	systemctl disable -q --now orch.service 2>/dev/null
-	rm -f "$4"
+	rm -f "$3"
 	systemctl daemon-reload
 fi
-if [ -x "$3" ]; then "$3" stop; fi
+if [ -x "$2" ]; then "$2" stop; fi
 
 # What starts the supervisor at boot, see boot.sh.
 if [ -L /etc/init.d/orch ]; then
@@ -20,11 +20,11 @@ if [ -L /etc/init.d/orch ]; then
 	fi
 fi >/dev/null 2>&1
 rm -f /etc/local.d/orch.start
-if command -v crontab >/dev/null && crontab -l 2>/dev/null | grep -qF "$3"; then
-	crontab -l | grep -vF "$3" | crontab -
+if command -v crontab >/dev/null && crontab -l 2>/dev/null | grep -qF "$2"; then
+	crontab -l | grep -vF "$2" | crontab -
 fi
-if [ -f /etc/rc.local ] && grep -qF "$3" /etc/rc.local; then
-	sed "\|$3|d" /etc/rc.local >/etc/rc.local.new && cat /etc/rc.local.new >/etc/rc.local
+if [ -f /etc/rc.local ] && grep -qF "$2" /etc/rc.local; then
+	sed "\|$2|d" /etc/rc.local >/etc/rc.local.new && cat /etc/rc.local.new >/etc/rc.local
 	rm -f /etc/rc.local.new
 fi
 
@@ -38,12 +38,5 @@ if command -v nft >/dev/null; then
 	done
 fi
 
-rm -f "$2" "$3"
-if [ -n "$1" ]; then
-	rm -rf "$1" 2>/dev/null # fails for a mount point, which only needs to be empty
-	if [ -n "$(ls -A "$1" 2>/dev/null)" ]; then
-		echo "$1 can't be emptied: is something mounted in it?" >&2
-		exit 1
-	fi
-fi
-rm -rf "$5"
+rm -f "$1" "$2"
+exit 0 # a read-only binary must not keep the data from being deleted

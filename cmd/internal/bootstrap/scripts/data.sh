@@ -1,0 +1,65 @@
+# shellcheck shell=sh
+# Deletes orch's files in the data folder, the tasks' data included, and then
+# the folder if it is empty. Prints the names of the entries that stay.
+# $1 data folder
+
+# These lists have what any release writes to the folder, so never remove a name.
+marks='node-id keys.json membership.json format orch.sock orch.log'
+files='lock host.json restored.json clock.json raft.db images.json replaced-volumes.json dataplane.json inside.json
+	mesh.key mesh.key.next environment engine.log orch.log.1 supervisor.pid'
+folders='snapshots raft.db.new layers cluster-backup log-archive carrier deadlines frozen scratch transfer
+	project-folders volume-sources'
+
+fail() {
+	echo "$PWD/$1 can't be deleted: is something mounted in it?" >&2
+	exit 1
+}
+
+# One mark may be a coincidence: Consul has a node-id, too.
+was_used_by_orch() {
+	count=0
+	for mark in $marks; do
+		if [ -e "$mark" ]; then count=$((count + 1)); fi
+	done
+	[ $count -ge 2 ]
+}
+
+# Deletes a file, and the temporary copies that a crash has left (see internal/atomicfile).
+delete_file() {
+	for file in "$1" "$1.new" "$1".new-????????????; do
+		if [ -d "$file" ] || [ ! -e "$file" ]; then continue; fi
+		rm -f "$file" || fail "$file"
+	done
+}
+
+# Deletes the paths after $1 in the folder $1, and then that folder if it is empty.
+delete_within() {
+	parent=$1
+	shift
+	if [ -L "$parent" ] || [ ! -d "$parent" ]; then return; fi # a link may lead out of the data folder
+	rm -rf "$@" || fail "$parent"
+	rmdir "$parent" 2>/dev/null
+}
+
+[ -d "$1" ] || exit 0
+cd "$1" || exit 1
+
+# In any other folder, as after a mistyped --data-dir, a name such as snapshots is someone else's.
+if was_used_by_orch; then
+	for name in $folders; do
+		if [ -d "$name" ]; then rm -rf "$name" || fail "$name"; fi
+	done
+	# orch only adds to these folders, which may have been on a shared disk before it.
+	delete_within backup backup/after backup/cache backup/runs backup/snapshots
+	delete_within process process/generations process/tasks process/volumes
+	delete_within damaged damaged/????????-??????-*
+	# The marks go last, so that a reset that has failed can be repeated.
+	for name in $files $marks; do delete_file "$name"; done
+fi
+
+for name in * .[!.]* ..?*; do
+	if [ "$name" = lost+found ]; then continue; fi # it belongs to the file system
+	if [ -e "$name" ] || [ -L "$name" ]; then printf '%s\n' "$name"; fi
+done
+cd / && rmdir "$1" 2>/dev/null # fails if something stays, and for a mount point
+exit 0
