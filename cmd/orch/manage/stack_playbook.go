@@ -22,7 +22,7 @@ func stackPlaybook() *cobra.Command {
 		Use: "playbook STACK", Short: "Print the playbook that a stack was deployed from", Args: cli.Exactly("a stack"),
 		Long: `Print the playbook that a stack was deployed from. With --dir, write it to a
 folder, with all files that it loads and its parameters, to deploy it from
-there.`,
+there. Only you can open that folder, because it may hold private configs.`,
 		Example: "  orch stack playbook shop\n  orch stack playbook shop --release 7 --dir shop",
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
@@ -76,6 +76,14 @@ func sources(b *api.Bundle) map[string][]byte {
 func writePlaybook(cmd *cobra.Command, dir string, p *api.GetPlaybookResponse) error {
 	if old, err := os.ReadDir(dir); err == nil && len(old) > 0 {
 		return cli.Exit(1, fmt.Sprintf("orch: folder %s is not empty: nothing was written", dir))
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("cannot write the playbook: %w", err)
+	}
+	// Any file may hold a private config. The folder protects them, and not their own modes, because compose() and
+	// builds pass those on to containers, whose users could then no longer read the files.
+	if err := os.Chmod(dir, 0o700); err != nil { // another user owns it, or its file system has no modes
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: other users may be able to read the playbook's files: %v\n", err)
 	}
 	files := sources(p.Bundle)
 	run := "orch deploy " + shellwords.Quote(filepath.Join(dir, filepath.FromSlash(p.Bundle.Root)))

@@ -32,3 +32,10 @@ func TestParametersReplaceNoBundledFile(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "params-2.json"))
 	require.Contains(t, output, "params-2.json")
 }
+
+func TestOthersCannotReadAWrittenPlaybook(t *testing.T) {
+	dir, _ := writtenPlaybook(t, "key.pem")
+	info, err := os.Stat(dir)
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
+}
