@@ -47,12 +47,12 @@ func PrintLastOutput(ctx context.Context, out io.Writer, cluster clients.Cluster
 
 // failedAttempts returns the newest started task of each slot, if it failed or isn't ready. In a crash loop, a task
 // that isn't ready may not have written anything yet, so the failed one before it is returned instead.
+// A first retry that isn't ready is returned along with the task that crashed, because either may show the cause.
 func failedAttempts(tasks []*api.Task) []*api.Task {
 	newest := map[string]*api.Task{}
+	newestFailed := map[string]*api.Task{}
 	for _, t := range tasks {
-		// Failures counts those before this task, so a crash loop means at least two in a row. After a single failure,
-		// a retry that has started hides the task that crashed. In a crash loop, an unready retry is skipped however
-		// long it has run.
+		// Failures counts those before this task, so a crash loop means at least two in a row.
 		isRetrying := t.Failures > 1 && state.Live(t) && !t.Status.GetReady()
 		if t.Status.GetStartedAt() == nil || isRetrying {
 			continue
@@ -60,12 +60,19 @@ func failedAttempts(tasks []*api.Task) []*api.Task {
 		if t.Attempt >= newest[t.SlotId].GetAttempt() {
 			newest[t.SlotId] = t
 		}
+		if hasFailed(t) && t.Attempt >= newestFailed[t.SlotId].GetAttempt() {
+			newestFailed[t.SlotId] = t
+		}
 	}
 	var all []*api.Task
 	for _, t := range newest {
 		isStuck := t.Status.State < api.TaskState_TASK_STATE_STOPPING && !t.Status.Ready
 		if hasFailed(t) || isStuck {
 			all = append(all, t)
+		}
+		crashed := newestFailed[t.SlotId]
+		if isStuck && t.Failures > 0 && crashed != nil {
+			all = append(all, crashed)
 		}
 	}
 	slices.SortFunc(all, func(a, b *api.Task) int { return cli.CompareIDs(a.Id, b.Id) })

@@ -22,3 +22,18 @@ func TestTheOutputOfACrashLoopIsThatOfAnAttemptThatHasEnded(t *testing.T) {
 	next.Status.State, next.Status.Ready = api.TaskState_TASK_STATE_RUNNING, true
 	require.Empty(t, failedAttempts([]*api.Task{failed, next}))
 }
+
+func TestTheOutputOfACrashPrecedesThatOfItsFirstRetry(t *testing.T) {
+	crashed := &api.Task{
+		Id: "app/web.1#1", SlotId: "app/web.1", Attempt: 1,
+		Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_FAILED, StartedAt: timestamppb.Now()},
+	}
+	retry := &api.Task{
+		Id: "app/web.1#2", SlotId: "app/web.1", Attempt: 2, Failures: 1,
+		Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_RUNNING, StartedAt: timestamppb.Now()},
+	}
+	require.Equal(t, []*api.Task{crashed, retry}, failedAttempts([]*api.Task{retry, crashed}))
+
+	retry.Status.Ready = true
+	require.Empty(t, failedAttempts([]*api.Task{retry, crashed}))
+}
