@@ -3,6 +3,8 @@ package manage
 import (
 	"encoding/json"
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/internal/shellwords"
 )
 
 func serviceSet() *cobra.Command {
@@ -188,7 +191,7 @@ func changeSingleValues(cmd *cobra.Command, set setField) error {
 		}
 	}
 	if cmd.Flags().Changed("args") {
-		set("task.command", toJSON(strings.Fields(cmd.Flag("args").Value.String())))
+		set("task.command", toJSON(splitArgs(cmd.Flag("args").Value.String())))
 	}
 	for flag, path := range map[string]string{
 		"limit-cpu": "task.resources.cpus_limit_milli", "reserve-cpu": "task.resources.cpus_milli",
@@ -198,7 +201,7 @@ func changeSingleValues(cmd *cobra.Command, set setField) error {
 			if err != nil || n < 0 {
 				return fmt.Errorf("--%s: write a number of CPUs, such as 0.5", flag)
 			}
-			set(path, strconv.Itoa(int(n*1000)))
+			set(path, strconv.Itoa(int(math.Round(n*1000))))
 		}
 	}
 	for flag, path := range map[string]string{
@@ -213,6 +216,29 @@ func changeSingleValues(cmd *cobra.Command, set setField) error {
 		}
 	}
 	return nil
+}
+
+const (
+	quotedText = `(?:'[^']*'|"(?:\\.|[^"\\])*")`
+	// quotedWord starts with a text in quotes, or with NAME= and such a text.
+	quotedWord = `(?:[^\s"']*=)?` + quotedText + `(?:` + quotedText + `|\\.|\S)*`
+)
+
+// splitArgs splits the value of --args at white space, and reads words such as 'a b' and --name="a b" as a shell does.
+// Other words stay as they are, because scripts pass words such as it's, #fff and {"a":1} without escaping them.
+func splitArgs(line string) []string {
+	args := []string{}
+	words := regexp.MustCompile(`(?s)(` + quotedWord + `)|\S+`)
+	for _, match := range words.FindAllStringSubmatch(line, -1) {
+		word := match[0]
+		isQuoted := match[1] != ""
+		unquoted, _, err := shellwords.Split(word)
+		if isQuoted && err == nil && len(unquoted) == 1 {
+			word = unquoted[0]
+		}
+		args = append(args, word)
+	}
+	return args
 }
 
 // changeMap adds entries of the form NAME=VALUE to the map at path, and removes names from it.
@@ -247,8 +273,8 @@ func (f *updateFlags) changeConstraints(current []string, set setField) {
 func (f *updateFlags) changePorts(set setField) error {
 	isAdded := map[string]bool{} // by target port
 	for _, text := range f.publishAdd {
-		publish, target, ok := strings.Cut(text, ":")
-		if _, err := strconv.ParseUint(target, 10, 16); !ok || err != nil {
+		publish, target, _ := strings.Cut(text, ":")
+		if !isPort(publish) || !isPort(target) {
 			return fmt.Errorf("--publish-add %s: write PUBLISHED:TARGET, such as 8080:80", text)
 		}
 		set(fmt.Sprintf("ports[%s]", target),
@@ -264,6 +290,11 @@ func (f *updateFlags) changePorts(set setField) error {
 		set(fmt.Sprintf("ports[%s]", target), "")
 	}
 	return nil
+}
+
+func isPort(text string) bool {
+	_, err := strconv.ParseUint(text, 10, 16)
+	return err == nil
 }
 
 func toJSON(v any) string {
