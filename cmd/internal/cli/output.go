@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -41,8 +42,12 @@ func Report(cmd *cobra.Command, err error, format string, args ...any) error {
 	return err
 }
 
-// PrintJSON prints a value as JSON.
+// PrintJSON prints a value as JSON. An empty list is printed as [], never as null.
 func PrintJSON(cmd *cobra.Command, v any) error {
+	value := reflect.ValueOf(v)
+	if value.Kind() == reflect.Slice && value.IsNil() {
+		v = []any{}
+	}
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -70,7 +69,7 @@ cause and what to do.`,
 
 func printFindings(cmd *cobra.Command, output string, all []routeFinding) error {
 	if output == "json" {
-		return cli.PrintJSON(cmd, slices.Concat([]routeFinding{}, all))
+		return cli.PrintJSON(cmd, all)
 	}
 	t := &cli.Table{Header: []string{"HOST", "TO", "WHAT", "", "FOUND"}}
 	for _, f := range all {
