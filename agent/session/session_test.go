@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
@@ -121,7 +123,54 @@ type rig struct {
 	requests requests
 }
 
-func begin(t *testing.T) *rig {
+// socketsTo starts a server, and returns a transport and the address that lead to it.
+func socketsTo(t *testing.T, h http.Handler) (http.RoundTripper, string) {
+	server := httptest.NewUnstartedServer(h)
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	tr := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}
+	t.Cleanup(func() {
+		tr.CloseIdleConnections()
+		server.CloseClientConnections()
+		server.Close()
+	})
+	return tr, server.Listener.Addr().String()
+}
+
+// pipesTo is like socketsTo, and works in synctest. Tests with frequent heartbeats need that: on the real clock, the
+// agent would take a stall of the machine for a silent engine.
+func pipesTo(_ *testing.T, h http.Handler) (http.RoundTripper, string) { return pipes{h}, "engine" }
+
+// pipes passes gRPC calls directly to a handler. The handler's errors don't reach the client.
+type pipes struct{ http.Handler }
+
+func (p pipes) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.ProtoMajor = 2
+	body, out := io.Pipe()
+	context.AfterFunc(r.Context(), func() {
+		r.Body.Close()
+		out.CloseWithError(r.Context().Err())
+	})
+	go func() {
+		defer out.Close()
+		p.ServeHTTP(pipedResponse{httptest.NewRecorder(), out}, r)
+	}()
+	header := http.Header{"Content-Type": {"application/grpc"}}
+	trailer := http.Header{"Grpc-Status": {"0"}}
+	return &http.Response{StatusCode: http.StatusOK, ProtoMajor: 2, Header: header, Body: body, Trailer: trailer}, nil
+}
+
+type pipedResponse struct {
+	*httptest.ResponseRecorder
+	out io.Writer
+}
+
+func (w pipedResponse) Write(b []byte) (int, error) { return w.out.Write(b) }
+
+func begin(t *testing.T) *rig { return beginOver(t, socketsTo) }
+
+func beginOver(t *testing.T, link func(*testing.T, http.Handler) (http.RoundTripper, string)) *rig {
 	r := &rig{
 		T: t,
 		e: &engine{
@@ -137,16 +186,13 @@ func begin(t *testing.T) *rig {
 	}
 	mux := http.NewServeMux()
 	mux.Handle(apiconnect.NewAgentServiceHandler(r.e))
-	server := httptest.NewUnstartedServer(mux)
-	server.EnableHTTP2 = true
-	server.StartTLS()
-	tr := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}
+	tr, address := link(t, mux)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() {
 		done <- session.Run(ctx, session.Config{
 			NodeID: "n1", Name: "one", Client: &http.Client{Transport: tr},
-			Engines:  func() []string { return []string{server.Listener.Addr().String()} },
+			Engines:  func() []string { return []string{address} },
 			Worker:   r.w,
 			Volumes:  r.volumes,
 			Backups:  &backups{},
@@ -160,9 +206,6 @@ func begin(t *testing.T) *rig {
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("Run: %v", err)
 		}
-		tr.CloseIdleConnections()
-		server.CloseClientConnections()
-		server.Close()
 	})
 	return r
 }
@@ -203,42 +246,47 @@ func (r *rig) receive(s *stream) *api.AgentMessage {
 }
 
 func TestHeartbeats(t *testing.T) {
-	r := begin(t)
-	const every = 200 * time.Millisecond
-	s := r.welcome(every)
-	start := time.Now()
-	for range 5 {
-		// Without messages, the agent would take the engine for dead.
-		r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Membership{Membership: &api.Membership{}}})
-		if r.receive(s).GetHeartbeat() == nil {
-			t.Error("something else")
+	synctest.Test(t, func(t *testing.T) {
+		r := beginOver(t, pipesTo)
+		const every = 200 * time.Millisecond
+		s := r.welcome(every)
+		start := time.Now()
+		for range 5 {
+			// Without messages, the agent would take the engine for dead.
+			r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Membership{Membership: &api.Membership{}}})
+			if r.receive(s).GetHeartbeat() == nil {
+				t.Error("something else")
+			}
 		}
-	}
-	if d := time.Since(start); d < 4*every {
-		t.Errorf("5 heartbeats in %s", d)
-	}
+		if d := time.Since(start); d < 4*every {
+			t.Errorf("5 heartbeats in %s", d)
+		}
+	})
 }
 
 // A host on which everything hangs still sends heartbeats and receives the engine's messages.
 func TestHeartbeatsOfAHostThatHangs(t *testing.T) {
-	r := begin(t)
-	r.w.hangs = make(chan struct{})
-	const every = 500 * time.Millisecond
-	s := r.welcome(every)
-	r.w.changed <- struct{}{}
-	for n := time.Duration(0); n*every < 2*(2*every+200*time.Millisecond); n++ {
-		r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Assignments{Assignments: &api.Assignments{Full: true}}})
-		if m := r.receive(s); m.GetHeartbeat() == nil {
-			t.Errorf("something else: %v", m)
+	synctest.Test(t, func(t *testing.T) {
+		r := beginOver(t, pipesTo)
+		r.w.hangs = make(chan struct{})
+		const every = 500 * time.Millisecond
+		s := r.welcome(every)
+		r.w.changed <- struct{}{}
+		for n := time.Duration(0); n*every < 2*(2*every+200*time.Millisecond); n++ {
+			full := &api.Assignments{Full: true}
+			r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Assignments{Assignments: full}})
+			if m := r.receive(s); m.GetHeartbeat() == nil {
+				t.Errorf("something else: %v", m)
+			}
 		}
-	}
-	close(r.w.hangs)
-	r.w.mu.Lock()
-	r.w.pending = []*api.TaskStatus{{TaskId: "a"}}
-	r.w.mu.Unlock()
-	r.w.changed <- struct{}{}
-	for r.receive(s).GetReport() == nil {
-	}
+		close(r.w.hangs)
+		r.w.mu.Lock()
+		r.w.pending = []*api.TaskStatus{{TaskId: "a"}}
+		r.w.mu.Unlock()
+		r.w.changed <- struct{}{}
+		for r.receive(s).GetReport() == nil {
+		}
+	})
 }
 
 func TestChangedFactsAreSent(t *testing.T) {
@@ -288,17 +336,20 @@ func TestReports(t *testing.T) {
 }
 
 func TestLogs(t *testing.T) {
-	r := begin(t)
-	s := r.welcome(200 * time.Millisecond)
-	r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: &api.LogRequest{Subscription: "once"}}})
-	if b := <-r.e.logs; b.Subscription != "once" || !b.End {
-		t.Errorf("got %v", b)
-	}
-	// A request with Follow doesn't block the session, and ends when it is canceled.
-	follow := &api.LogRequest{Subscription: "more", Follow: true}
-	r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: follow}})
-	<-r.w.logging
-	r.receive(s)
-	r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_LogCancel{LogCancel: &api.LogCancel{Subscription: "more"}}})
-	r.receive(s)
+	synctest.Test(t, func(t *testing.T) {
+		r := beginOver(t, pipesTo)
+		s := r.welcome(200 * time.Millisecond)
+		r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: &api.LogRequest{Subscription: "once"}}})
+		if b := <-r.e.logs; b.Subscription != "once" || !b.End {
+			t.Errorf("got %v", b)
+		}
+		// A request with Follow doesn't block the session, and ends when it is canceled.
+		follow := &api.LogRequest{Subscription: "more", Follow: true}
+		r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_Logs{Logs: follow}})
+		<-r.w.logging
+		r.receive(s)
+		cancel := &api.LogCancel{Subscription: "more"}
+		r.send(s, &api.EngineMessage{Kind: &api.EngineMessage_LogCancel{LogCancel: cancel}})
+		r.receive(s)
+	})
 }
