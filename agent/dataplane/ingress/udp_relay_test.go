@@ -43,7 +43,7 @@ func TestDatagramsForASlowNode(t *testing.T) {
 		others = append(others, c)
 	}
 	for range 3 {
-		if got := question(t, served, "y"); got != "near:y" && got != "near:x" {
+		if got := question(t, served, "y"); got != "near:y" {
 			t.Errorf("got %q", got)
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"orch/engine/api"
@@ -50,20 +52,33 @@ func onUDP(address string, targets ...*api.Target) *api.Route {
 // be open yet.
 func question(t *testing.T, c net.Conn, text string) string {
 	t.Helper()
-	b := make([]byte, maxDatagram)
-	for t.Context().Err() == nil {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
 		if _, err := c.Write([]byte(text)); err != nil {
 			continue // refused: the port isn't open yet
 		}
 		if err := c.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 			t.Fatal(err)
 		}
-		if n, err := c.Read(b); err == nil {
-			return string(b[:n])
+		if answer, err := readAnswer(c, text); err == nil {
+			return answer
 		}
 	}
 	t.Fatal("no answer")
 	return ""
+}
+
+// readAnswer returns the answer to text. It skips others, as an earlier question that was repeated has several.
+func readAnswer(c net.Conn, text string) (string, error) {
+	b := make([]byte, maxDatagram)
+	for {
+		n, err := c.Read(b)
+		if err != nil {
+			return "", err
+		}
+		if answer := string(b[:n]); strings.HasSuffix(answer, ":"+text) {
+			return answer, nil
+		}
+	}
 }
 
 func TestDatagramsOfAClientGoToOneTask(t *testing.T) {
@@ -104,6 +119,12 @@ func TestFlowsMove(t *testing.T) {
 	if got := question(t, c, "1"); got != "a:1" {
 		t.Errorf("got %q", got)
 	}
+	// A repetition of that question may still be in flight. This one is sent once, and answered last.
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+	_, _ = c.Write([]byte("last"))
+	if _, err := readAnswer(c, "last"); err != nil {
+		t.Fatal(err)
+	}
 	if n := p.InFlight(map[string]bool{"a": true}); len(n) != 0 {
 		t.Errorf("in flight after an answer: %v", n)
 	}
@@ -111,16 +132,18 @@ func TestFlowsMove(t *testing.T) {
 	if got := question(t, c, "2"); got != "b:2" {
 		t.Errorf("got %q", got)
 	}
-	f := flow{target: a}
-	f.noteRequest()
-	all := flows{{}: &f}
-	if n := all.unanswered(); n["a"] != 1 {
-		t.Errorf("unanswered: %v", n)
-	}
-	f.unansweredAt = f.unansweredAt.Add(-datagramTimeout)
-	if n := all.unanswered(); len(n) != 0 {
-		t.Errorf("long unanswered: %v", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := flow{target: a}
+		f.noteRequest()
+		all := flows{{}: &f}
+		if n := all.unanswered(); n["a"] != 1 {
+			t.Errorf("unanswered: %v", n)
+		}
+		f.unansweredAt = f.unansweredAt.Add(-datagramTimeout)
+		if n := all.unanswered(); len(n) != 0 {
+			t.Errorf("long unanswered: %v", n)
+		}
+	})
 }
 
 // A client gets its answers from the address that it sent to, even if the kernel would choose
