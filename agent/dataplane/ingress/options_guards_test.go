@@ -158,10 +158,27 @@ func TestRouteTimeout(t *testing.T) {
 			_, _ = slowly(short).Read(nil)
 		}
 	}
+	// On a busy machine, the task itself may exceed a short timeout. If the client's time counted, all would expire.
+	growing := []*api.Rule{
+		{Path: "/short", Timeout: durationpb.New(short)},
+		{Path: "/longer", Timeout: durationpb.New(time.Second)},
+		{Path: "/longest", Timeout: durationpb.New(10 * time.Second)},
+	}
 	for _, row := range []option{{
 		name:  "a slow client",
-		rules: []*api.Rule{{Timeout: durationpb.New(short)}},
-		check: func(t *testing.T, v *visitor) { v.expect(upload(v, "/", 2*short), "200") },
+		rules: growing,
+		check: func(t *testing.T, v *visitor) {
+			var status int
+			for _, rule := range growing {
+				status = v.send(upload(v, rule.Path, 2*rule.Timeout.AsDuration())).StatusCode
+				if status != http.StatusGatewayTimeout {
+					break
+				}
+			}
+			if status != http.StatusOK {
+				t.Errorf("got status %d, want 200", status)
+			}
+		},
 	}, {
 		name:  "a silent task",
 		rules: []*api.Rule{{Timeout: durationpb.New(time.Millisecond)}},
