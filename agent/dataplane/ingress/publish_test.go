@@ -59,10 +59,10 @@ func ask(t *testing.T, address, text string) string {
 }
 
 // free returns an address whose port is free, and outside the range from which the kernel
-// chooses ports.
+// chooses ports. The tests of the proxy and the demo run at the same time, and use the ports below these.
 func free(t testing.TB) string {
 	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10000+(os.Getpid()*37+int(turn.Add(1)))%10000))
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12000+(os.Getpid()*37+int(turn.Add(1)))%8000))
 		if err == nil {
 			defer l.Close()
 			return l.Addr().String()

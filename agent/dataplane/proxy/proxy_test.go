@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -73,10 +72,13 @@ func (a *agent) configure(t testing.TB, routes ...*api.Route) {
 	}
 }
 
-// free returns a port that is free, and outside the range from which the kernel chooses ports.
+var portsGiven atomic.Int32
+
+// free returns a port that is free, and outside the range from which the kernel chooses ports. The tests of other
+// packages use higher ones, or they could take it while the proxy starts.
 func free(t *testing.T) uint32 {
 	for range 1000 {
-		port := 10000 + rand.IntN(10000)
+		port := 10000 + (os.Getpid()*37+int(portsGiven.Add(1)))%1000
 		if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
 			l.Close()
 			return uint32(port)
