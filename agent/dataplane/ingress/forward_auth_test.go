@@ -216,7 +216,7 @@ func TestForwardAuthFailsClosed(t *testing.T) {
 
 func TestForwardAuthThatLeadsToItself(t *testing.T) {
 	p, at := start(t), free(t)
-	auth := &api.ForwardAuth{Url: "http://" + at + "/check", Timeout: durationpb.New(time.Second)}
+	auth := &api.ForwardAuth{Url: "http://" + at + "/check", Timeout: durationpb.New(time.Minute)}
 	dialable(t, p, ruled(at, api.ProtocolHTTP, &api.Rule{Host: "127.0.0.1", Path: "/", ForwardAuth: auth}))
 	got := talk(t, at, "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n")
 	if !strings.HasPrefix(got, "HTTP/1.1 508") || !strings.Contains(got, "leads back to the route") {

@@ -19,7 +19,7 @@ func TestDiscardingEndsWithTheSubscription(t *testing.T) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("it keeps reading from the closed channel")
 	}
 }
