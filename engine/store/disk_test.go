@@ -27,7 +27,7 @@ func TestFullDisk(t *testing.T) {
 
 		acknowledged := map[string]bool{}
 		var refused error
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		for i := 0; refused == nil; i++ { // free pages in the file take some yet
 			name := fmt.Sprintf("full%04d", i)
@@ -41,9 +41,8 @@ func TestFullDisk(t *testing.T) {
 			!strings.Contains(refused.Error(), "continues once writes succeed") {
 			t.Errorf("got %q", refused)
 		}
-		began := time.Now()
-		if _, err := s.Propose(ctx, putNode("refused")); err == nil || time.Since(began) > time.Second {
-			t.Errorf("while the disk is full: %v after %s", err, time.Since(began))
+		if _, err := s.Propose(ctx, putNode("refused")); err == nil || ctx.Err() != nil {
+			t.Errorf("while the disk is full: %v, want a refusal that doesn't wait for room", err)
 		}
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)

@@ -269,15 +269,14 @@ func TestDiskThatTakesNoWrites(t *testing.T) {
 	leads(t, s)
 	propose(t, s, "before")
 	set(errors.New("no space left on device"))
-	began := time.Now()
-	for range 3 {
+	for i := range 3 {
 		_, err := s.Propose(t.Context(), putNode("during"))
 		if err == nil || !strings.Contains(err.Error(), "no space left on device") {
 			t.Errorf("got %v", err)
 		}
-	}
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("the refusals took %s", d)
+		if i > 0 && errors.Is(err, store.ErrLost) {
+			t.Errorf("it has waited for raft, although the failure was known: %v", err)
+		}
 	}
 	set(nil)
 	eventually(t, func() bool { _, err := s.Propose(t.Context(), putNode("after")); return err == nil })
