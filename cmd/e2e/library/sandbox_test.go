@@ -69,6 +69,8 @@ func (s *sandbox) install(name string, content []byte) {
 	)
 	file := filepath.Join(s.dir, name)
 	require.NoError(s.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	syscall.ForkLock.RLock() // a child of another test would keep the file open, and it couldn't be run
+	defer syscall.ForkLock.RUnlock()
 	require.NoError(s.t, os.WriteFile(file, []byte(paths.Replace(string(content))), 0o755))
 }
 
