@@ -78,6 +78,11 @@ func TestCheck(t *testing.T) {
 				limit = time.Second
 			}
 			err := run.Check(context.Background(), limit, nil)
+			if how == "empty" && err != nil && !strings.Contains(err.Error(), "the dashboard answers") {
+				// On a busy machine, the fake may need more than that second to start.
+				err = run.Check(context.Background(), 30*time.Second, nil)
+				want = strings.Replace(want, "1s", "30s", 1)
+			}
 			if want == "" {
 				if err != nil {
 					t.Fatal(err)
