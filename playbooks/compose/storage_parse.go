@@ -125,7 +125,8 @@ func (im *importer) isPerTask(source text) bool {
 	if strings.Contains(string(source), "/") {
 		return false // no volume's name has a slash: /srv/{{.Task.Slot}} is a bind
 	}
-	// A variable before the template may hold the start of a path, as in ${DIR}{{.Task.Slot}}, so its value decides.
+	// Package project has substituted the variables in a volume's name. One that is left before the template stands for
+	// the start of a path, as in ${DIR}{{.Task.Slot}}.
 	used := im.vars.used(source)
 	return len(used) > 0 && used[0].v.isTaskAttribute
 }

@@ -36,6 +36,10 @@ func (im *importer) volume(name string) node {
 	}
 	if external { // it exists already, so its driver and options don't apply
 		c = fn("volume", as).with("external", word("True"))
+	} else if im.vars.hasTaskAttribute(as) {
+		// Swarm would give each task its own volume, but deployed stacks have their data in the single one.
+		im.note(below(root, "name"), "the template in the name of the volume %s has no effect, so tasks don't get "+
+			"one each: for separate, empty volumes, put it in the mount, as in %[1]s-{{.Task.Slot}}:/data", name)
 	}
 	c.with("renamed_from", im.renamedFrom(root, definition))
 	c.with("formerly", im.steps.formerly(root, definition)).with("backup", im.backup(root, definition))
