@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -143,7 +144,14 @@ func (im *importer) isProjectPathDeployed(m mounted) bool {
 		return true
 	}
 	if deployed := st.deployedMounts[m.place]; deployed != nil {
-		return im.isBindOf(deployed, d)
+		// Without STAGE, ./${STAGE}/data is ./data, and isBindOf would take ./prod for another checkout.
+		return im.isBindOf(deployed, d) && !im.isElsewhereInProject(deployed.Source, d)
 	}
 	return d.isOnNode || st.hadConfigs(m.place)
+}
+
+// isElsewhereInProject reports whether a path on the node is in the project's folder, but isn't the store's path.
+func (im *importer) isElsewhereInProject(source string, d *store) bool {
+	source = path.Clean(source)
+	return strings.HasPrefix(source, im.project.Dir+"/") && source != im.onHost(d.path)
 }

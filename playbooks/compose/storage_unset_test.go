@@ -150,3 +150,18 @@ func TestBindsWithoutASource(t *testing.T) {
 	require.Empty(t, kept.Unset)
 	require.Equal(t, string(dot.Text), string(kept.Text))
 }
+
+func TestUnsetVariableInTheMiddleOfAProjectPath(t *testing.T) {
+	dir := string(newDisk(t))
+	file := filepath.Join(dir, "compose.yml")
+	const text = `services: {db: {image: app, volumes: ["./${STAGE}/data:/d"]}}`
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
+	for source, unset := range map[string]int{dir + "/prod/data": 1, dir + "/data": 0, "/checkout/data": 0} {
+		p, err := project.Read(t.Context(), project.Options{Files: []string{file}, Run: true})
+		require.NoError(t, err)
+		target := compose.Target{Local: true, Stack: deployed("db:/d bind " + source)}
+		made, err := compose.Import(p, compose.Options{Deploy: true, Target: target})
+		require.NoError(t, err)
+		require.Len(t, made.Unset, unset, "deployed with %s", source)
+	}
+}
