@@ -75,7 +75,7 @@ func (im *importer) translateMount(s *service, m mounted) {
 	case m.isAnonymous():
 		im.mountAnonymous(s, m)
 	case m.kind == "volume":
-		im.addMount(s, m, fn("mount", im.volume(m.value), m.target))
+		im.mountNamed(s, m)
 	case m.path != "":
 		im.mountProjectPath(s, m)
 	default:
@@ -88,6 +88,14 @@ func (im *importer) mountAnonymous(s *service, m mounted) {
 	name := im.steps.volumeOf(d, m.at)
 	im.noteChange(m, name)
 	im.addMount(s, m, fn("mount", im.unnamedVolume(name, m), m.target))
+}
+
+func (im *importer) mountNamed(s *service, m mounted) {
+	if len(im.vars.used(m.source)) > 0 { // only an empty param is left in a volume's name; see chooseKindByValue
+		im.note(m.at, "%s lacks a value, so this mounts the volume %s: to mount a path, set the variable in .env",
+			im.vars.source(m.source), im.declaredName(m.value))
+	}
+	im.addMount(s, m, fn("mount", im.volume(m.value), m.target))
 }
 
 // mountHostPath mounts an absolute path of the node, or a source that depends on a required param.

@@ -75,11 +75,11 @@ func (im *importer) relativeIfInProject(source string) string {
 	return strings.TrimSuffix("./"+rest, "/")
 }
 
-// chooseKindByValue corrects the kind of a mount whose source has variables. Compose's parser hasn't seen their values,
-// so it takes ${DATA}:/data for a named volume even if DATA is a path.
+// chooseKindByValue corrects the kind of a mount whose source has variables. Package project only leaves them in an
+// absolute path, and in a source that starts with an unset variable.
 //
-// The parser has expanded the short syntax, so its rule is applied to the long one, too: unlike in Compose, even
-// `type: bind` becomes a volume if the value is "data" and not "./data". Deployed stacks may have their data there.
+// The latter is empty if another use, such as ${DATA:-/srv}, makes its param optional. Then even `type: bind` becomes a
+// volume, which mountNamed notes. Deployed stacks may have their data there.
 func (m *mounted) chooseKindByValue() {
 	isParsedAsVolume := m.kind == "volume"
 	if isParsedAsVolume {
