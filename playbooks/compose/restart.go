@@ -36,7 +36,8 @@ func (im *importer) readRestart(s *service, at []string, v any) {
 
 func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 	if s.isJob {
-		return // a job takes its retries from the key restart
+		im.noteJobRestartPolicy(s, at, v)
+		return
 	}
 	r := fn("restart")
 	for key, v := range im.supportedKeys(at, v) {
@@ -67,6 +68,21 @@ func (im *importer) readRestartPolicy(s *service, at []string, v any) {
 	}
 	if len(r.parts) > 0 {
 		s.args["restart"] = r
+	}
+}
+
+// noteJobRestartPolicy says how to retry a job. Translating its restart_policy would change the jobs that are deployed.
+func (im *importer) noteJobRestartPolicy(s *service, at []string, policy any) {
+	switch {
+	case restartCondition(im.valueOf(mapOf(policy)["condition"])) == api.RestartNone:
+		return // that is a job's default
+	case s.isSidecar():
+		return // it has no retries, and noteSidecarLosses says that it is always restarted
+	case im.project.Swarm: // there is no Compose file to edit
+		im.note(at, "restart_policy is left out for a job: to retry it, set retries in the playbook")
+	default:
+		im.note(at, "restart_policy is left out for a one-off service: to retry it, use `restart: on-failure:3` "+
+			"instead")
 	}
 }
 
