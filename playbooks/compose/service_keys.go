@@ -1,10 +1,6 @@
 package compose
 
-import (
-	"strings"
-
-	"orch/engine/spec"
-)
+import "orch/engine/spec"
 
 // readService fills in the arguments of a service.
 func (im *importer) readService(s *service) {
@@ -122,11 +118,7 @@ func (im *importer) readSimpleKey(s *service, key string, at []string, v any) {
 	case "working_dir":
 		s.args["workdir"] = scalar(v)
 	case "stop_signal":
-		signal := strings.ToUpper(im.substitute(at, v))
-		if !strings.HasPrefix(signal, "SIG") {
-			signal = "SIG" + signal
-		}
-		s.args["stop_signal"] = text(signal)
+		s.args[key] = text(signalName(im.substitute(at, v)))
 	case "stop_grace_period":
 		s.args["stop_grace"] = im.duration(at, v)
 	case "init", "tty", "read_only", "privileged":
