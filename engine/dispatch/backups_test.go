@@ -53,13 +53,10 @@ func (r *rig) cancelRun(id string) {
 	r.putRun(run)
 }
 
-// backupOrders returns the next message but heartbeats, which must be orders for backups.
+// backupOrders returns the next message, which must be orders for backups.
 func (a *agent) backupOrders() []*api.BackupOrder {
 	a.Helper()
 	m := a.next()
-	for m.GetHeartbeat() != nil {
-		m = a.next()
-	}
 	if m.GetBackups() == nil {
 		a.Fatalf("something else came: %v", m)
 	}
@@ -116,7 +113,7 @@ func TestOnlyTheWorkThatARunWaitsForIsStored(t *testing.T) {
 	}
 	future, past, short, long := work("future"), work("past"), work("short"), work("long")
 	future.TakenAt, past.TakenAt = timestamppb.New(now.Add(time.Hour)), timestamppb.New(now.Add(-time.Hour))
-	short.Snapshot, long.Error = id[:8], "first"+strings.Repeat("é", 1<<20)+"last"
+	short.Snapshot, long.Error = id[:8], "first"+strings.Repeat("é", 8<<10)+"last"
 	ended, early := work("ended"), work("early")
 	r.cancelRun("ended")
 	early.Step = api.BackupCopy

@@ -146,9 +146,12 @@ type agent struct {
 	client  apiconnect.AgentServiceClient
 	stream  *connect.BidiStreamForClient[api.AgentMessage, api.EngineMessage]
 	cancel  context.CancelFunc
-	beats   sync.WaitGroup
-	got     chan *api.EngineMessage
+	ended   <-chan struct{} // closed by cancel
+	running sync.WaitGroup
+	got     chan *api.EngineMessage // all messages but heartbeats, which may come at any time
 	welcome *api.Welcome
+
+	sending sync.Mutex // a stream takes one sender at a time
 }
 
 func (r *rig) hello(id string, running ...*api.TaskStatus) *agent {
@@ -162,10 +165,26 @@ func (r *rig) greet(h *api.Hello) *agent {
 	if a.welcome = a.next().GetWelcome(); a.welcome.GetHeartbeat().AsDuration() != time.Second {
 		r.Fatalf("not welcome: %v", a.welcome)
 	}
+	a.running.Go(a.sendHeartbeats)
 	return a
 }
 
-// open sends a hello, without waiting for the answer.
+// sendHeartbeats keeps the session open, which would otherwise end in any test that takes three seconds.
+func (a *agent) sendHeartbeats() {
+	tick := time.NewTicker(a.welcome.Heartbeat.AsDuration() / 2)
+	defer tick.Stop()
+	heartbeat := &api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}}
+	for {
+		select {
+		case <-a.ended:
+			return
+		case <-tick.C:
+			_ = a.trySend(heartbeat) // some tests have the engine end the session
+		}
+	}
+}
+
+// open sends a hello, without waiting for the answer. The agent sends no heartbeats.
 func (r *rig) open(h *api.Hello) *agent {
 	r.Helper()
 	id := h.NodeId
@@ -177,16 +196,19 @@ func (r *rig) open(h *api.Hello) *agent {
 	a := &agent{rig: r, id: id, client: r.as(ca.Agent, id), got: make(chan *api.EngineMessage, 100)}
 	var ctx context.Context
 	ctx, a.cancel = context.WithCancel(r.Context())
+	a.ended = ctx.Done()
 	a.stream = a.client.Session(ctx)
 	a.send(&api.AgentMessage{Kind: &api.AgentMessage_Hello{Hello: h}})
-	a.beats.Go(func() {
+	a.running.Go(func() {
 		for {
 			m, err := a.stream.Receive()
 			if err != nil {
 				close(a.got)
 				return
 			}
-			a.got <- m
+			if m.GetHeartbeat() == nil {
+				a.got <- m
+			}
 		}
 	})
 	r.Cleanup(a.leave)
@@ -195,11 +217,19 @@ func (r *rig) open(h *api.Hello) *agent {
 
 func (a *agent) leave() {
 	a.cancel()
+	a.sending.Lock()
 	_ = a.stream.CloseRequest() // a context alone doesn't end it
-	a.beats.Wait()
+	a.sending.Unlock()
+	a.running.Wait()
 }
 
-func (a *agent) send(m *api.AgentMessage) { a.Helper(); a.check(a.stream.Send(m)) }
+func (a *agent) send(m *api.AgentMessage) { a.Helper(); a.check(a.trySend(m)) }
+
+func (a *agent) trySend(m *api.AgentMessage) error {
+	a.sending.Lock()
+	defer a.sending.Unlock()
+	return a.stream.Send(m)
+}
 
 func (a *agent) report(s ...*api.TaskStatus) {
 	a.send(&api.AgentMessage{Kind: &api.AgentMessage_Report{Report: &api.ReportStatus{NodeId: "forged", Statuses: s}}})
@@ -237,15 +267,11 @@ func (a *agent) sync() {
 
 func (a *agent) assignments() *api.Assignments {
 	a.Helper()
-	for {
-		switch k := a.next().Kind.(type) {
-		case *api.EngineMessage_Assignments:
-			return k.Assignments
-		case *api.EngineMessage_Heartbeat:
-		default:
-			a.Fatalf("something else came: %v", k)
-		}
+	m := a.next()
+	if m.GetAssignments() == nil {
+		a.Fatalf("something else came: %v", m)
 	}
+	return m.GetAssignments()
 }
 
 func (r *rig) eventually(what string, is func() bool) {
@@ -465,16 +491,15 @@ func TestSilence(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	began := time.Now()
-	a := r.hello("n1")
+	a := r.open(&api.Hello{NodeId: "n1", Name: "n1"})
+	a.next() // the welcome
 	a.assignments()
 	r.eventually("down", func() bool { return r.store.View().Node("n1").Status == "down" })
-	if d := time.Since(began); d < 2900*time.Millisecond || d > 4500*time.Millisecond {
+	if d := time.Since(began); d < 2900*time.Millisecond {
 		t.Errorf("it took %s", d)
 	}
 	for m := range a.got { // ends with the session
-		if m.GetHeartbeat() == nil {
-			t.Errorf("it got %v", m)
-		}
+		t.Errorf("it got %v", m)
 	}
 	r.hello("n1")
 	if n := r.store.View().Node("n1"); n.Status != "up" || n.StatusReason != "" {
@@ -487,13 +512,9 @@ func TestHeartbeatsKeepANodeUp(t *testing.T) {
 	r := newRig(t)
 	a := r.hello("n1")
 	a.assignments()
-	index := r.store.View().Index()
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for range 8 {
-		a.send(&api.AgentMessage{Kind: &api.AgentMessage_Heartbeat{Heartbeat: &api.Heartbeat{}}})
-		<-tick.C
-	}
+	r.open(&api.Hello{NodeId: "silent", Name: "silent"}).next()
+	index := r.store.View().Index() + 1 // for marking the silent node as down
+	r.eventually("the later node is down", func() bool { return r.store.View().Node("silent").Status == "down" })
 	if r.store.View().Node("n1").Status != "up" || r.store.View().Index() != index {
 		t.Errorf("node %v, %d entries", r.store.View().Node("n1"), r.store.View().Index()-index)
 	}

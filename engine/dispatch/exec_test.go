@@ -31,15 +31,11 @@ func (r *rig) exec(ctx context.Context, node string, argv ...string) <-chan came
 // asked returns the next command that the agent is to run.
 func (a *agent) asked() *api.ExecRequest {
 	a.Helper()
-	for {
-		switch k := a.next().Kind.(type) {
-		case *api.EngineMessage_Exec:
-			return k.Exec
-		case *api.EngineMessage_Heartbeat:
-		default:
-			a.Fatalf("something else came: %v", k)
-		}
+	m := a.next()
+	if m.GetExec() == nil {
+		a.Fatalf("something else came: %v", m)
 	}
+	return m.GetExec()
 }
 
 func (a *agent) answer(r *api.ExecResult) {

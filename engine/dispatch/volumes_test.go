@@ -43,18 +43,14 @@ func row(id, node string) *api.Volume {
 	return &api.Volume{Id: id, Number: 1, Kind: api.VolumeManaged, Runtime: api.RuntimeProcess, NodeId: node}
 }
 
-// orders returns the next message but heartbeats, which must be orders.
+// orders returns the next message, which must be orders.
 func (a *agent) orders() *api.VolumeOrders {
 	a.Helper()
-	for {
-		switch k := a.next().Kind.(type) {
-		case *api.EngineMessage_Volumes:
-			return k.Volumes
-		case *api.EngineMessage_Heartbeat:
-		default:
-			a.Fatalf("something else came: %v", k)
-		}
+	m := a.next()
+	if m.GetVolumes() == nil {
+		a.Fatalf("something else came: %v", m)
 	}
+	return m.GetVolumes()
 }
 
 func (a *agent) hold(index uint64, id string) {
