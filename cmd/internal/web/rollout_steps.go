@@ -54,7 +54,7 @@ type rolloutStep struct {
 // rolloutStepsOf returns the steps for a rollout's journal and the ops that are expected after it.
 func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 	ops := slices.Concat(r.Journal, coming)
-	undo := undoStart(r, ops)
+	undo := turnToUndo(r, ops)
 	isRollback := false // the ops since the last "begin" belong to a rollback
 	for i := 0; i < len(ops); i++ {
 		first, last := ops[i], ops[i]
@@ -65,13 +65,9 @@ func rolloutStepsOf(r *api.Rollout, coming []*api.Op) (steps []rolloutStep) {
 			}
 		}
 		step := rolloutStep{Number: len(steps) + 1, State: stepComing, Tone: idle}
-		// The ops in brackets above start at index undo. They follow a "begin*" too, but lead to v2, so they are worded
-		// like an update: "Replace", not "Roll back". The ops before them keep their wording.
-		step.Text, step.Note = rollout.Sentence(first, isRollback && i < undo)
-		// The turn to v2 is the "fail" just before the bracket, or else the "begin*" that opens it. The "succeed"
-		// closes the bracket.
-		causesUndo := i == undo-1 && first.Kind == api.OpFail // it stands in for the "begin" that is skipped
-		if i == undo || causesUndo {
+		// The ops after the turn lead to v2, so they are worded like an update: "Replace", not "Roll back".
+		step.Text, step.Note = rollout.Sentence(first, isRollback && i <= undo)
+		if i == undo {
 			step.Text = "Undo the rollback"
 		} else if i > undo && first.Kind == api.OpSucceed {
 			step.Text = "Finish undoing the rollback"
@@ -117,17 +113,19 @@ func (s *rolloutStep) avoidRepeatingFailure(previous rolloutStep) {
 // noUndo is greater than any index, so that all ops count as coming before the undoing.
 const noUndo = math.MaxInt
 
-// undoStart returns the index of the "begin" that starts to undo a rollback, or noUndo.
-//
-// It takes the last "begin" for that. The engine sets Kept together with the "fail", and journals the next "begin" in a
-// later entry. In between, unless the expected ops supply that "begin", the result is wrongly the rollback's own.
-func undoStart(r *api.Rollout, ops []*api.Op) int {
+// turnToUndo returns the index of the op that is shown as the turn from a rollback to its undoing, or noUndo.
+func turnToUndo(r *api.Rollout, ops []*api.Op) int {
 	if !isRollbackUndone(r) {
 		return noUndo
 	}
+	// The rollout is still undoing its rollback, or has ended that way, so this is its last turn.
 	for i, op := range slices.Backward(ops) {
-		// The first op starts the rollout itself. Just after the turn, it may still be the only "begin".
-		if op.Kind == api.OpBegin && i > 0 {
+		// A "fail" that has ended the rollout is no turn. Any other is one, even before its "begin" is in the journal.
+		hasEndedRollout := i == len(ops)-1 && r.Outcome != ""
+		if op.Kind == api.OpFail && !hasEndedRollout {
+			return i
+		}
+		if op.Kind == api.OpBegin && isTurnWithoutFail(ops, i) {
 			return i
 		}
 	}
