@@ -38,7 +38,8 @@ const maxOutBuffer = 2 * smallHead
 // errMalformed means that a body has invalid chunks.
 var errMalformed = errors.New("invalid chunked body")
 
-// writeError is an error on writing a body to its receiver.
+// writeError is an error on writing a body to its receiver. copyUntilClose and splice can't return it, because one call
+// both reads and writes there. For their errors, handleIncompleteBody looks whether the client is gone.
 type writeError struct{ error }
 
 // bodyCopier copies the body of a request or response from one side of the proxy to the other.
@@ -48,7 +49,7 @@ type bodyCopier struct {
 	in           *bufio.Reader // of from
 	to           io.Writer
 	out          []byte       // to be written before the next wait
-	hasWritten   bool         // something was written
+	hasWritten   bool         // out was flushed; a response starts with its head in out, so it has begun
 	stripsChunks bool         // write the content of chunks only, for an HTTP/1.0 client
 	onAllRead    func()       // if set, called when everything was read, before the last part is written
 	requiresCRLF bool         // require CRLF: another proxy before this one may not take a bare LF for an end
@@ -134,7 +135,7 @@ func (p *bodyCopier) copyBytes(n int64, endsBody bool) error {
 }
 
 // splice copies n bytes to a client without TLS. The kernel moves them itself if the sender is a plain socket, too.
-// Only responses get here, so there is no onAllRead to call.
+// Only responses get here, because a request is written to its upload's sink. So there is no onAllRead to call.
 func (p *bodyCopier) splice(to *pump.Conn, n int64) error {
 	copied, err := to.ReadFrom(io.LimitReader(p.from, n))
 	p.count.add(int(copied))

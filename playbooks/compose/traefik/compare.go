@@ -11,8 +11,11 @@ func (c *candidate) matchesAllBelow(path string) bool {
 
 // servesPathsBelow reports whether c already serves the paths below an exact path as a route for that one would.
 func (c *candidate) servesPathsBelow(exact *candidate) bool {
-	if c.refusal != "" || c.rule.isExact || c.ruleClients != nil {
+	if c.refusal != "" || c.rule.isExact {
 		return false
+	}
+	if c.ruleClients != nil {
+		return false // Traefik gives the requests of other clients to another router, which may treat them differently
 	}
 	if !isBelow(exact.path, c.path) || !exact.sharesConnections(c) {
 		return false
@@ -32,7 +35,8 @@ func (c *candidate) forwardsLike(d *candidate) bool {
 	return !c.stripsPath || c.path == d.path
 }
 
-// isShadowedBy reports whether Traefik gives all of c's requests to a rival.
+// isShadowedBy reports whether Traefik gives all of c's requests to a rival. The bare path doesn't count: a rival for
+// /api/ shadows a router for /api, whose route would take everything below /api/ from it.
 func (c *candidate) isShadowedBy(rival *candidate) bool {
 	if rival.rule.other != "" || rival.rule.clients != nil {
 		return false // c gets the requests that don't meet this condition
@@ -55,7 +59,8 @@ func (c *candidate) mayLoseTo(rival *candidate, priority int) bool {
 	if rival.priority >= priority {
 		return true
 	}
-	// Priorities don't count between entry points, and a single route would replace both routers.
+	// Priorities don't count between entry points, and a single route would replace both routers. That doesn't apply
+	// to a rival whose rule names no host, such as a catch-all, because the route is for one hostname.
 	return rival.path == c.path && rival.host != "" && !c.sharesConnections(rival)
 }
 
