@@ -16,6 +16,8 @@ import (
 	"orch/engine/api"
 )
 
+const defaultDataDir = "/var/lib/orch"
+
 // Options configure Run, Upgrade and Reset. Only Hosts, Dial, Binaries and
 // Connect must be set.
 type Options struct {
@@ -111,7 +113,7 @@ const unitPath = systemd.Path
 
 func (o *Options) defaults() error {
 	o.Cluster = cmp.Or(o.Cluster, "orch")
-	o.DataDir = cmp.Or(o.DataDir, "/var/lib/orch")
+	o.DataDir = cmp.Or(o.DataDir, defaultDataDir)
 	o.BinDir = cmp.Or(o.BinDir, "/usr/local/bin")
 	o.Owner = cmp.Or(o.Owner, "orch bootstrap")
 	o.Port = cmp.Or(o.Port, 4747)

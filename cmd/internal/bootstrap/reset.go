@@ -182,7 +182,7 @@ func (h *hostRun) uninstall(ctx context.Context) error {
 
 // deleteOwnFiles deletes orch's files in the data folder, and the folder unless it has others, which it warns about.
 func (h *hostRun) deleteOwnFiles(ctx context.Context) error {
-	out, err := h.shell.Output(ctx, dataScript, nil, h.DataDir)
+	out, err := h.shell.Output(ctx, dataScript, nil, h.DataDir, defaultDataDir)
 	if err != nil || out == "" {
 		return err
 	}

@@ -57,6 +57,17 @@ func TestResetDeletesAFolderThatOnlyOrchUses(t *testing.T) {
 	}
 }
 
+func TestResetDeletesTheDefaultFolderWholeUnlessItIsALink(t *testing.T) {
+	dir := folderWith(t, []string{"node-id", "from-a-newer-release/file", ".hidden", "-x"})
+	link := t.TempDir() + "/orch"
+	require.NoError(t, os.Symlink(dir, link))
+	require.NoError(t, exec.Command("sh", "-c", dataScript, "orch", link, link).Run())
+	require.FileExists(t, dir+"/.hidden")
+
+	require.NoError(t, exec.Command("sh", "-c", dataScript, "orch", dir, dir).Run())
+	require.NoDirExists(t, dir)
+}
+
 func TestResetKeepsTheFilesOfOthers(t *testing.T) {
 	others := []string{"backup/monday.tar", "keys.json.old", "lost+found/1", "my photos/cat.jpg", ".profile"}
 	dir := folderWith(t, slices.Concat(ownFiles(t), others))

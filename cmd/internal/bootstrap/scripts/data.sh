@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Deletes orch's files in the data folder, the tasks' data included, and then
 # the folder if it is empty. Prints the names of the entries that stay.
-# $1 data folder
+# $1 data folder, $2 default data folder
 
 # These lists have what any release writes to the folder, so never remove a name.
 marks='node-id keys.json membership.json format orch.sock orch.log'
@@ -41,11 +41,14 @@ delete_within() {
 	rmdir "$parent" 2>/dev/null
 }
 
+if [ "$1" = "$2" ] && [ -L "$1" ]; then set -- "$1" ""; fi # a link may lead to a disk that others use too
 [ -d "$1" ] || exit 0
 cd "$1" || exit 1
 
-# In any other folder, as after a mistyped --data-dir, a name such as snapshots is someone else's.
-if was_used_by_orch; then
+if [ "$1" = "$2" ]; then
+	# The default folder is orch's alone. It must end up empty, even after a failed start or a newer release.
+	for name in * .[!.]* ..?*; do rm -rf "./$name" || fail "$name"; done
+elif was_used_by_orch; then # otherwise, as after a mistyped --data-dir, a name such as snapshots is someone else's
 	for name in $folders; do
 		if [ -d "$name" ]; then rm -rf "$name" || fail "$name"; fi
 	done
