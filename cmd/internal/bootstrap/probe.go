@@ -67,6 +67,10 @@ type Facts struct {
 	Lock       string // the owner of the host's lock; "": it is free
 	Leftovers  []Leftover
 
+	ServiceDir  string // the data folder that the unit or the supervisor names; "": neither was found
+	OtherBinDir string // the folder of the binary that it names, if that is not Options.BinDir
+	Kept        bool   // an earlier reset has recorded what it left in Docker
+
 	Status   *api.HostStatus   // of the daemon; nil: it doesn't answer
 	Process  *Process          // the one that uses the data folder; nil: none does
 	Identity *identity         // from the data folder, if the daemon doesn't answer
@@ -103,7 +107,8 @@ func probe(ctx context.Context, s *sshexec.Shell, o *Options) (*Facts, error) {
 		f.Address = words[2]
 	}
 	if f.OtherDir != "" { // every command would overwrite or remove that node's unit
-		return nil, fmt.Errorf("%s runs a node with the data folder %s\n  use --data-dir %[2]s", unitName, f.OtherDir)
+		return nil, fmt.Errorf("%s runs a node with the data folder %s\n  use %s",
+			unitName, f.OtherDir, f.flagsFor(f.OtherDir))
 	}
 	f.HostKey = s.HostKey()
 	if f.Data {
@@ -143,6 +148,8 @@ func parseFacts(text string, started time.Time) (*Facts, error) {
 		Binary: v["binary"], Unit: v["unit"], Supervisor: v["supervisor"], Version: v["version"],
 		Data: v["data"] != "", Enabled: v["enabled"] == "enabled", Lock: v["lock"], OtherDir: v["other_dir"],
 		Elsewhere: v["elsewhere"], State: v["state"] != "",
+
+		ServiceDir: v["service_dir"], OtherBinDir: v["other_bin_dir"], Kept: v["kept"] != "",
 	}
 	for _, a := range strings.Fields(v["addresses"]) {
 		if net.ParseIP(a) != nil {

@@ -26,9 +26,9 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 	result := &Result{}
 	var workers, engines []*HostState
 	for _, s := range r.all {
-		if s.Err != nil {
-			result.Findings = append(result.Findings, Finding{Host: s.Host, Error: true, Text: s.Err.Error()})
-			r.fail(s.Host, s.Err)
+		if err := checkResettable(s, &o); err != nil {
+			result.Findings = append(result.Findings, Finding{Host: s.Host, Error: true, Text: err.Error()})
+			r.fail(s.Host, err)
 			continue
 		}
 		ops := resetPlan(s, &o)
@@ -50,6 +50,17 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 		result.Failed = r.failures()
 	}
 	return result, ctx.Err()
+}
+
+// checkResettable returns why a reset must leave a host alone, or nil.
+func checkResettable(s *HostState, o *Options) error {
+	if s.Err != nil {
+		return s.Err
+	}
+	if err := s.Facts.checkDataDir(o); err != nil {
+		return err
+	}
+	return s.Facts.checkBinDir(o)
 }
 
 // resetHost resets one host, and adds the outcome to the result, which r.mu guards meanwhile.

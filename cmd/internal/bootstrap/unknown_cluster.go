@@ -30,9 +30,9 @@ func checkStrangers(all []*HostState, o *Options, first *HostState) (findings []
 		repeatsRestore := o.Restore != nil && s == first
 		switch f := s.Facts; {
 		case f.Elsewhere != "":
-			fail("it is a node of a cluster, with the data folder "+f.Elsewhere,
-				fmt.Sprintf("to add the hosts to that cluster: --data-dir %s; to give it up, there: "+
-					"ORCH_HOME=%[1]s orch cluster leave --force", shellwords.Quote(f.Elsewhere)))
+			fail(f.describeElsewhere(),
+				fmt.Sprintf("to add the hosts to that cluster: %s; to give it up, there: "+
+					"ORCH_HOME=%s orch cluster leave --force", f.flagsFor(f.Elsewhere), shellwords.Quote(f.Elsewhere)))
 		case f.Status == nil && f.Process != nil:
 			fail(fmt.Sprintf("orch's process %d uses %s, and doesn't answer", f.Process.PID, o.DataDir),
 				"wait for it, or end it")

@@ -78,7 +78,11 @@ func (r *run) checkUpgradable() error {
 		case s.Err != nil:
 			broken = append(broken, s.String()+": "+s.Err.Error())
 		case s.Facts.Status == nil:
-			broken = append(broken, s.String()+": no orch runs on it: orch bootstrap installs or repairs it")
+			reason := "no orch runs on it: orch bootstrap installs or repairs it"
+			if err := s.Facts.checkDataDir(r.Options); err != nil {
+				reason = err.Error()
+			}
+			broken = append(broken, s.String()+": "+reason)
 		case r.Binaries[s.Facts.Arch] == nil:
 			text, fix := r.noBinary(s.Facts.Arch)
 			broken = append(broken, fmt.Sprintf("%s: %s: %s", s, text, fix))

@@ -79,6 +79,37 @@ say unit "$(sum "$3")"
 unit_dir=$(sed -n 's/^ExecStart=.* agent --dir //p' "$3" 2>/dev/null)
 [ "$unit_dir" != "$1" ] && [ -f "$unit_dir/membership.json" ] && say other_dir "$unit_dir"
 say supervisor "$(sum "$4")"
+
+# Prints the supervisor's script. One in another folder is beside a running orch, or is linked for SysV init.
+find_supervisor() {
+	{
+		printf '%s\n' "$1"
+		# shellcheck disable=SC2012,SC2046 # it prints the targets of all links at once
+		ls -l /dev/null $(of_orch exe) 2>/dev/null | sed -n 's| (deleted)$||; s|.* -> \(/.*/orch\)$|\1-supervise|p'
+		echo /etc/init.d/orch
+	} | while read -r file; do
+		if [ -f "$file" ]; then
+			printf '%s\n' "$file"
+			break
+		fi
+	done
+}
+if [ -n "$unit_dir" ]; then
+	service_dir=$unit_dir
+	service_bin=$(sed -n 's/^ExecStart=\(.*\) agent --dir .*/\1/p' "$3")
+else
+	supervisor=$(find_supervisor "$4")
+	service_dir=$(sed -n 's/^DIR=//p' "${supervisor:-/dev/null}")
+	service_bin=$(sed -n 's/^BIN=//p' "${supervisor:-/dev/null}")
+fi
+say service_dir "$service_dir"
+other_bin_dir=${service_bin%/*}
+# shellcheck disable=SC3013 # dash, bash and busybox have -ef
+if [ -n "$service_bin" ] && [ -x "$other_bin_dir/orch" ] && ! [ "$other_bin_dir" -ef "${2%/*}" ]; then
+	say other_bin_dir "$other_bin_dir"
+fi
+
+[ -f "$1.kept" ] && say kept there
 [ -d "$1" ] && [ -n "$(ls -A "$1" 2>/dev/null)" ] && say data there
 for f in membership.json raft.db ca.key; do [ -e "$1/$f" ] && say state there; done
 say membership "$(cat "$1/membership.json" 2>/dev/null)"
@@ -120,8 +151,8 @@ used_folders() {
 	ls -l /dev/null $(of_orch fd) 2>/dev/null | sed -n 's|.* -> \(/.*\)/lock$|\1|p'
 }
 
-# Nodes with another data folder. Unlike the cluster of `orch run`, they advertise an address.
-{ default_folders "$6"; used_folders; } | while read -r dir; do
+# Nodes with another data folder. Unlike the cluster of `orch run`, they advertise an address. The last one counts.
+{ default_folders "$6"; used_folders; [ -z "$service_dir" ] || printf '%s\n' "$service_dir"; } | while read -r dir; do
 	# shellcheck disable=SC3013
 	if [ -f "$dir/membership.json" ] && ! [ "$dir" -ef "$1" ] && grep -qs '"advertise"' "$dir/host.json"; then
 		say elsewhere "$dir"
