@@ -25,6 +25,7 @@ import (
 	"orch/engine/api/apiconnect"
 	"orch/engine/membership/datadir"
 	"orch/internal/atomicfile"
+	"orch/internal/shellwords"
 )
 
 // bootstrapFlags are the flags of `orch bootstrap` and `orch upgrade`.
@@ -326,6 +327,11 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 		}
 	} else if r.Cluster != "" {
 		retry += " --join " + cmp.Or(f.join, f.context, r.Cluster)
+	}
+	for _, name := range []string{"data-dir", "bin-dir"} {
+		if cmd.Flags().Changed(name) {
+			retry += " --" + name + " " + shellwords.Quote(cmd.Flag(name).Value.String())
+		}
 	}
 	retry += " " + failedFile
 	text := fmt.Sprintf("# Failed at %s, of %s. Retry: %s\n", time.Now().Format(time.RFC3339), inventory, retry)

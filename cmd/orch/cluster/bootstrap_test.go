@@ -11,6 +11,19 @@ import (
 	"orch/cmd/internal/bootstrap"
 )
 
+func TestRetryKeepsTheFolders(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var out strings.Builder
+	cmd, f := &cobra.Command{}, &bootstrapFlags{reset: true}
+	cmd.SetContext(t.Context())
+	cmd.SetErr(&out)
+	cmd.Flags().String("data-dir", "/var/lib/orch", "")
+	cmd.Flags().String("bin-dir", "/usr/local/bin", "")
+	require.NoError(t, cmd.Flags().Set("data-dir", "/opt/data"))
+	require.NoError(t, f.writeFailed(cmd, "hosts.txt", &bootstrap.Result{Failed: []*bootstrap.Host{{Line: "n4"}}}))
+	require.Contains(t, out.String(), "--reset --data-dir /opt/data hosts.failed.txt")
+}
+
 // The hosts whose turn had not come haven't failed, so a retry of the failed ones would leave them out.
 func TestInterruptedBootstrapIsRepeatedWithAllHosts(t *testing.T) {
 	t.Chdir(t.TempDir())
