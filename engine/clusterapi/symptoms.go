@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/internal/wake"
@@ -45,7 +47,10 @@ func (s *Server) CheckStack(
 			ro := v.Rollout(svc.RolloutId)
 			found[i] = s.closedPort(ctx, v, svc)
 			if found[i] == nil && isRecentDeploy(v, stack, ro) {
-				found[i] = regression(svc, ro.FromVersion, usage(), status.FailureAdvice(v, svc, time.Now()))
+				totals := usage()
+				old := countRequests(totals, svc.Id, ro.FromVersion)
+				current := s.countRecentRequests(ctx, v, svc, totals, rollout.WholeWindow(v, ro, time.Now()))
+				found[i] = regression(svc, current, old, status.FailureAdvice(v, svc, time.Now()))
 			}
 		})
 	}
@@ -57,8 +62,8 @@ func (s *Server) CheckStack(
 // comparisonPeriod is how long after its rollout a version is compared with the old one.
 const comparisonPeriod = 10 * time.Minute
 
-// isRecentDeploy reports whether a rollout, which may be nil, has just deployed a version. The proxies' counters of a
-// version that has served for longer, or that a rollback returns to, may include outages that are long over.
+// isRecentDeploy reports whether a rollout, which may be nil, has just deployed a version. A version that has served
+// for longer, or that a rollback returns to, isn't new.
 func isRecentDeploy(v state.View, stack *api.Stack, ro *api.Rollout) bool {
 	return ro.GetRelease() == stack.Release && state.IsDeploy(v.Release(stack.Name, stack.Release)) &&
 		time.Since(ro.GetEndedAt().AsTime()) < comparisonPeriod
@@ -104,6 +109,7 @@ type requestCount struct {
 	lastFailure string
 }
 
+// countRequests returns all requests to a version since the proxies started.
 func countRequests(usage *api.GetUsageResponse, service, version string) (c requestCount) {
 	for _, node := range usage.Nodes {
 		for _, traffic := range node.Services {
@@ -112,12 +118,47 @@ func countRequests(usage *api.GetUsageResponse, service, version string) (c requ
 			}
 			c.failed += traffic.Failed
 			c.all += traffic.Failed + traffic.Served()
-			if traffic.Failed > 0 {
-				c.lastFailure = traffic.LastFailure
-			}
 		}
 	}
 	return c
+}
+
+// countRecentRequests returns the requests to a service's version within a window. A node that doesn't respond adds
+// nothing.
+func (s *Server) countRecentRequests(
+	ctx context.Context, v state.View, svc *api.Service, usage *api.GetUsageResponse, window time.Duration,
+) (c requestCount) {
+	var nodes []*api.Node
+	var totals []*api.ServiceTraffic // of each of the nodes
+	for _, n := range v.Nodes() {
+		for _, total := range usage.Nodes[n.Name].GetServices() {
+			if total.Service == svc.Id && total.Version == svc.Version {
+				nodes = append(nodes, n)
+				totals = append(totals, total)
+			}
+		}
+	}
+	query := &api.TrafficQuery{Service: svc.Id, Version: svc.Version, Window: durationpb.New(window)}
+	for i, reply := range askAll(ctx, s.Nodes, nodes, &api.Ask{What: &api.Ask_Traffic{Traffic: query}}) {
+		if recent := reply.answer.GetTraffic(); recent != nil {
+			c.addRecent(totals[i], recent)
+		}
+	}
+	return c
+}
+
+// addRecent adds one node's requests within a window. A window counts failed attempts, even if a retry has served the
+// client, and only the total counts failed clients. So each failed attempt before the window excuses one of those.
+func (c *requestCount) addRecent(total *api.ServiceTraffic, recent *api.TrafficCount) {
+	earlierFailures := total.Failures - min(recent.Failures, total.Failures)
+	failed := total.Failed - min(earlierFailures, total.Failed)
+	failed = min(failed, recent.Failures+recent.Abandoned) // earlierFailures lacks the clients that gave up
+	served := recent.Requests - min(recent.Failures, recent.Requests)
+	c.failed += failed
+	c.all += failed + served
+	if failed > 0 {
+		c.lastFailure = total.LastFailure
+	}
 }
 
 func (c requestCount) failedShare() float64 { return float64(c.failed) / float64(max(c.all, 1)) }
@@ -138,9 +179,7 @@ func (c requestCount) failsFarMore(old requestCount) bool {
 }
 
 // regression returns the problem of a service whose version fails far more requests than an older one, or nil.
-func regression(svc *api.Service, oldVersion string, usage *api.GetUsageResponse, advice string) *api.ServiceProblem {
-	current := countRequests(usage, svc.Id, svc.Version)
-	old := countRequests(usage, svc.Id, oldVersion)
+func regression(svc *api.Service, current, old requestCount, advice string) *api.ServiceProblem {
 	if !current.failsFarMore(old) {
 		return nil
 	}

@@ -34,7 +34,8 @@ func TestRegression(t *testing.T) {
 		usage := &api.GetUsageResponse{Nodes: map[string]*api.NodeUsage{
 			"a": traffic("old", c.old), "b": traffic("new", c.new),
 		}}
-		found := regression(&api.Service{Id: "s/web", Version: "new"}, "old", usage, "")
+		current := countRequests(usage, "s/web", "new")
+		found := regression(&api.Service{}, current, countRequests(usage, "s/web", "old"), "")
 		require.Equal(t, c.warns, found != nil, name)
 	}
 }
