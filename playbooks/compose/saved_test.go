@@ -107,3 +107,30 @@ func TestOddlySavedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestDuplicateKeys(t *testing.T) {
+	const (
+		merges = "x-a: &a {image: nginx}\nservices:\n  web:\n    <<: *a\n    <<: *a\n"
+		advice = `:5: mapping key "<<" already defined at line 4: to merge several anchors, write <<: [*a, *b]`
+	)
+	type files = map[string]string
+	for _, c := range []struct {
+		files files
+		want  string
+	}{
+		{files{"compose.yml": merges}, "compose.yml" + advice},
+		{files{"compose.yml": "include: [s/a.yml]", "s/a.yml": merges}, "s/a.yml" + advice},
+		{
+			files{"compose.yml": "services: {b: {extends: {file: s/a.yml, service: web}}}", "s/a.yml": merges},
+			"s/a.yml" + advice,
+		},
+		{
+			files{"compose.yml": "services: {}\nservices: {}\n"},
+			`compose.yml:2: mapping key "services" already defined at line 1`,
+		},
+	} {
+		if got := importSaved(t, c.files); got != "error: "+c.want {
+			t.Errorf("%q: got\n%s\nwant %s", c.files, got, c.want)
+		}
+	}
+}

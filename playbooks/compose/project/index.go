@@ -271,6 +271,9 @@ func value(n *yaml.Node, key string) *yaml.Node {
 
 // locate adds the place to an error of Compose's parser, which names the path of a key: services.web.ports.
 func (ix *index) locate(err error) error {
+	if duplicate := duplicateKeyError(ix.dir, err); duplicate != nil {
+		return duplicate
+	}
 	text := err.Error()
 	if i := strings.Index(text, "validating "); i >= 0 { // validating FILE: services.web ...
 		if _, rest, ok := strings.Cut(text[i:], ": "); ok {

@@ -61,6 +61,27 @@ func unknownAlias(text []byte, err error) *textfile.Error {
 	return nil
 }
 
+// duplicateKey matches compose-go's error for a repeated key. Of two line numbers in a row, the first is only where the
+// document starts.
+var duplicateKey = regexp.MustCompile(
+	`failed to parse (.*): yaml: .*\s+(?:line \d+: )?line (\d+): (mapping key (".*") already defined at line \d+)`)
+
+// duplicateKeyError returns an error of compose-go with its place in the project in dir, or nil if it isn't about a
+// repeated key.
+func duplicateKeyError(dir string, err error) error {
+	match := duplicateKey.FindStringSubmatch(err.Error())
+	if match == nil {
+		return nil
+	}
+	file := nameIn(dir, match[1])
+	line, _ := strconv.Atoi(match[2])
+	text := match[3]
+	if key := match[4]; key == `"<<"` {
+		text += ": to merge several anchors, write <<: [*a, *b]"
+	}
+	return textError(file, &textfile.Error{Line: line, Text: text})
+}
+
 var yamlLine = regexp.MustCompile(`line ([0-9]+): (.*)`)
 
 // syntaxError returns an error of the YAML parser with its place.
