@@ -8,7 +8,8 @@ func (im *importer) canKeepClientAddress(s *service, at []string, protocol node)
 	}
 	if protocol == text("http") {
 		im.note(at, "with app_protocol: http, requests come from the network's gateway, and X-Forwarded-For has the "+
-			"client's address: remove app_protocol to keep the address of the connection")
+			"client's address: remove app_protocol to keep the address of the connection, but orch then no longer "+
+			"counts failed requests on this port")
 		return false
 	}
 	return true
