@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
-	"orch/engine/control/rollout"
 	"orch/engine/state"
 )
 
@@ -30,9 +29,6 @@ func (d *Dispatcher) Traffic(
 	mirrored := false
 	if r := v.Rollout(svc.RolloutId); r != nil {
 		mirrored = state.TrafficOf(r).Mirror > 0
-		if r.Outcome == "" && version == r.ToVersion && !before {
-			window = rollout.LimitWindow(v, r, window, time.Now()) // the version may have been deployed before
-		}
 	}
 	var all errgroup.Group
 	answers := make([]*api.TrafficCount, len(v.Nodes()))

@@ -160,7 +160,6 @@ var may = map[string][]string{
 	"engine/dispatch": {
 		"engine/api", "engine/api/apiconnect", "engine/state", "engine/security/ca", "engine/api/packed", "engine/spec",
 		"engine/control/loop", "engine/volume", "engine/api/resume", "engine/control/scale", "engine/security/access",
-		"engine/control/rollout",
 	},
 	"engine/dispatch/tunnel": {"engine/api", "engine/api/apiconnect"},
 

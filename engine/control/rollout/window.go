@@ -12,14 +12,10 @@ import (
 // the failures of its last deployment.
 
 // WholeWindow returns the window that covers the requests to a rollout's new version, as far back as nodes can count.
+// It leaves out that version's earlier deployments, and is negative if even the nodes' current slice may have one.
 func WholeWindow(v state.View, r *api.Rollout, now time.Time) time.Duration {
 	age := now.Sub(r.CreatedAt.AsTime())
-	return LimitWindow(v, r, min(age+halfSlice, maxCountWindow), now)
-}
-
-// LimitWindow shortens a window so that it has none of the requests that a rollout's new version got in an earlier
-// deployment. The result is negative if even the nodes' current slice may have some.
-func LimitWindow(v state.View, r *api.Rollout, window time.Duration, now time.Time) time.Duration {
+	window := min(age+halfSlice, maxCountWindow)
 	until := servedUntil(v, r)
 	if until.IsZero() {
 		return window

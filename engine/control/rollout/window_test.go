@@ -22,19 +22,26 @@ func TestWindowsLeaveOutAnEarlierDeployment(t *testing.T) {
 		}
 		_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web}}, "run")
 		require.NoError(t, err)
-		require.NoError(t, w.Advance(time.Minute))
+		require.NoError(t, w.Settle())
 		v := w.State.View()
 		return v.Rollout(v.Service("app/web").RolloutId)
 	}
+	finish := func(r *api.Rollout) *api.Rollout {
+		for r.Outcome == "" {
+			require.NoError(t, w.Advance(time.Second))
+			r = w.State.View().Rollout(r.Id)
+		}
+		return r
+	}
 	deploy("app:1")
+	require.NoError(t, w.Advance(time.Minute))
 	first := deploy("app:2")
-	require.Equal(t, 5*time.Minute, rollout.LimitWindow(w.State.View(), first, 5*time.Minute, w.Now))
+	require.NoError(t, w.Advance(time.Minute))
 	require.Equal(t, time.Minute+halfSlice, rollout.WholeWindow(w.State.View(), first, w.Now))
 
-	back := deploy("app:1")
+	back := finish(deploy("app:1"))
 	require.Equal(t, api.OutcomeSucceeded, back.Outcome)
-	again := deploy("app:2")
+	again := finish(deploy("app:2"))
 	sinceBack := w.Now.Sub(back.EndedAt.AsTime())
-	require.Equal(t, sinceBack-halfSlice, rollout.LimitWindow(w.State.View(), again, 5*time.Minute, w.Now))
-	require.Equal(t, time.Minute, rollout.LimitWindow(w.State.View(), again, time.Minute, w.Now))
+	require.Equal(t, sinceBack-halfSlice, rollout.WholeWindow(w.State.View(), again, w.Now))
 }
