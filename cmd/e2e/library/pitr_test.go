@@ -24,6 +24,23 @@ func TestUndoAfterInterruptedSwitch(t *testing.T) {
 	})
 }
 
+// Right after a restore, the former primary may still be copying the new data.
+func TestUndoWaitsForTheServerThatHasTheData(t *testing.T) {
+	const prepare = `create_server; ORCH_PG_MEMBERS=db
+		echo "$top/starting old 1000000" >volume/undo
+		`
+	t.Run("it starts", func(t *testing.T) {
+		out, messages, _ := newSandbox(t).run(prepare + "sleep() { ln -s $top $top/starting; }; run_pitr undo --yes")
+		require.Contains(t, out, "Waiting for")
+		require.Contains(t, messages, "cannot switch to that data: ", "the server says that it has no such data")
+	})
+	t.Run("it stays away", func(t *testing.T) {
+		_, messages, err := newSandbox(t).run(prepare + "hurry; run_pitr undo --yes")
+		require.Error(t, err)
+		require.Contains(t, messages, "Try again once")
+	})
+}
+
 // An operator who is told that the archive is empty may well reset it.
 func TestListOfUnreadableHistory(t *testing.T) {
 	s := newSandbox(t)

@@ -60,6 +60,7 @@ undo() {
 	read -r host name time <"$ARCHIVE/undo" || refuse "Nothing was changed, because $ARCHIVE/undo is unreadable."
 	echo "This returns all databases of $DATABASE_ID to the data that was replaced at $(format_time "$time")."
 	confirm_switch "$consent"
+	is_single_server || await_server "$host"
 	switch "$host" "$name" "$token"
 	echo "The database has the data from $(format_time "$time") again. The same command reverses this."
 }

@@ -6,6 +6,7 @@
 
 confirmed_minutes=60  # how long to wait for a switch that a server has confirmed; a standby may have to copy the data
 unconfirmed_minutes=2 # how long to expect a switch that no server has confirmed
+rejoin_minutes=2      # how long to wait for a server that is starting
 
 # find_servers TOKEN prints "PRIMARY RECIPIENT ASIDE", or exits. The host PRIMARY will keep the current data in
 # previous/ASIDE, and RECIPIENT should get the new data. That is a standby if possible, so that the primary has every
@@ -25,6 +26,21 @@ find_servers() {
 		$row
 	END
 	echo "$primary_slot.$ORCH_PG_MEMBERS ${standby_slot:-$primary_slot}.$ORCH_PG_MEMBERS $generation"
+}
+
+# await_server HOST waits until a server accepts queries, or exits. A switch ends once one standby has copied the new
+# data, so the former primary, which has the replaced data, may still be copying.
+await_server() {
+	local host="$1" deadline
+	run_sql "$host" 'SELECT 1' >/dev/null 2>&1 && return
+	echo "Waiting for $host, which has that data."
+	deadline=$(($(date +%s) + rejoin_minutes * 60))
+	until run_sql "$host" 'SELECT 1' >/dev/null 2>&1; do
+		[ "$(date +%s)" -lt $deadline ] || refuse "Nothing was changed, because $host doesn't respond. Try again once" \
+			"\`orch ps ${ORCH_PG_ARCHIVE_ID%/*}\` shows it as ready. If it is lost, \`$PITR ls\` shows the times" \
+			"that can be restored from the archive."
+		sleep 0.5
+	done
 }
 
 # switch HOST NAME TOKEN makes previous/NAME on a server the database, and waits until clients get that, or exits.
