@@ -117,7 +117,7 @@ var faults = []fault{
 		code:   "task_paused", cause: "something other than orch has paused web.1", first: raised,
 	},
 	{
-		name:   "warning",
+		name: "warning", service: checked, // without a check, a new task may get requests before it listens
 		inject: releases(`health = health.cmd(["/testserver", "echo", "orch-warning: the index is stale"])`),
 		heal:   releases(""), code: "task_warning", cause: "web.1: the index is stale", first: raised, isHarmless: true,
 	},

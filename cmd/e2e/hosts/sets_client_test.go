@@ -32,6 +32,8 @@ type uploader struct {
 	host string // that publishes both ports
 	web  http.Client
 
+	turn sync.Mutex // held during an upload or a pause
+
 	mu      sync.Mutex
 	uploads []upload // that were acknowledged, except for those that a restore has dropped
 }
@@ -65,6 +67,8 @@ func startUploader(t *testing.T, host string) *uploader {
 }
 
 func (u *uploader) upload(ctx context.Context, db *database.Conn, name string) error {
+	u.turn.Lock()
+	defer u.turn.Unlock()
 	if content, err := u.file(ctx, name, "&add="+name); err != nil || content != name {
 		return errors.Join(err, fmt.Errorf("file %s wasn't stored", name))
 	}
@@ -75,6 +79,12 @@ func (u *uploader) upload(ctx context.Context, db *database.Conn, name string) e
 	defer u.mu.Unlock()
 	u.uploads = append(u.uploads, upload{name, time.Now()})
 	return nil
+}
+
+// pause stops the uploads until resume is called.
+func (u *uploader) pause() (resume func()) {
+	u.turn.Lock()
+	return u.turn.Unlock
 }
 
 // file returns the content of a file, which is its name, or "" if the store doesn't have it.

@@ -184,6 +184,9 @@ func (a *application) loseNode(what string) string {
 	isDown := regexp.MustCompile(`(?m)^` + lost + ` .* down `)
 	require.True(a.t, e2e.Becomes(e2e.Awaited, func() bool { return isDown.MatchString(a.run(0, "node", "ls")) }))
 	out := a.run(0, "volume", "recover", "--from", lost, "--yes")
+	// Each further file would make all later backups, recoveries and checks slower.
+	resume := a.client.pause()
+	defer resume()
 	a.client.forget(a.client.check(what, a.rowsUntil(out)))
 	require.NotContains(a.t, out, "files that are missing")
 	a.run(0, "node", "rm", lost)
