@@ -201,6 +201,10 @@ func (h *hostRun) reportOwnRemains(kind, names string) {
 	case h.DeleteData:
 		h.warn(OpRemove, "these %ss stay in Docker: %s", kind, names)
 	default:
-		h.warn(OpRemove, "these %ss stay in Docker: %s; `--reset --delete-data` deletes them", kind, names)
+		flags := "--reset --delete-data"
+		if h.DataDir != defaultDataDir { // the record of what stays is beside that folder
+			flags += " " + h.Facts.flagsFor(h.DataDir)
+		}
+		h.warn(OpRemove, "these %ss stay in Docker: %s; `%s` deletes them", kind, names, flags)
 	}
 }

@@ -100,7 +100,11 @@ func resetPlan(s *HostState, o *Options) []Op {
 	}
 	isInstalled := f.Binary != "" || f.Unit != "" || f.Supervisor != ""
 	if isInstalled || f.Data || f.Lock != "" {
-		text := fmt.Sprintf("remove the service, %s and orch's files in %s", o.binary(), o.DataDir)
+		data := o.DataDir
+		if o.DataDir != defaultDataDir {
+			data = "orch's files in " + o.DataDir
+		}
+		text := fmt.Sprintf("remove the service, %s and %s", o.binary(), data)
 		ops = append(ops, Op{OpRemove, text})
 	}
 	if o.DeleteData {
