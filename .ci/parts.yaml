@@ -41,7 +41,7 @@
 
 - target: test-hosts
   run: [NetworkOnHosts, PublishedOnHosts, Sleep, OnThreeHosts, LostTask, Firewalls]
-  time: 20m
+  time: 10m
   paths:
     - agent/dataplane
     - engine/dispatch
@@ -56,7 +56,7 @@
 
 - target: test-hosts
   run: [BehindNAT]
-  time: 4m
+  time: 2m
   paths:
     - agent/dataplane
     - agent/image
@@ -70,7 +70,7 @@
 
 - target: test-hosts
   run: [VolumesOnHosts, SetsKeep, Presets, DatabaseRecipes]
-  time: 10m
+  time: 24m
   paths:
     - agent/backup
     - agent/volume
@@ -87,7 +87,7 @@
 
 - target: test-hosts
   run: [Restore]
-  time: 4m
+  time: 3m
   paths:
     - agent/backup
     - agent/volume
@@ -103,7 +103,7 @@
 
 - target: test-hosts
   run: [Bootstrap, Identities, WithARole]
-  time: 4m
+  time: 3m
   paths:
     - engine/membership
     - cmd/internal/bootstrap
@@ -117,7 +117,7 @@
 
 - target: test-hosts
   run: [BuiltImagesOnHosts, ImagesFill, Registry, Outage]
-  time: 6m
+  time: 2m
   paths:
     - agent/image
     - agent/runtime/docker
@@ -130,13 +130,13 @@
 
 - target: test-hosts
   run: [Compose]
-  time: 4m
+  time: 9m
   note: Its first run downloads Debian 13's Compose.
   paths: [agent/runtime/docker, playbooks/compose, cmd/e2e/hosts/compose*, cmd/e2e/hosts/testdata/compose*]
 
 - target: test-hosts
   run: [FirstChange]
-  time: 6m
+  time: 5m
   note: It builds earlier releases from Git's history.
   paths: [playbooks/compose, engine/clusterapi/draft, agent/runtime/projectfolder, cmd/e2e/hosts/upgrade_change_test.go]
 
@@ -147,13 +147,13 @@
 
 - target: test-hosts
   run: [Problems]
-  time: 14m
+  time: 27m
   note: RUN=Problems/NAME repeats one fault.
   paths: [engine/monitor/problem, engine/monitor/examiner, agent/symptom, cmd/e2e/hosts/problems*]
 
 - target: test-hosts
   run: [Guarded, RollbackUnderLoad]
-  time: 4m
+  time: 1m
   paths:
     - engine/control/rollout
     - playbooks/lib/traffic.star
@@ -162,7 +162,7 @@
 
 - target: test-hosts
   run: [Postgres.*Recipes]
-  time: 10m
+  time: 16m
   note: Its first run downloads Debian 13's packages.
   paths:
     - agent/backup
@@ -179,12 +179,12 @@
 - target: test-hosts
   run: [Postgres.*Faults, PostgresFailover, ArchiveTrials, ArchiveScripts, PostgresDatabases, PostgresExtension,
         PostgresImage, PostgresRefresh]
-  time: 65m
+  time: 22m
   paths: [playbooks/lib/postgres, playbooks/lib/postgres.star, cmd/e2e/hosts/**/postgres*]
 
 - target: test-hosts
   run: [MariaDB, WordPress]
-  time: 10m
+  time: 4m
   note: Its first run downloads Debian 13's packages.
   paths:
     - docs/mariadb.md
@@ -202,5 +202,5 @@
   containing: 'stack\(|compose\(|TestGuides' # a page without a playbook has nothing to deploy
 
 - target: test-hosts
-  time: 5h
+  time: 104m
   paths: [cmd/internal/testhosts, cmd/e2e/*.go, cmd/e2e/hosts/main_test.go, cmd/e2e/hosts/world_test.go]
