@@ -2,7 +2,7 @@ package compose
 
 import "strings"
 
-// signalsByNumber has the signals that a playbook accepts. The numbers are those of Linux on amd64 and arm64 (see
+// signalsByNumber has the signals that a playbook accepts. The numbers apply to Linux on amd64 and arm64 (see
 // signal(7)), because the tasks run there, whichever system imports the project.
 var signalsByNumber = map[string]string{
 	"1": "SIGHUP", "2": "SIGINT", "3": "SIGQUIT", "6": "SIGABRT", "9": "SIGKILL", "10": "SIGUSR1", "12": "SIGUSR2",

@@ -29,7 +29,7 @@ func (f *Facts) isInstalledElsewhere(o *Options) bool {
 }
 
 // checkBinDir returns an error that names the flag to add if a reset would miss the binary, which stops the node's
-// tasks, or the supervisor beside it. Other commands install both anew, so they need no such check.
+// tasks, or the supervisor beside it. Other commands reinstall both, so they need no such check.
 func (f *Facts) checkBinDir(o *Options) error {
 	if f.OtherBinDir == "" || f.ServiceDir != o.DataDir || f.clusterID() == "" {
 		return nil
