@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
-	"orch/internal/shellwords"
 )
 
 func serviceSet() *cobra.Command {
@@ -132,7 +130,7 @@ restores what the playbook declares.`,
 	})
 	flags := cmd.Flags()
 	flags.String("image", "", "`image` to run")
-	flags.String("args", "", "`command` and arguments")
+	flags.String("args", "", "`command` and arguments, split at every space")
 	flags.StringArrayVar(&f.envAdd, "env-add", nil, "set a `variable`, NAME=VALUE")
 	flags.StringArrayVar(&f.envRm, "env-rm", nil, "remove a `variable`")
 	flags.StringArrayVar(&f.labelAdd, "label-add", nil, "set a `label` of the service, NAME=VALUE")
@@ -191,7 +189,7 @@ func changeSingleValues(cmd *cobra.Command, set setField) error {
 		}
 	}
 	if cmd.Flags().Changed("args") {
-		set("task.command", toJSON(splitArgs(cmd.Flag("args").Value.String())))
+		set("task.command", toJSON(strings.Fields(cmd.Flag("args").Value.String())))
 	}
 	for flag, path := range map[string]string{
 		"limit-cpu": "task.resources.cpus_limit_milli", "reserve-cpu": "task.resources.cpus_milli",
@@ -216,29 +214,6 @@ func changeSingleValues(cmd *cobra.Command, set setField) error {
 		}
 	}
 	return nil
-}
-
-const (
-	quotedText = `(?:'[^']*'|"(?:\\.|[^"\\])*")`
-	// quotedWord starts with a text in quotes, or with NAME= and such a text.
-	quotedWord = `(?:[^\s"']*=)?` + quotedText + `(?:` + quotedText + `|\\.|\S)*`
-)
-
-// splitArgs splits the value of --args at white space, and reads words such as 'a b' and --name="a b" as a shell does.
-// Other words stay as they are, because scripts pass words such as it's, #fff and {"a":1} without escaping them.
-func splitArgs(line string) []string {
-	args := []string{}
-	words := regexp.MustCompile(`(?s)(` + quotedWord + `)|\S+`)
-	for _, match := range words.FindAllStringSubmatch(line, -1) {
-		word := match[0]
-		isQuoted := match[1] != ""
-		unquoted, _, err := shellwords.Split(word)
-		if isQuoted && err == nil && len(unquoted) == 1 {
-			word = unquoted[0]
-		}
-		args = append(args, word)
-	}
-	return args
 }
 
 // changeMap adds entries of the form NAME=VALUE to the map at path, and removes names from it.

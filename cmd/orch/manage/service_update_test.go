@@ -32,18 +32,9 @@ func updatedTask(t *testing.T, flag, value string) *api.TaskSpec {
 	return svc.Task
 }
 
-func TestUpdateHonorsQuotesInArgs(t *testing.T) {
-	for line, want := range map[string][]string{
-		`sh -c 'echo "a  b"'`:    {"sh", "-c", `echo "a  b"`},
-		`--name="a \" b" ''`:     {`--name=a " b`, ""},
-		`'it'\''s here'`:         {"it's here"},
-		"'a\nb'\nc\n":            {"a\nb", "c"},
-		`it's Ann's "open end`:   {"it's", "Ann's", `"open`, "end"},
-		`{"a":1} #fff \d+ 'a b'`: {`{"a":1}`, "#fff", `\d+`, "a b"},
-		"":                       nil,
-	} {
-		require.Equal(t, want, updatedTask(t, "args", line).Command, line)
-	}
+// Scripts that were written for 0.2.0 may rely on this.
+func TestUpdatePassesQuotesInArgsOn(t *testing.T) {
+	require.Equal(t, []string{"serve", `--name="a"`}, updatedTask(t, "args", `serve --name="a"`).Command)
 }
 
 func TestUpdateRoundsCPUs(t *testing.T) {
