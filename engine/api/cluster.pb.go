@@ -1687,6 +1687,9 @@ type StackStatus struct {
 	StableRelease uint64   `protobuf:"varint,13,opt,name=stable_release,json=stableRelease,proto3" json:"stable_release,omitempty"` // the last one that succeeded; 0: none
 	Ahead         []string `protobuf:"bytes,14,rep,name=ahead,proto3" json:"ahead,omitempty"`                                       // names of the services that have a newer version than stable_release declares
 	FailedLog     string   `protobuf:"bytes,15,opt,name=failed_log,json=failedLog,proto3" json:"failed_log,omitempty"`              // id of the task, or else the service, whose log may explain the failure
+	// Engines up to 0.2.0 don't set these two.
+	Health        *HealthVerdict `protobuf:"bytes,16,opt,name=health,proto3" json:"health,omitempty"`
+	Change        *ChangeVerdict `protobuf:"bytes,17,opt,name=change,proto3" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1826,6 +1829,20 @@ func (x *StackStatus) GetFailedLog() string {
 	return ""
 }
 
+func (x *StackStatus) GetHealth() *HealthVerdict {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *StackStatus) GetChange() *ChangeVerdict {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
 type ServiceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1868,8 +1885,12 @@ type ServiceStatus struct {
 	Maintenance     string            `protobuf:"bytes,32,opt,name=maintenance,proto3" json:"maintenance,omitempty"`                                   // which of its hostnames are in maintenance; `warning` ends with this
 	Finishing       []string          `protobuf:"bytes,33,rep,name=finishing,proto3" json:"finishing,omitempty"`                                       // ids of the tasks that were scaled away and still run, which nothing waits for
 	OnlySurgeServes bool              `protobuf:"varint,34,opt,name=only_surge_serves,json=onlySurgeServes,proto3" json:"only_surge_serves,omitempty"` // no regular task is ready, so `ready` counts the extra tasks of its rollout
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Prefer these two to `state`, `converged` and `failed`, which mix both questions.
+	// Engines up to 0.2.0 don't set them.
+	Health        *HealthVerdict `protobuf:"bytes,35,opt,name=health,proto3" json:"health,omitempty"`
+	Change        *ChangeVerdict `protobuf:"bytes,36,opt,name=change,proto3" json:"change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceStatus) Reset() {
@@ -2138,6 +2159,20 @@ func (x *ServiceStatus) GetOnlySurgeServes() bool {
 		return x.OnlySurgeServes
 	}
 	return false
+}
+
+func (x *ServiceStatus) GetHealth() *HealthVerdict {
+	if x != nil {
+		return x.Health
+	}
+	return nil
+}
+
+func (x *ServiceStatus) GetChange() *ChangeVerdict {
+	if x != nil {
+		return x.Change
+	}
+	return nil
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -11846,7 +11881,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
 	"\vInfoRequest\"\xfc\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -12007,7 +12042,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bprevious\x18\x05 \x01(\tR\bprevious\"C\n" +
 	"\x11WatchStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\x04R\arelease\"\xe5\x03\n" +
+	"\arelease\x18\x02 \x01(\x04R\arelease\"\xc5\x04\n" +
 	"\vStackStatus\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1c\n" +
@@ -12026,8 +12061,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0estable_release\x18\r \x01(\x04R\rstableRelease\x12\x14\n" +
 	"\x05ahead\x18\x0e \x03(\tR\x05ahead\x12\x1d\n" +
 	"\n" +
-	"failed_log\x18\x0f \x01(\tR\tfailedLog\"\xbd\n" +
-	"\n" +
+	"failed_log\x18\x0f \x01(\tR\tfailedLog\x12.\n" +
+	"\x06health\x18\x10 \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
+	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\x9d\v\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -12065,7 +12101,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bproblems\x18\x1f \x03(\v2\x17.orch.v1.ServiceProblemR\bproblems\x12 \n" +
 	"\vmaintenance\x18  \x01(\tR\vmaintenance\x12\x1c\n" +
 	"\tfinishing\x18! \x03(\tR\tfinishing\x12*\n" +
-	"\x11only_surge_serves\x18\" \x01(\bR\x0fonlySurgeServes\x1a<\n" +
+	"\x11only_surge_serves\x18\" \x01(\bR\x0fonlySurgeServes\x12.\n" +
+	"\x06health\x18# \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
+	"\x06change\x18$ \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -13200,92 +13238,94 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*Image)(nil),                       // 207: orch.v1.Image
 	(*Op)(nil),                          // 208: orch.v1.Op
 	(*Volume)(nil),                      // 209: orch.v1.Volume
-	(*Rollout)(nil),                     // 210: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 211: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 212: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),              // 213: orch.v1.ServiceProblem
-	(*Release)(nil),                     // 214: orch.v1.Release
-	(*Task)(nil),                        // 215: orch.v1.Task
-	(*SidecarStatus)(nil),               // 216: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 217: orch.v1.Node
-	(*Network)(nil),                     // 218: orch.v1.Network
-	(*Finding)(nil),                     // 219: orch.v1.Finding
-	(*Backup)(nil),                      // 220: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 221: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 222: orch.v1.BackupWork
-	(*Service)(nil),                     // 223: orch.v1.Service
-	(*Slot)(nil),                        // 224: orch.v1.Slot
-	(*Scale)(nil),                       // 225: orch.v1.Scale
-	(*Load)(nil),                        // 226: orch.v1.Load
-	(*LoadHistory)(nil),                 // 227: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 228: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 229: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 230: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 231: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 232: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 233: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 234: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 235: orch.v1.SecretRotation
-	(*PublicAddress)(nil),               // 236: orch.v1.PublicAddress
-	(*Phrase)(nil),                      // 237: orch.v1.Phrase
-	(*Peer)(nil),                        // 238: orch.v1.Peer
-	(*LoginSettings)(nil),               // 239: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 240: orch.v1.Allowance
-	(*CiRule)(nil),                      // 241: orch.v1.CiRule
-	(*Operator)(nil),                    // 242: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 243: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 244: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 245: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 246: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 247: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 248: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 249: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 250: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 251: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 252: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 253: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 254: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 255: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 256: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 257: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 258: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 259: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 260: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 261: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 262: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 263: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 264: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 265: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 266: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 267: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 268: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 269: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 270: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 271: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 272: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 273: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 274: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 275: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 276: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 277: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 278: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 279: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 280: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 281: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 282: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 283: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 284: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 285: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 286: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 287: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 288: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 289: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 290: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 291: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 292: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 293: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 294: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 295: orch.v1.Membership
+	(*HealthVerdict)(nil),               // 210: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),               // 211: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                     // 212: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 213: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 214: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),              // 215: orch.v1.ServiceProblem
+	(*Release)(nil),                     // 216: orch.v1.Release
+	(*Task)(nil),                        // 217: orch.v1.Task
+	(*SidecarStatus)(nil),               // 218: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 219: orch.v1.Node
+	(*Network)(nil),                     // 220: orch.v1.Network
+	(*Finding)(nil),                     // 221: orch.v1.Finding
+	(*Backup)(nil),                      // 222: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 223: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 224: orch.v1.BackupWork
+	(*Service)(nil),                     // 225: orch.v1.Service
+	(*Slot)(nil),                        // 226: orch.v1.Slot
+	(*Scale)(nil),                       // 227: orch.v1.Scale
+	(*Load)(nil),                        // 228: orch.v1.Load
+	(*LoadHistory)(nil),                 // 229: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 230: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 231: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 232: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 233: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 234: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 235: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 236: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 237: orch.v1.SecretRotation
+	(*PublicAddress)(nil),               // 238: orch.v1.PublicAddress
+	(*Phrase)(nil),                      // 239: orch.v1.Phrase
+	(*Peer)(nil),                        // 240: orch.v1.Peer
+	(*LoginSettings)(nil),               // 241: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 242: orch.v1.Allowance
+	(*CiRule)(nil),                      // 243: orch.v1.CiRule
+	(*Operator)(nil),                    // 244: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 245: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 246: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 247: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 248: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 249: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 250: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 251: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 252: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 253: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 254: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 255: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 256: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 257: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 258: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 259: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 260: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 261: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 262: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 263: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 264: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 265: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 266: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 267: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 268: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 269: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 270: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 271: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 272: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 273: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 274: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 275: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 276: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 277: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 278: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 279: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 280: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 281: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 282: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 283: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 284: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 285: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 286: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 287: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 288: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 289: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 290: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 291: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 292: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 293: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 294: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 295: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 296: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 297: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	197, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -13327,374 +13367,378 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
 	209, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
 	199, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	210, // 39: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	211, // 40: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	199, // 41: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	199, // 42: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	199, // 43: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	183, // 44: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	212, // 45: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	19,  // 46: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	184, // 47: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
-	18,  // 48: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	213, // 49: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	16,  // 50: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	214, // 51: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	215, // 52: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	185, // 53: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	186, // 54: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	26,  // 55: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	199, // 56: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	199, // 57: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	216, // 58: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 59: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	217, // 60: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	187, // 61: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	188, // 62: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	189, // 63: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 64: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	218, // 65: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 66: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 67: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	219, // 68: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	213, // 69: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
-	45,  // 70: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	190, // 71: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	209, // 72: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	199, // 73: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	209, // 74: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	209, // 75: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	198, // 76: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 77: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	209, // 78: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	199, // 79: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 80: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 81: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 82: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	220, // 83: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	199, // 84: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	209, // 85: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	221, // 86: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	222, // 87: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	223, // 88: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 89: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	224, // 90: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	215, // 91: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	210, // 92: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	191, // 93: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	212, // 94: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	225, // 95: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	226, // 96: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	199, // 97: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	227, // 98: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	228, // 99: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 100: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	229, // 101: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	230, // 102: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	230, // 103: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	199, // 104: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	230, // 105: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	210, // 106: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 107: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	199, // 108: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	199, // 109: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 110: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 111: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 112: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	206, // 113: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	206, // 114: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	208, // 115: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	198, // 116: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	199, // 117: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	231, // 118: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 119: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	198, // 120: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 121: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	93,  // 122: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	94,  // 123: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	215, // 124: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	192, // 125: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	95,  // 126: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	200, // 127: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	100, // 128: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	232, // 129: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	199, // 130: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	233, // 131: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	199, // 132: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	206, // 133: orch.v1.Event.source:type_name -> orch.v1.Source
-	103, // 134: orch.v1.Event.follows:type_name -> orch.v1.Event
-	234, // 135: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 136: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	235, // 137: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	235, // 138: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	193, // 139: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	217, // 140: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	215, // 141: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 142: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	194, // 143: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	236, // 144: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	217, // 145: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	126, // 146: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	195, // 147: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	237, // 148: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	198, // 149: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	238, // 150: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	199, // 151: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	196, // 152: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	198, // 153: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	238, // 154: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	239, // 155: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	239, // 156: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	238, // 157: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	198, // 158: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	240, // 159: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	241, // 160: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	241, // 161: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	242, // 162: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	160, // 163: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	243, // 164: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	161, // 165: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	244, // 166: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	199, // 167: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	199, // 168: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	199, // 169: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	245, // 170: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	246, // 171: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	247, // 172: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	248, // 173: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	249, // 174: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	250, // 175: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	251, // 176: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	252, // 177: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 178: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 179: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 180: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	253, // 181: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	254, // 182: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	255, // 183: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	256, // 184: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	257, // 185: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	258, // 186: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	259, // 187: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	260, // 188: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	261, // 189: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	262, // 190: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 191: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 192: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 193: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 194: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 195: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 196: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 197: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 198: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 199: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 200: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 201: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 202: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 203: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 204: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 205: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 206: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 207: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 208: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 209: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 210: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 211: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 212: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 213: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 214: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 215: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	263, // 216: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	264, // 217: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	265, // 218: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	266, // 219: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	267, // 220: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	268, // 221: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	269, // 222: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	270, // 223: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	271, // 224: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 225: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	91,  // 226: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	96,  // 227: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	98,  // 228: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 229: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 230: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 231: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 232: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	101, // 233: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 234: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 235: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 236: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 237: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 238: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 239: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 240: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 241: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 242: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 243: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 244: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	102, // 245: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	272, // 246: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	273, // 247: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	104, // 248: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	106, // 249: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	110, // 250: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	108, // 251: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	112, // 252: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	114, // 253: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	116, // 254: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	158, // 255: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	162, // 256: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	164, // 257: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	166, // 258: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	168, // 259: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	170, // 260: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	172, // 261: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	174, // 262: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	178, // 263: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	180, // 264: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	176, // 265: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	118, // 266: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	120, // 267: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 268: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	122, // 269: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	124, // 270: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	127, // 271: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	129, // 272: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	130, // 273: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	132, // 274: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	134, // 275: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	136, // 276: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	152, // 277: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	154, // 278: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	142, // 279: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	137, // 280: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	138, // 281: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	140, // 282: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	144, // 283: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	145, // 284: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	147, // 285: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	148, // 286: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	150, // 287: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	181, // 288: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	156, // 289: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 290: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 291: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 292: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	274, // 293: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	275, // 294: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	276, // 295: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	277, // 296: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	278, // 297: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	279, // 298: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	280, // 299: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	281, // 300: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	282, // 301: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	283, // 302: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 303: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 304: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 305: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 306: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 307: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 308: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 309: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 310: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 311: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 312: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 313: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 314: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 315: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 316: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 317: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 318: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 319: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 320: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 321: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 322: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 323: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 324: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 325: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 326: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 327: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	284, // 328: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	285, // 329: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	286, // 330: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	287, // 331: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	288, // 332: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	289, // 333: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	290, // 334: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	291, // 335: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	292, // 336: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 337: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 338: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 339: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 340: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 341: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 342: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 343: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 344: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 345: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 346: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 347: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 348: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 349: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 350: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 351: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 352: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 353: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 354: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	293, // 355: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 356: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 357: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	272, // 358: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	294, // 359: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 360: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 361: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 362: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 363: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 364: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 365: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 366: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	159, // 367: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	163, // 368: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	165, // 369: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	167, // 370: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	169, // 371: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	171, // 372: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	173, // 373: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	175, // 374: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	179, // 375: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 376: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	177, // 377: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	119, // 378: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	121, // 379: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 380: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	123, // 381: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	125, // 382: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	128, // 383: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	295, // 384: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	131, // 385: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	133, // 386: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	135, // 387: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	143, // 388: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	153, // 389: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	155, // 390: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	143, // 391: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 392: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	139, // 393: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	141, // 394: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	240, // 395: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	146, // 396: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	241, // 397: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	149, // 398: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	151, // 399: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	182, // 400: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	157, // 401: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	290, // [290:402] is the sub-list for method output_type
-	178, // [178:290] is the sub-list for method input_type
-	178, // [178:178] is the sub-list for extension type_name
-	178, // [178:178] is the sub-list for extension extendee
-	0,   // [0:178] is the sub-list for field type_name
+	210, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	211, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	212, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	213, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	199, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	199, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	199, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	183, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	214, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	184, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
+	215, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	210, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	211, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	16,  // 54: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	216, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	217, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	185, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	186, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	26,  // 59: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	199, // 60: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	199, // 61: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	218, // 62: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 63: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	219, // 64: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	187, // 65: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	188, // 66: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	189, // 67: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 68: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	220, // 69: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 70: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 71: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	221, // 72: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	215, // 73: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	45,  // 74: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	190, // 75: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	209, // 76: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	199, // 77: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	209, // 78: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	209, // 79: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	198, // 80: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 81: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	209, // 82: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	199, // 83: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 84: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	56,  // 85: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 86: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	222, // 87: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	199, // 88: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	209, // 89: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	223, // 90: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	224, // 91: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	225, // 92: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 93: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	226, // 94: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	217, // 95: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	212, // 96: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	191, // 97: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	214, // 98: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	227, // 99: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	228, // 100: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	199, // 101: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	229, // 102: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	230, // 103: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 104: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	231, // 105: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	232, // 106: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	232, // 107: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	199, // 108: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	232, // 109: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	212, // 110: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 111: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	199, // 112: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	199, // 113: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 114: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 115: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 116: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	206, // 117: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	206, // 118: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	208, // 119: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	198, // 120: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	199, // 121: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	233, // 122: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 123: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	198, // 124: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 125: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	93,  // 126: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	94,  // 127: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	217, // 128: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	192, // 129: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	95,  // 130: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	200, // 131: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	100, // 132: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	234, // 133: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	199, // 134: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	235, // 135: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	199, // 136: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	206, // 137: orch.v1.Event.source:type_name -> orch.v1.Source
+	103, // 138: orch.v1.Event.follows:type_name -> orch.v1.Event
+	236, // 139: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 140: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	237, // 141: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	237, // 142: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	193, // 143: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	219, // 144: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	217, // 145: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 146: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	194, // 147: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	238, // 148: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	219, // 149: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	126, // 150: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	195, // 151: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	239, // 152: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	198, // 153: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	240, // 154: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	199, // 155: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	196, // 156: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	198, // 157: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	240, // 158: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	241, // 159: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	241, // 160: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	240, // 161: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	198, // 162: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	242, // 163: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	243, // 164: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	243, // 165: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	244, // 166: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	160, // 167: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	245, // 168: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	161, // 169: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	246, // 170: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	199, // 171: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	199, // 172: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	199, // 173: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	247, // 174: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	248, // 175: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	249, // 176: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	250, // 177: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	251, // 178: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	252, // 179: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	253, // 180: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	254, // 181: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 182: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 183: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 184: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	255, // 185: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	256, // 186: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	257, // 187: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	258, // 188: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	259, // 189: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	260, // 190: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	261, // 191: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	262, // 192: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	263, // 193: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	264, // 194: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 195: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 196: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 197: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 198: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 199: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 200: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 201: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 202: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 203: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 204: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 205: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 206: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 207: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 208: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 209: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 210: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 211: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 212: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 213: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 214: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 215: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 216: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 217: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 218: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 219: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	265, // 220: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	266, // 221: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	267, // 222: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	268, // 223: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	269, // 224: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	270, // 225: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	271, // 226: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	272, // 227: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	273, // 228: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 229: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	91,  // 230: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	96,  // 231: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	98,  // 232: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 233: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 234: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 235: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 236: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	101, // 237: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 238: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 239: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 240: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 241: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 242: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 243: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 244: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 245: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 246: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 247: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 248: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	102, // 249: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	274, // 250: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	275, // 251: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	104, // 252: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	106, // 253: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	110, // 254: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	108, // 255: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	112, // 256: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	114, // 257: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	116, // 258: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	158, // 259: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	162, // 260: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	164, // 261: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	166, // 262: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	168, // 263: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	170, // 264: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	172, // 265: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	174, // 266: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	178, // 267: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	180, // 268: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	176, // 269: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	118, // 270: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	120, // 271: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 272: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	122, // 273: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	124, // 274: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	127, // 275: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	129, // 276: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	130, // 277: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	132, // 278: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	134, // 279: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	136, // 280: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	152, // 281: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	154, // 282: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	142, // 283: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	137, // 284: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	138, // 285: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	140, // 286: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	144, // 287: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	145, // 288: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	147, // 289: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	148, // 290: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	150, // 291: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	181, // 292: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	156, // 293: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 294: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 295: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 296: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	276, // 297: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	277, // 298: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	278, // 299: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	279, // 300: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	280, // 301: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	281, // 302: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	282, // 303: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	283, // 304: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	284, // 305: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	285, // 306: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 307: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 308: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 309: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 310: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 311: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 312: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 313: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 314: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 315: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 316: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 317: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 318: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 319: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 320: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 321: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 322: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 323: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 324: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 325: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 326: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 327: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 328: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 329: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 330: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 331: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	286, // 332: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	287, // 333: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	288, // 334: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	289, // 335: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	290, // 336: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	291, // 337: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	292, // 338: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	293, // 339: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	294, // 340: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 341: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 342: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 343: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 344: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 345: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 346: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 347: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 348: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 349: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 350: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 351: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 352: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 353: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 354: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 355: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 356: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 357: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 358: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	295, // 359: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 360: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 361: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	274, // 362: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	296, // 363: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 364: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 365: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 366: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 367: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 368: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 369: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 370: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	159, // 371: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	163, // 372: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	165, // 373: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	167, // 374: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	169, // 375: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	171, // 376: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	173, // 377: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	175, // 378: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	179, // 379: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 380: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	177, // 381: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	119, // 382: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	121, // 383: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 384: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	123, // 385: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	125, // 386: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	128, // 387: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	297, // 388: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	131, // 389: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	133, // 390: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	135, // 391: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	143, // 392: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	153, // 393: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	155, // 394: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	143, // 395: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	143, // 396: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	139, // 397: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	141, // 398: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	242, // 399: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	146, // 400: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	243, // 401: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	149, // 402: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	151, // 403: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	182, // 404: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	157, // 405: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	294, // [294:406] is the sub-list for method output_type
+	182, // [182:294] is the sub-list for method input_type
+	182, // [182:182] is the sub-list for extension type_name
+	182, // [182:182] is the sub-list for extension extendee
+	0,   // [0:182] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13716,6 +13760,7 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_route_proto_init()
 	file_engine_api_scale_proto_init()
 	file_engine_api_since_proto_init()
+	file_engine_api_verdict_proto_init()
 	file_engine_api_volume_proto_init()
 	file_engine_api_team_proto_init()
 	file_engine_api_cluster_proto_msgTypes[7].OneofWrappers = []any{}

@@ -590,3 +590,61 @@ const (
 	ProblemRaised = "problem.raised"
 	ProblemEnded  = "problem.ended"
 )
+
+// States of a HealthVerdict.
+const (
+	HealthOK             = "ok"
+	HealthDegraded       = "degraded"        // it serves, but lacks tasks; or a job's run fails
+	HealthDown           = "down"            // no task serves, or no client can reach one
+	HealthFailingClients = "failing_clients" // tasks are ready, but their clients fail
+	HealthAsleep         = "asleep"
+	HealthStopped        = "stopped" // it isn't meant to serve
+)
+
+// States of a ChangeVerdict.
+const (
+	ChangeNone             = "none"
+	ChangeProgressing      = "progressing"
+	ChangeQueued           = "queued"  // another change comes first
+	ChangeBlocked          = "blocked" // it goes on by itself once its obstacle is gone
+	ChangeAwaitingOperator = "awaiting_operator"
+	ChangeFailedRestored   = "failed_restored" // it has failed, and was undone
+	ChangeFailedMixed      = "failed_mixed"    // it has failed, and wasn't undone, or only in part
+)
+
+// Codes of a VerdictCause.
+const (
+	// Why a task doesn't serve. Nothing has gone wrong in the first three cases.
+	CauseFirstStart  = "first_start" // the service is new
+	CauseStarting    = "starting"
+	CauseOperation   = "operation" // a move, an import, a restore or a backup of its data
+	CauseTaskFailing = "task_failing"
+	CauseTaskUnready = "task_unready" // it runs, but its health check has begun to fail
+	CauseTaskSlow    = "task_slow"    // its health checks time out
+	CauseNodeDown    = "node_down"
+	CauseNodeStopped = "node_stopped" // its node is drained with --stop
+	CauseNodeFaulty  = "node_faulty"  // its node is up, but can't start or observe it
+	CauseNoNode      = "no_node"
+	CauseData        = "data" // a volume is missing, or needs an operator's decision
+	CauseDependency  = "dependency"
+
+	// Other causes of a health.
+	CauseUnreachable = "unreachable" // no node can serve its ports or routes
+	CauseSymptom     = "symptom"
+	CauseRoleVacant  = "role_vacant"
+	CauseRunFailed   = "run_failed"
+	CauseIdle        = "idle"
+	CauseStopped     = "stopped"
+	CauseRemoved     = "removed"
+	CauseNoReplicas  = "no_replicas"
+
+	// Other causes of a change.
+	CauseRelease  = "release"
+	CauseRollback = "rollback"
+	CauseReload   = "reload"
+	CauseTasks    = "tasks"  // tasks start, move or stop outside of a release
+	CauseSignal   = "signal" // a strategy waits for one, such as promote
+	CausePaused   = "paused"
+
+	CauseUnknown = "unknown"
+)
