@@ -1800,6 +1800,7 @@ type BackupStatus struct {
 	// run_backup | verify_backup | recover_volume | inspect_tasks | inspect_volume | manual. It is the step that `advice`
 	// recommends, and is empty if there is no advice, or if the engine is older.
 	AdviceCode    string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"`
+	Note          string `protobuf:"bytes,18,opt,name=note,proto3" json:"note,omitempty"` // what an operator should know although no backup is late or has failed; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1949,6 +1950,13 @@ func (x *BackupStatus) GetAfter() []string {
 func (x *BackupStatus) GetAdviceCode() string {
 	if x != nil {
 		return x.AdviceCode
+	}
+	return ""
+}
+
+func (x *BackupStatus) GetNote() string {
+	if x != nil {
+		return x.Note
 	}
 	return ""
 }
@@ -3087,7 +3095,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"repository\x18\x01 \x01(\v2\x19.orch.v1.BackupRepositoryB\x04\x88\xb5\x18\vR\n" +
 	"repository\x12\x18\n" +
 	"\x04step\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04step\x12\x1e\n" +
-	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\xa7\x04\n" +
+	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\xbb\x04\n" +
 	"\fBackupStatus\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04copy\x18\x02 \x01(\tR\x04copy\x12\x16\n" +
@@ -3107,7 +3115,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\twaits_for\x18\x0f \x01(\tR\bwaitsFor\x12\x14\n" +
 	"\x05after\x18\x10 \x03(\tR\x05after\x12\x1f\n" +
 	"\vadvice_code\x18\x11 \x01(\tR\n" +
-	"adviceCode\"\xeb\x01\n" +
+	"adviceCode\x12\x12\n" +
+	"\x04note\x18\x12 \x01(\tR\x04note\"\xeb\x01\n" +
 	"\x16PutBackupTargetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x120\n" +

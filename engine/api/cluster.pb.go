@@ -2563,6 +2563,7 @@ type ListTasksResponse struct {
 	NodeNames     map[string]string      `protobuf:"bytes,2,rep,name=node_names,json=nodeNames,proto3" json:"node_names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Images        map[string]string      `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by task id; without processes
 	Summaries     []*TaskSummary         `protobuf:"bytes,4,rep,name=summaries,proto3" json:"summaries,omitempty"`
+	Marks         map[string]string      `protobuf:"bytes,5,rep,name=marks,proto3" json:"marks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // with `tasks`: those of TaskSummary that aren't empty, by task id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2625,23 +2626,32 @@ func (x *ListTasksResponse) GetSummaries() []*TaskSummary {
 	return nil
 }
 
+func (x *ListTasksResponse) GetMarks() map[string]string {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
 // TaskSummary is what `orch ps` shows of a task.
 type TaskSummary struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // the name of its TaskState, or unreachable
-	Ready         bool                   `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`   // name
-	Image         string                 `protobuf:"bytes,5,opt,name=image,proto3" json:"image,omitempty"` // without its digest
-	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"` // of its wait, or else its state
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=deadline,proto3" json:"deadline,omitempty"` // of its wait
-	Version       string                 `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
-	Address       string                 `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
-	RuntimeId     string                 `protobuf:"bytes,11,opt,name=runtime_id,json=runtimeId,proto3" json:"runtime_id,omitempty"` // at most its first 12 characters
-	Sidecars      []*SidecarStatus       `protobuf:"bytes,12,rep,name=sidecars,proto3" json:"sidecars,omitempty"`                    // until the task has ended
-	Roles         []string               `protobuf:"bytes,13,rep,name=roles,proto3" json:"roles,omitempty"`                          // that it has now
-	HasRoles      bool                   `protobuf:"varint,14,opt,name=has_roles,json=hasRoles,proto3" json:"has_roles,omitempty"`   // its service declares some
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	State     string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // the name of its TaskState, or unreachable
+	Ready     bool                   `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
+	Node      string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`   // name
+	Image     string                 `protobuf:"bytes,5,opt,name=image,proto3" json:"image,omitempty"` // without its digest
+	Since     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"` // of its wait, or else its state
+	Reason    string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	Deadline  *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=deadline,proto3" json:"deadline,omitempty"` // of its wait
+	Version   string                 `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
+	Address   string                 `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	RuntimeId string                 `protobuf:"bytes,11,opt,name=runtime_id,json=runtimeId,proto3" json:"runtime_id,omitempty"` // at most its first 12 characters
+	Sidecars  []*SidecarStatus       `protobuf:"bytes,12,rep,name=sidecars,proto3" json:"sidecars,omitempty"`                    // until the task has ended
+	Roles     []string               `protobuf:"bytes,13,rep,name=roles,proto3" json:"roles,omitempty"`                          // that it has now
+	HasRoles  bool                   `protobuf:"varint,14,opt,name=has_roles,json=hasRoles,proto3" json:"has_roles,omitempty"`   // its service declares some
+	// old | canary | surge. Empty for a regular task of the version that its service is meant to run.
+	Mark          string `protobuf:"bytes,15,opt,name=mark,proto3" json:"mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2772,6 +2782,13 @@ func (x *TaskSummary) GetHasRoles() bool {
 		return x.HasRoles
 	}
 	return false
+}
+
+func (x *TaskSummary) GetMark() string {
+	if x != nil {
+		return x.Mark
+	}
+	return ""
 }
 
 type ListServicesRequest struct {
@@ -12133,19 +12150,24 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1c\n" +
 	"\tsummaries\x18\x05 \x01(\bR\tsummaries\x12\x1a\n" +
 	"\bconsoles\x18\x06 \x01(\bR\bconsoles\x12\"\n" +
-	"\rno_node_names\x18\a \x01(\bR\vnoNodeNames\"\xef\x02\n" +
+	"\rno_node_names\x18\a \x01(\bR\vnoNodeNames\"\xe6\x03\n" +
 	"\x11ListTasksResponse\x12#\n" +
 	"\x05tasks\x18\x01 \x03(\v2\r.orch.v1.TaskR\x05tasks\x12H\n" +
 	"\n" +
 	"node_names\x18\x02 \x03(\v2).orch.v1.ListTasksResponse.NodeNamesEntryR\tnodeNames\x12>\n" +
 	"\x06images\x18\x03 \x03(\v2&.orch.v1.ListTasksResponse.ImagesEntryR\x06images\x122\n" +
-	"\tsummaries\x18\x04 \x03(\v2\x14.orch.v1.TaskSummaryR\tsummaries\x1a<\n" +
+	"\tsummaries\x18\x04 \x03(\v2\x14.orch.v1.TaskSummaryR\tsummaries\x12;\n" +
+	"\x05marks\x18\x05 \x03(\v2%.orch.v1.ListTasksResponse.MarksEntryR\x05marks\x1a<\n" +
 	"\x0eNodeNamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"MarksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc3\x03\n" +
 	"\vTaskSummary\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -12162,7 +12184,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"runtime_id\x18\v \x01(\tR\truntimeId\x122\n" +
 	"\bsidecars\x18\f \x03(\v2\x16.orch.v1.SidecarStatusR\bsidecars\x12\x14\n" +
 	"\x05roles\x18\r \x03(\tR\x05roles\x12\x1b\n" +
-	"\thas_roles\x18\x0e \x01(\bR\bhasRoles\"+\n" +
+	"\thas_roles\x18\x0e \x01(\bR\bhasRoles\x12\x12\n" +
+	"\x04mark\x18\x0f \x01(\tR\x04mark\"+\n" +
 	"\x13ListServicesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListServicesResponse\x12,\n" +
@@ -13026,7 +13049,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 197)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
@@ -13215,530 +13238,532 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	nil,                                 // 184: orch.v1.ServiceStatus.ConflictsEntry
 	nil,                                 // 185: orch.v1.ListTasksResponse.NodeNamesEntry
 	nil,                                 // 186: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 187: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 188: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 189: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 190: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 191: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 192: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 193: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 194: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 195: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 196: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 197: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 198: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 199: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 200: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 201: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 202: orch.v1.BuiltImages
-	(*Change)(nil),                      // 203: orch.v1.Change
-	(*StackSpec)(nil),                   // 204: orch.v1.StackSpec
-	(*Reach)(nil),                       // 205: orch.v1.Reach
-	(*Source)(nil),                      // 206: orch.v1.Source
-	(*Image)(nil),                       // 207: orch.v1.Image
-	(*Op)(nil),                          // 208: orch.v1.Op
-	(*Volume)(nil),                      // 209: orch.v1.Volume
-	(*HealthVerdict)(nil),               // 210: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),               // 211: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                     // 212: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 213: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 214: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),              // 215: orch.v1.ServiceProblem
-	(*Release)(nil),                     // 216: orch.v1.Release
-	(*Task)(nil),                        // 217: orch.v1.Task
-	(*SidecarStatus)(nil),               // 218: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 219: orch.v1.Node
-	(*Network)(nil),                     // 220: orch.v1.Network
-	(*Finding)(nil),                     // 221: orch.v1.Finding
-	(*Backup)(nil),                      // 222: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 223: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 224: orch.v1.BackupWork
-	(*Service)(nil),                     // 225: orch.v1.Service
-	(*Slot)(nil),                        // 226: orch.v1.Slot
-	(*Scale)(nil),                       // 227: orch.v1.Scale
-	(*Load)(nil),                        // 228: orch.v1.Load
-	(*LoadHistory)(nil),                 // 229: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 230: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 231: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 232: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 233: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 234: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 235: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 236: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 237: orch.v1.SecretRotation
-	(*PublicAddress)(nil),               // 238: orch.v1.PublicAddress
-	(*Phrase)(nil),                      // 239: orch.v1.Phrase
-	(*Peer)(nil),                        // 240: orch.v1.Peer
-	(*LoginSettings)(nil),               // 241: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 242: orch.v1.Allowance
-	(*CiRule)(nil),                      // 243: orch.v1.CiRule
-	(*Operator)(nil),                    // 244: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 245: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 246: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 247: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 248: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 249: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 250: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 251: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 252: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 253: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 254: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 255: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 256: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 257: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 258: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 259: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 260: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 261: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 262: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 263: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 264: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 265: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 266: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 267: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 268: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 269: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 270: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 271: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 272: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 273: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 274: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 275: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 276: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 277: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 278: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 279: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 280: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 281: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 282: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 283: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 284: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 285: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 286: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 287: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 288: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 289: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 290: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 291: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 292: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 293: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 294: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 295: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 296: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 297: orch.v1.Membership
+	nil,                                 // 187: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                 // 188: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                 // 189: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                 // 190: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                 // 191: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                 // 192: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                 // 193: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                 // 194: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                 // 195: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                 // 196: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                 // 197: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                     // 198: orch.v1.Cluster
+	(*durationpb.Duration)(nil),         // 199: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),       // 200: google.protobuf.Timestamp
+	(*Bundle)(nil),                      // 201: orch.v1.Bundle
+	(*GivenSecret)(nil),                 // 202: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                 // 203: orch.v1.BuiltImages
+	(*Change)(nil),                      // 204: orch.v1.Change
+	(*StackSpec)(nil),                   // 205: orch.v1.StackSpec
+	(*Reach)(nil),                       // 206: orch.v1.Reach
+	(*Source)(nil),                      // 207: orch.v1.Source
+	(*Image)(nil),                       // 208: orch.v1.Image
+	(*Op)(nil),                          // 209: orch.v1.Op
+	(*Volume)(nil),                      // 210: orch.v1.Volume
+	(*HealthVerdict)(nil),               // 211: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),               // 212: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                     // 213: orch.v1.Rollout
+	(*PortSpec)(nil),                    // 214: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),               // 215: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),              // 216: orch.v1.ServiceProblem
+	(*Release)(nil),                     // 217: orch.v1.Release
+	(*Task)(nil),                        // 218: orch.v1.Task
+	(*SidecarStatus)(nil),               // 219: orch.v1.SidecarStatus
+	(*Node)(nil),                        // 220: orch.v1.Node
+	(*Network)(nil),                     // 221: orch.v1.Network
+	(*Finding)(nil),                     // 222: orch.v1.Finding
+	(*Backup)(nil),                      // 223: orch.v1.Backup
+	(*VolumeWork)(nil),                  // 224: orch.v1.VolumeWork
+	(*BackupWork)(nil),                  // 225: orch.v1.BackupWork
+	(*Service)(nil),                     // 226: orch.v1.Service
+	(*Slot)(nil),                        // 227: orch.v1.Slot
+	(*Scale)(nil),                       // 228: orch.v1.Scale
+	(*Load)(nil),                        // 229: orch.v1.Load
+	(*LoadHistory)(nil),                 // 230: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                // 231: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                   // 232: orch.v1.JobPolicy
+	(*JobRun)(nil),                      // 233: orch.v1.JobRun
+	(*LogFilter)(nil),                   // 234: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                  // 235: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                 // 236: orch.v1.FieldChange
+	(*SecretValue)(nil),                 // 237: orch.v1.SecretValue
+	(*SecretRotation)(nil),              // 238: orch.v1.SecretRotation
+	(*PublicAddress)(nil),               // 239: orch.v1.PublicAddress
+	(*Phrase)(nil),                      // 240: orch.v1.Phrase
+	(*Peer)(nil),                        // 241: orch.v1.Peer
+	(*LoginSettings)(nil),               // 242: orch.v1.LoginSettings
+	(*Allowance)(nil),                   // 243: orch.v1.Allowance
+	(*CiRule)(nil),                      // 244: orch.v1.CiRule
+	(*Operator)(nil),                    // 245: orch.v1.Operator
+	(*RouteSpec)(nil),                   // 246: orch.v1.RouteSpec
+	(*Maintenance)(nil),                 // 247: orch.v1.Maintenance
+	(*AuditEntry)(nil),                  // 248: orch.v1.AuditEntry
+	(*Webhook)(nil),                     // 249: orch.v1.Webhook
+	(*RouteSettings)(nil),               // 250: orch.v1.RouteSettings
+	(*Issuer)(nil),                      // 251: orch.v1.Issuer
+	(*AcmeDirectory)(nil),               // 252: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                 // 253: orch.v1.DnsSettings
+	(*Tracing)(nil),                     // 254: orch.v1.Tracing
+	(*NodeUsage)(nil),                   // 255: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),           // 256: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),            // 257: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),            // 258: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),          // 259: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),           // 260: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),       // 261: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),          // 262: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),     // 263: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),   // 264: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),  // 265: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),      // 266: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),    // 267: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),   // 268: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),       // 269: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),          // 270: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),            // 271: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),         // 272: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),       // 273: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),        // 274: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                 // 275: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),           // 276: orch.v1.OpenTunnelRequest
+	(*FindImagesResponse)(nil),          // 277: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),           // 278: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),           // 279: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),         // 280: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),          // 281: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),      // 282: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),         // 283: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),    // 284: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),  // 285: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil), // 286: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),     // 287: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),   // 288: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),  // 289: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),      // 290: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),         // 291: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),           // 292: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),        // 293: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),             // 294: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),       // 295: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                    // 296: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),          // 297: orch.v1.OpenTunnelResponse
+	(*Membership)(nil),                  // 298: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	197, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	198, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	198, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	198, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	199, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	200, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	201, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	202, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	199, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	199, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	200, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	201, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	202, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	203, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	203, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	204, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	204, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	205, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	205, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	206, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	206, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	206, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	207, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	207, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	207, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	208, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	198, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	200, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	208, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	209, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	199, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	201, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	201, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	202, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	206, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	203, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	202, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	203, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	207, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	204, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	199, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	209, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	206, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	200, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	210, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	207, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	209, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	199, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	210, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	211, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	212, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	213, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	199, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	199, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	199, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	210, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	200, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	211, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	212, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	213, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	214, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	200, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	200, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	200, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
 	183, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	214, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	215, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
 	184, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	215, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	210, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	211, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	216, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	211, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	212, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
 	16,  // 54: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	216, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	217, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	217, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	218, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
 	185, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
 	186, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	26,  // 59: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	199, // 60: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	199, // 61: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	218, // 62: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 63: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	219, // 64: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	187, // 65: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	188, // 66: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	189, // 67: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 68: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	220, // 69: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 70: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 71: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	221, // 72: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	215, // 73: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
-	45,  // 74: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	190, // 75: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	209, // 76: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	199, // 77: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	209, // 78: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	209, // 79: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	198, // 80: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 81: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	209, // 82: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	199, // 83: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 84: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 85: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 86: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	222, // 87: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	199, // 88: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	209, // 89: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	223, // 90: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	224, // 91: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	225, // 92: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 93: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	226, // 94: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	217, // 95: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	212, // 96: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	191, // 97: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	214, // 98: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	227, // 99: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	228, // 100: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	199, // 101: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	229, // 102: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	230, // 103: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 104: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	231, // 105: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	232, // 106: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	232, // 107: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	199, // 108: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	232, // 109: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	212, // 110: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 111: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	199, // 112: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	199, // 113: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 114: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 115: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 116: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	206, // 117: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	206, // 118: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	208, // 119: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	198, // 120: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	199, // 121: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	233, // 122: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 123: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	198, // 124: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 125: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	93,  // 126: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	94,  // 127: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	217, // 128: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	192, // 129: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	95,  // 130: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	200, // 131: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	100, // 132: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	234, // 133: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	199, // 134: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	235, // 135: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	199, // 136: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	206, // 137: orch.v1.Event.source:type_name -> orch.v1.Source
-	103, // 138: orch.v1.Event.follows:type_name -> orch.v1.Event
-	236, // 139: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 140: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	237, // 141: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	237, // 142: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	193, // 143: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	219, // 144: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	217, // 145: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 146: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	194, // 147: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	238, // 148: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	219, // 149: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	126, // 150: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	195, // 151: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	239, // 152: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	198, // 153: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	240, // 154: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	199, // 155: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	196, // 156: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	198, // 157: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	240, // 158: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	241, // 159: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	241, // 160: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	240, // 161: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	198, // 162: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	242, // 163: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	243, // 164: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	243, // 165: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	244, // 166: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	160, // 167: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	245, // 168: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	161, // 169: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	246, // 170: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	199, // 171: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	199, // 172: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	199, // 173: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	247, // 174: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	248, // 175: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	249, // 176: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	250, // 177: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	251, // 178: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	252, // 179: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	253, // 180: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	254, // 181: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 182: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 183: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 184: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	255, // 185: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	256, // 186: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	257, // 187: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	258, // 188: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	259, // 189: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	260, // 190: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	261, // 191: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	262, // 192: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	263, // 193: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	264, // 194: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 195: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 196: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 197: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 198: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 199: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 200: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 201: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 202: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 203: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 204: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 205: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 206: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 207: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 208: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 209: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 210: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 211: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 212: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 213: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 214: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 215: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 216: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 217: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 218: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 219: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	265, // 220: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	266, // 221: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	267, // 222: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	268, // 223: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	269, // 224: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	270, // 225: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	271, // 226: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	272, // 227: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	273, // 228: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 229: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	91,  // 230: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	96,  // 231: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	98,  // 232: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 233: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 234: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 235: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 236: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	101, // 237: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 238: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 239: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 240: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 241: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 242: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 243: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 244: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 245: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 246: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 247: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 248: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	102, // 249: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	274, // 250: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	275, // 251: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	104, // 252: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	106, // 253: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	110, // 254: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	108, // 255: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	112, // 256: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	114, // 257: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	116, // 258: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	158, // 259: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	162, // 260: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	164, // 261: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	166, // 262: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	168, // 263: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	170, // 264: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	172, // 265: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	174, // 266: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	178, // 267: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	180, // 268: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	176, // 269: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	118, // 270: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	120, // 271: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 272: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	122, // 273: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	124, // 274: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	127, // 275: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	129, // 276: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	130, // 277: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	132, // 278: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	134, // 279: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	136, // 280: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	152, // 281: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	154, // 282: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	142, // 283: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	137, // 284: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	138, // 285: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	140, // 286: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	144, // 287: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	145, // 288: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	147, // 289: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	148, // 290: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	150, // 291: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	181, // 292: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	156, // 293: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 294: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 295: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 296: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	276, // 297: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	277, // 298: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	278, // 299: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	279, // 300: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	280, // 301: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	281, // 302: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	282, // 303: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	283, // 304: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	284, // 305: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	285, // 306: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 307: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 308: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 309: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 310: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 311: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 312: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 313: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 314: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 315: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 316: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 317: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 318: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 319: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 320: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 321: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 322: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 323: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 324: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 325: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 326: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 327: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 328: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 329: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 330: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 331: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	286, // 332: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	287, // 333: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	288, // 334: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	289, // 335: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	290, // 336: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	291, // 337: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	292, // 338: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	293, // 339: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	294, // 340: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 341: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 342: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 343: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 344: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 345: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 346: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 347: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 348: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 349: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 350: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 351: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 352: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 353: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 354: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 355: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 356: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 357: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 358: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	295, // 359: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 360: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 361: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	274, // 362: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	296, // 363: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 364: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 365: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 366: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 367: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 368: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 369: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 370: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	159, // 371: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	163, // 372: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	165, // 373: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	167, // 374: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	169, // 375: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	171, // 376: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	173, // 377: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	175, // 378: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	179, // 379: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 380: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	177, // 381: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	119, // 382: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	121, // 383: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 384: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	123, // 385: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	125, // 386: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	128, // 387: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	297, // 388: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	131, // 389: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	133, // 390: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	135, // 391: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	143, // 392: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	153, // 393: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	155, // 394: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	143, // 395: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 396: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	139, // 397: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	141, // 398: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	242, // 399: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	146, // 400: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	243, // 401: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	149, // 402: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	151, // 403: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	182, // 404: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	157, // 405: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	294, // [294:406] is the sub-list for method output_type
-	182, // [182:294] is the sub-list for method input_type
-	182, // [182:182] is the sub-list for extension type_name
-	182, // [182:182] is the sub-list for extension extendee
-	0,   // [0:182] is the sub-list for field type_name
+	187, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	200, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	200, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	219, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 64: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	220, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	188, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	189, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	190, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 69: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	221, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 71: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 72: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	222, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	216, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	45,  // 75: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	191, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	210, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	200, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	210, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	210, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	199, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 82: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	210, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	200, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 85: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	56,  // 86: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 87: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	223, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	200, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	210, // 90: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	224, // 91: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	225, // 92: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	226, // 93: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 94: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	227, // 95: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	218, // 96: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	213, // 97: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	192, // 98: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	215, // 99: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	228, // 100: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	229, // 101: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	200, // 102: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	230, // 103: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	231, // 104: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 105: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	232, // 106: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	233, // 107: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	233, // 108: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	200, // 109: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	233, // 110: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	213, // 111: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 112: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	200, // 113: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	200, // 114: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 115: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 116: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 117: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	207, // 118: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	207, // 119: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	209, // 120: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	199, // 121: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	200, // 122: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	234, // 123: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 124: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	199, // 125: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 126: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	93,  // 127: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	94,  // 128: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	218, // 129: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	193, // 130: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	95,  // 131: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	201, // 132: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	100, // 133: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	235, // 134: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	200, // 135: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	236, // 136: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	200, // 137: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	207, // 138: orch.v1.Event.source:type_name -> orch.v1.Source
+	103, // 139: orch.v1.Event.follows:type_name -> orch.v1.Event
+	237, // 140: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 141: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	238, // 142: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	238, // 143: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	194, // 144: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	220, // 145: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	218, // 146: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 147: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	195, // 148: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	239, // 149: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	220, // 150: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	126, // 151: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	196, // 152: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	240, // 153: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	199, // 154: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	241, // 155: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	200, // 156: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	197, // 157: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	199, // 158: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	241, // 159: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	242, // 160: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	242, // 161: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	241, // 162: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	199, // 163: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	243, // 164: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	244, // 165: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	244, // 166: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	245, // 167: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	160, // 168: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	246, // 169: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	161, // 170: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	247, // 171: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	200, // 172: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	200, // 173: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	200, // 174: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	248, // 175: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	249, // 176: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	250, // 177: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	251, // 178: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	252, // 179: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	253, // 180: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	254, // 181: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	255, // 182: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 183: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 184: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 185: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	256, // 186: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	257, // 187: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	258, // 188: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	259, // 189: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	260, // 190: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	261, // 191: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	262, // 192: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	263, // 193: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	264, // 194: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	265, // 195: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 196: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 197: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 198: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 199: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 200: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 201: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 202: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 203: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 204: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 205: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 206: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 207: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 208: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 209: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 210: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 211: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 212: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 213: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 214: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 215: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 216: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 217: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 218: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 219: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 220: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	266, // 221: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	267, // 222: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	268, // 223: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	269, // 224: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	270, // 225: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	271, // 226: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	272, // 227: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	273, // 228: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	274, // 229: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 230: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	91,  // 231: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	96,  // 232: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	98,  // 233: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 234: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 235: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 236: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 237: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	101, // 238: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 239: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 240: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 241: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 242: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 243: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 244: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 245: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 246: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 247: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 248: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 249: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	102, // 250: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	275, // 251: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	276, // 252: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	104, // 253: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	106, // 254: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	110, // 255: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	108, // 256: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	112, // 257: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	114, // 258: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	116, // 259: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	158, // 260: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	162, // 261: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	164, // 262: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	166, // 263: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	168, // 264: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	170, // 265: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	172, // 266: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	174, // 267: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	178, // 268: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	180, // 269: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	176, // 270: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	118, // 271: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	120, // 272: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 273: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	122, // 274: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	124, // 275: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	127, // 276: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	129, // 277: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	130, // 278: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	132, // 279: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	134, // 280: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	136, // 281: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	152, // 282: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	154, // 283: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	142, // 284: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	137, // 285: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	138, // 286: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	140, // 287: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	144, // 288: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	145, // 289: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	147, // 290: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	148, // 291: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	150, // 292: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	181, // 293: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	156, // 294: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 295: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 296: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 297: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	277, // 298: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	278, // 299: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	279, // 300: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	280, // 301: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	281, // 302: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	282, // 303: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	283, // 304: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	284, // 305: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	285, // 306: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	286, // 307: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 308: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 309: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 310: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 311: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 312: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 313: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 314: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 315: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 316: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 317: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 318: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 319: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 320: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 321: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 322: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 323: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 324: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 325: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 326: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 327: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 328: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 329: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 330: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 331: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 332: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	287, // 333: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	288, // 334: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	289, // 335: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	290, // 336: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	291, // 337: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	292, // 338: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	293, // 339: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	294, // 340: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	295, // 341: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 342: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 343: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 344: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 345: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 346: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 347: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 348: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 349: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 350: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 351: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 352: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 353: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 354: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 355: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 356: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 357: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 358: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 359: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	296, // 360: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 361: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 362: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	275, // 363: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	297, // 364: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 365: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 366: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 367: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 368: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 369: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 370: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 371: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	159, // 372: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	163, // 373: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	165, // 374: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	167, // 375: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	169, // 376: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	171, // 377: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	173, // 378: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	175, // 379: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	179, // 380: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 381: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	177, // 382: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	119, // 383: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	121, // 384: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 385: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	123, // 386: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	125, // 387: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	128, // 388: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	298, // 389: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	131, // 390: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	133, // 391: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	135, // 392: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	143, // 393: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	153, // 394: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	155, // 395: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	143, // 396: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	143, // 397: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	139, // 398: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	141, // 399: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	243, // 400: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	146, // 401: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	244, // 402: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	149, // 403: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	151, // 404: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	182, // 405: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	157, // 406: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	295, // [295:407] is the sub-list for method output_type
+	183, // [183:295] is the sub-list for method input_type
+	183, // [183:183] is the sub-list for extension type_name
+	183, // [183:183] is the sub-list for extension extendee
+	0,   // [0:183] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13776,7 +13801,7 @@ func file_engine_api_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   197,
+			NumMessages:   198,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

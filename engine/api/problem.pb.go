@@ -42,8 +42,10 @@ type Symptom struct {
 	LastFailure   string                 `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
 	LastFailureAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_failure_at,json=lastFailureAt,proto3" json:"last_failure_at,omitempty"`
 	// Of task_warning: what a check that passes says about the task.
-	Text          string `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
-	Advice        string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
+	Text   string `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
+	Advice string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
+	// When the node's agent first reported it; unset: the agent is older.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -162,6 +164,13 @@ func (x *Symptom) GetAdvice() string {
 	return ""
 }
 
+func (x *Symptom) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // ServiceProblem is what the symptoms of one kind mean for a service.
 type ServiceProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -169,8 +178,9 @@ type ServiceProblem struct {
 	Code          string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`       // as in `orch doctor -o json`
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Advice        string                 `protobuf:"bytes,4,opt,name=advice,proto3" json:"advice,omitempty"`
-	Note          bool                   `protobuf:"varint,5,opt,name=note,proto3" json:"note,omitempty"` // there is no sign that clients fail because of it
-	Slot          string                 `protobuf:"bytes,6,opt,name=slot,proto3" json:"slot,omitempty"`  // id of the one that keeps restarting; empty for other problems
+	Note          bool                   `protobuf:"varint,5,opt,name=note,proto3" json:"note,omitempty"`  // there is no sign that clients fail because of it
+	Slot          string                 `protobuf:"bytes,6,opt,name=slot,proto3" json:"slot,omitempty"`   // id of the one that keeps restarting; empty for other problems
+	Since         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"` // when it began; unset: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -245,6 +255,13 @@ func (x *ServiceProblem) GetSlot() string {
 		return x.Slot
 	}
 	return ""
+}
+
+func (x *ServiceProblem) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
 }
 
 // Problem is one that has lasted, so that it is an event. A row that has ended stays until the next ChangeProblems.
@@ -454,7 +471,7 @@ var File_engine_api_problem_proto protoreflect.FileDescriptor
 
 const file_engine_api_problem_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\xd4\x03\n" +
+	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
 	"\aSymptom\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
@@ -468,14 +485,16 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	"\x0flast_failure_at\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\x12\x1c\n" +
 	"\x04text\x18\v \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04text\x12 \n" +
-	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\"\x92\x01\n" +
+	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\x12:\n" +
+	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05since\"\xc4\x01\n" +
 	"\x0eServiceProblem\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\x12\x16\n" +
 	"\x06advice\x18\x04 \x01(\tR\x06advice\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\bR\x04note\x12\x12\n" +
-	"\x04slot\x18\x06 \x01(\tR\x04slot\"\xfe\x03\n" +
+	"\x04slot\x18\x06 \x01(\tR\x04slot\x120\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xfe\x03\n" +
 	"\aProblem\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x02id\x12\x18\n" +
 	"\x04code\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04code\x12\x1a\n" +
@@ -518,13 +537,15 @@ var file_engine_api_problem_proto_goTypes = []any{
 }
 var file_engine_api_problem_proto_depIdxs = []int32{
 	4, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
-	4, // 1: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
-	2, // 2: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
+	4, // 2: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
+	4, // 3: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
+	2, // 4: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_problem_proto_init() }

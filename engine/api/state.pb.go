@@ -4066,10 +4066,14 @@ type TaskStatus struct {
 	// The roles whose checks pass, sorted. state.Roles says which of them the task holds.
 	Roles []string `protobuf:"bytes,25,rep,name=roles,proto3" json:"roles,omitempty"`
 	// It runs, and isn't ready only because its health checks time out. Apply doesn't read this; see state.IsSlow.
-	Slow          bool          `protobuf:"varint,26,opt,name=slow,proto3" json:"slow,omitempty"`
-	StaleFiles    []*StaleFiles `protobuf:"bytes,27,rep,name=stale_files,json=staleFiles,proto3" json:"stale_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Slow       bool          `protobuf:"varint,26,opt,name=slow,proto3" json:"slow,omitempty"`
+	StaleFiles []*StaleFiles `protobuf:"bytes,27,rep,name=stale_files,json=staleFiles,proto3" json:"stale_files,omitempty"`
+	// When it stopped being ready; unset: it is ready, has never been, or its agent is older. See state.UnreadySince.
+	UnreadySince *timestamppb.Timestamp `protobuf:"bytes,28,opt,name=unready_since,json=unreadySince,proto3" json:"unready_since,omitempty"`
+	// It was killed because it still ran at the end of its stop_grace. `message` says so, with advice.
+	IgnoredStopSignal bool `protobuf:"varint,29,opt,name=ignored_stop_signal,json=ignoredStopSignal,proto3" json:"ignored_stop_signal,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
@@ -4289,6 +4293,20 @@ func (x *TaskStatus) GetStaleFiles() []*StaleFiles {
 		return x.StaleFiles
 	}
 	return nil
+}
+
+func (x *TaskStatus) GetUnreadySince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnreadySince
+	}
+	return nil
+}
+
+func (x *TaskStatus) GetIgnoredStopSignal() bool {
+	if x != nil {
+		return x.IgnoredStopSignal
+	}
+	return false
 }
 
 // StaleFiles are files that have changed in a task's image or Compose project, but not in the volume that hides them.
@@ -7144,8 +7162,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x89\n" +
-	"\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8e\v\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -7185,7 +7202,9 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x05roles\x18\x19 \x03(\tB\x04\x88\xb5\x18\fR\x05roles\x12\x1c\n" +
 	"\x04slow\x18\x1a \x01(\bB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04slow\x12>\n" +
 	"\vstale_files\x18\x1b \x03(\v2\x13.orch.v1.StaleFilesB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
-	"staleFiles\"\xc5\x01\n" +
+	"staleFiles\x12I\n" +
+	"\runready_since\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\funreadySince\x128\n" +
+	"\x13ignored_stop_signal\x18\x1d \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11ignoredStopSignal\"\xc5\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
@@ -7700,62 +7719,63 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	36,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
 	72,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
 	39,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	2,   // 112: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 113: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	72,  // 114: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	38,  // 115: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	82,  // 116: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	72,  // 117: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 118: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	43,  // 119: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	72,  // 120: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	78,  // 121: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	78,  // 122: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	36,  // 123: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	73,  // 124: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	72,  // 125: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	72,  // 126: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	72,  // 127: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	73,  // 128: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	83,  // 129: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	73,  // 130: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	44,  // 131: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 132: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	71,  // 133: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	36,  // 134: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 135: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	72,  // 136: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 137: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	72,  // 138: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	47,  // 139: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	84,  // 140: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	72,  // 141: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	74,  // 142: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	72,  // 143: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	53,  // 144: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	51,  // 145: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	85,  // 146: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	86,  // 147: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	58,  // 148: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	58,  // 149: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	72,  // 150: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	72,  // 151: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	57,  // 152: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	58,  // 153: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	72,  // 154: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	52,  // 155: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	72,  // 156: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	72,  // 157: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 158: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	72,  // 159: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	72,  // 160: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	72,  // 161: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	23,  // 162: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	163, // [163:163] is the sub-list for method output_type
-	163, // [163:163] is the sub-list for method input_type
-	163, // [163:163] is the sub-list for extension type_name
-	163, // [163:163] is the sub-list for extension extendee
-	0,   // [0:163] is the sub-list for field type_name
+	72,  // 112: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	2,   // 113: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 114: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	72,  // 115: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	38,  // 116: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	82,  // 117: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	72,  // 118: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 119: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	43,  // 120: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	72,  // 121: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	78,  // 122: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	78,  // 123: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	36,  // 124: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	73,  // 125: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	72,  // 126: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	72,  // 127: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	72,  // 128: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	73,  // 129: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	83,  // 130: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	73,  // 131: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	44,  // 132: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 133: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	71,  // 134: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	36,  // 135: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 136: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	72,  // 137: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 138: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	72,  // 139: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	47,  // 140: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	84,  // 141: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	72,  // 142: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	74,  // 143: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	72,  // 144: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	53,  // 145: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	51,  // 146: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	85,  // 147: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	86,  // 148: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	58,  // 149: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	58,  // 150: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	72,  // 151: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	72,  // 152: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	57,  // 153: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	58,  // 154: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	72,  // 155: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	52,  // 156: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	72,  // 157: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	72,  // 158: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	72,  // 159: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	72,  // 160: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	72,  // 161: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	72,  // 162: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	23,  // 163: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	164, // [164:164] is the sub-list for method output_type
+	164, // [164:164] is the sub-list for method input_type
+	164, // [164:164] is the sub-list for extension type_name
+	164, // [164:164] is the sub-list for extension extendee
+	0,   // [0:164] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
