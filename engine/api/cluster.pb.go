@@ -7572,7 +7572,8 @@ type Event struct {
 	Fix      string                 `protobuf:"bytes,16,opt,name=fix,proto3" json:"fix,omitempty"`
 	// The type and the stack of another event that tells the same news. A webhook that gets that one doesn't get this.
 	Follows       *Event `protobuf:"bytes,17,opt,name=follows,proto3" json:"follows,omitempty"`
-	Routine       bool   `protobuf:"varint,18,opt,name=routine,proto3" json:"routine,omitempty"` // it was planned, or repeats a recent one: a webhook only gets it if it names its type
+	Routine       bool   `protobuf:"varint,18,opt,name=routine,proto3" json:"routine,omitempty"`           // it was planned, or repeats a recent one: a webhook only gets it if it names its type
+	Acknowledged  bool   `protobuf:"varint,19,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"` // it repeats a problem that is acknowledged: no webhook gets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7729,6 +7730,13 @@ func (x *Event) GetFollows() *Event {
 func (x *Event) GetRoutine() bool {
 	if x != nil {
 		return x.Routine
+	}
+	return false
+}
+
+func (x *Event) GetAcknowledged() bool {
+	if x != nil {
+		return x.Acknowledged
 	}
 	return false
 }
@@ -12548,7 +12556,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\"=\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xe4\x03\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"\x88\x04\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
@@ -12568,7 +12576,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bseverity\x18\x0f \x01(\tR\bseverity\x12\x10\n" +
 	"\x03fix\x18\x10 \x01(\tR\x03fix\x12(\n" +
 	"\afollows\x18\x11 \x01(\v2\x0e.orch.v1.EventR\afollows\x12\x18\n" +
-	"\aroutine\x18\x12 \x01(\bR\aroutine\"V\n" +
+	"\aroutine\x18\x12 \x01(\bR\aroutine\x12\"\n" +
+	"\facknowledged\x18\x13 \x01(\bR\facknowledged\"V\n" +
 	"\x10PutSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -12840,7 +12849,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xcdS\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xe3V\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -12983,7 +12992,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\rRemoveWebhook\x12\x1d.orch.v1.RemoveWebhookRequest\x1a\x1e.orch.v1.RemoveWebhookResponse\"\x1fҵ\x18\x1b\b\x04\x1a\x17\n" +
 	"\x06remove\x12\rwebhook $name\x12g\n" +
 	"\vTestWebhook\x12\x1b.orch.v1.TestWebhookRequest\x1a\x1c.orch.v1.TestWebhookResponse\"\x1dҵ\x18\x19\b\x04\x1a\x15\n" +
-	"\x04test\x12\rwebhook $name\x12\\\n" +
+	"\x04test\x12\rwebhook $name\x12\x8d\x01\n" +
+	"\x12AcknowledgeProblem\x12\".orch.v1.AcknowledgeProblemRequest\x1a#.orch.v1.AcknowledgeProblemResponse\".ҵ\x18*\b\x03\x1a&\n" +
+	"\vacknowledge\x12\rproblem $code\x1a\b$comment\x12\x94\x01\n" +
+	"\x17WithdrawAcknowledgement\x12'.orch.v1.WithdrawAcknowledgementRequest\x1a(.orch.v1.WithdrawAcknowledgementResponse\"&ҵ\x18\"\b\x03\x1a\x1e\n" +
+	"\runacknowledge\x12\rproblem $code\x12m\n" +
+	"\x14ListAcknowledgements\x12$.orch.v1.ListAcknowledgementsRequest\x1a%.orch.v1.ListAcknowledgementsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12\\\n" +
 	"\x10GetRouteSettings\x12 .orch.v1.GetRouteSettingsRequest\x1a\x1c.orch.v1.RouteSettingsStatus\"\bҵ\x18\x04\b\x02\x10\x01\x12x\n" +
 	"\x10SetRouteSettings\x12 .orch.v1.SetRouteSettingsRequest\x1a\x1c.orch.v1.RouteSettingsStatus\"$ҵ\x18 \b\x04\x1a\x1c\n" +
 	"\x06change\x12\x12settings of routes\x12y\n" +
@@ -13051,305 +13065,311 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 
 var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_engine_api_cluster_proto_goTypes = []any{
-	(*InfoRequest)(nil),                 // 0: orch.v1.InfoRequest
-	(*InfoResponse)(nil),                // 1: orch.v1.InfoResponse
-	(*EngineStatus)(nil),                // 2: orch.v1.EngineStatus
-	(*PlanRequest)(nil),                 // 3: orch.v1.PlanRequest
-	(*PlanResponse)(nil),                // 4: orch.v1.PlanResponse
-	(*Plan)(nil),                        // 5: orch.v1.Plan
-	(*DetachedData)(nil),                // 6: orch.v1.DetachedData
-	(*DetachedCopy)(nil),                // 7: orch.v1.DetachedCopy
-	(*PlannedBuild)(nil),                // 8: orch.v1.PlannedBuild
-	(*PlannedVolume)(nil),               // 9: orch.v1.PlannedVolume
-	(*PlannedRollout)(nil),              // 10: orch.v1.PlannedRollout
-	(*PlannedTask)(nil),                 // 11: orch.v1.PlannedTask
-	(*ApplyRequest)(nil),                // 12: orch.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 13: orch.v1.ApplyResponse
-	(*ResolvedImage)(nil),               // 14: orch.v1.ResolvedImage
-	(*WatchStackRequest)(nil),           // 15: orch.v1.WatchStackRequest
-	(*StackStatus)(nil),                 // 16: orch.v1.StackStatus
-	(*ServiceStatus)(nil),               // 17: orch.v1.ServiceStatus
-	(*RoleStatus)(nil),                  // 18: orch.v1.RoleStatus
-	(*NextStart)(nil),                   // 19: orch.v1.NextStart
-	(*ListStacksRequest)(nil),           // 20: orch.v1.ListStacksRequest
-	(*ListStacksResponse)(nil),          // 21: orch.v1.ListStacksResponse
-	(*ListReleasesRequest)(nil),         // 22: orch.v1.ListReleasesRequest
-	(*ListReleasesResponse)(nil),        // 23: orch.v1.ListReleasesResponse
-	(*ListTasksRequest)(nil),            // 24: orch.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),           // 25: orch.v1.ListTasksResponse
-	(*TaskSummary)(nil),                 // 26: orch.v1.TaskSummary
-	(*ListServicesRequest)(nil),         // 27: orch.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),        // 28: orch.v1.ListServicesResponse
-	(*ListNodesRequest)(nil),            // 29: orch.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 30: orch.v1.ListNodesResponse
-	(*GetUsageRequest)(nil),             // 31: orch.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),            // 32: orch.v1.GetUsageResponse
-	(*GetMetricsRequest)(nil),           // 33: orch.v1.GetMetricsRequest
-	(*GetMetricsResponse)(nil),          // 34: orch.v1.GetMetricsResponse
-	(*ListNetworksRequest)(nil),         // 35: orch.v1.ListNetworksRequest
-	(*ListNetworksResponse)(nil),        // 36: orch.v1.ListNetworksResponse
-	(*NetworkStatus)(nil),               // 37: orch.v1.NetworkStatus
-	(*NetworkMember)(nil),               // 38: orch.v1.NetworkMember
-	(*CheckNetworksRequest)(nil),        // 39: orch.v1.CheckNetworksRequest
-	(*CheckNetworksResponse)(nil),       // 40: orch.v1.CheckNetworksResponse
-	(*CheckStackRequest)(nil),           // 41: orch.v1.CheckStackRequest
-	(*CheckStackResponse)(nil),          // 42: orch.v1.CheckStackResponse
-	(*ListVolumesRequest)(nil),          // 43: orch.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),         // 44: orch.v1.ListVolumesResponse
-	(*VolumeStatus)(nil),                // 45: orch.v1.VolumeStatus
-	(*RemoveVolumeRequest)(nil),         // 46: orch.v1.RemoveVolumeRequest
-	(*RenameVolumeRequest)(nil),         // 47: orch.v1.RenameVolumeRequest
-	(*RemoveVolumeResponse)(nil),        // 48: orch.v1.RemoveVolumeResponse
-	(*VolumeRequest)(nil),               // 49: orch.v1.VolumeRequest
-	(*VolumeResponse)(nil),              // 50: orch.v1.VolumeResponse
-	(*MoveVolumeRequest)(nil),           // 51: orch.v1.MoveVolumeRequest
-	(*VolumeMove)(nil),                  // 52: orch.v1.VolumeMove
-	(*RestoreVolumeRequest)(nil),        // 53: orch.v1.RestoreVolumeRequest
-	(*VolumeRestore)(nil),               // 54: orch.v1.VolumeRestore
-	(*RestoreWarning)(nil),              // 55: orch.v1.RestoreWarning
-	(*RestoredVolume)(nil),              // 56: orch.v1.RestoredVolume
-	(*WatchVolumeOperationRequest)(nil), // 57: orch.v1.WatchVolumeOperationRequest
-	(*VolumeOperationStatus)(nil),       // 58: orch.v1.VolumeOperationStatus
-	(*InspectServiceRequest)(nil),       // 59: orch.v1.InspectServiceRequest
-	(*InspectServiceResponse)(nil),      // 60: orch.v1.InspectServiceResponse
-	(*SetStackRequest)(nil),             // 61: orch.v1.SetStackRequest
-	(*SetStackResponse)(nil),            // 62: orch.v1.SetStackResponse
-	(*RollbackStackRequest)(nil),        // 63: orch.v1.RollbackStackRequest
-	(*ScaleServiceRequest)(nil),         // 64: orch.v1.ScaleServiceRequest
-	(*GetScalingRequest)(nil),           // 65: orch.v1.GetScalingRequest
-	(*GetScalingResponse)(nil),          // 66: orch.v1.GetScalingResponse
-	(*RestartServiceRequest)(nil),       // 67: orch.v1.RestartServiceRequest
-	(*RollbackServiceRequest)(nil),      // 68: orch.v1.RollbackServiceRequest
-	(*RemoveServiceRequest)(nil),        // 69: orch.v1.RemoveServiceRequest
-	(*SignalRolloutRequest)(nil),        // 70: orch.v1.SignalRolloutRequest
-	(*SignalRolloutResponse)(nil),       // 71: orch.v1.SignalRolloutResponse
-	(*ListJobsRequest)(nil),             // 72: orch.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),            // 73: orch.v1.ListJobsResponse
-	(*JobStatus)(nil),                   // 74: orch.v1.JobStatus
-	(*RunJobRequest)(nil),               // 75: orch.v1.RunJobRequest
-	(*RunJobResponse)(nil),              // 76: orch.v1.RunJobResponse
-	(*CancelJobRequest)(nil),            // 77: orch.v1.CancelJobRequest
-	(*CancelJobResponse)(nil),           // 78: orch.v1.CancelJobResponse
-	(*WatchRolloutRequest)(nil),         // 79: orch.v1.WatchRolloutRequest
-	(*RolloutStatus)(nil),               // 80: orch.v1.RolloutStatus
-	(*TrafficSplit)(nil),                // 81: orch.v1.TrafficSplit
-	(*PreviewRolloutRequest)(nil),       // 82: orch.v1.PreviewRolloutRequest
-	(*PreviewRolloutResponse)(nil),      // 83: orch.v1.PreviewRolloutResponse
-	(*SlotStatus)(nil),                  // 84: orch.v1.SlotStatus
-	(*Signal)(nil),                      // 85: orch.v1.Signal
-	(*LogsRequest)(nil),                 // 86: orch.v1.LogsRequest
-	(*SetLogArchiveRequest)(nil),        // 87: orch.v1.SetLogArchiveRequest
-	(*SetLogArchiveResponse)(nil),       // 88: orch.v1.SetLogArchiveResponse
-	(*PreviewLossRequest)(nil),          // 89: orch.v1.PreviewLossRequest
-	(*PreviewLossResponse)(nil),         // 90: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),              // 91: orch.v1.ExplainRequest
-	(*Explanation)(nil),                 // 92: orch.v1.Explanation
-	(*DependencyStatus)(nil),            // 93: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),             // 94: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                     // 95: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),          // 96: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),         // 97: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),          // 98: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),         // 99: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                // 100: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),        // 101: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),               // 102: orch.v1.EventsRequest
-	(*Event)(nil),                       // 103: orch.v1.Event
-	(*PutSecretRequest)(nil),            // 104: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),           // 105: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),          // 106: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),         // 107: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),         // 108: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),        // 109: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),         // 110: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),        // 111: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),         // 112: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),        // 113: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),  // 114: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil), // 115: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),  // 116: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),        // 117: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),          // 118: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),         // 119: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),           // 120: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),          // 121: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),           // 122: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),          // 123: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),            // 124: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),           // 125: orch.v1.RebalanceResponse
-	(*Move)(nil),                        // 126: orch.v1.Move
-	(*CreateTokenRequest)(nil),          // 127: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),         // 128: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                // 129: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),             // 130: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),            // 131: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),             // 132: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),            // 133: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),            // 134: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),           // 135: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),          // 136: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                // 137: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),             // 138: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                   // 139: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),             // 140: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),            // 141: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),        // 142: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),         // 143: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),      // 144: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),       // 145: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),      // 146: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),            // 147: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),          // 148: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),         // 149: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),         // 150: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),        // 151: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),        // 152: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),       // 153: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),       // 154: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),      // 155: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),               // 156: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                 // 157: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),           // 158: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),          // 159: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                 // 160: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),           // 161: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),           // 162: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),          // 163: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),           // 164: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),          // 165: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                // 166: orch.v1.AuditRequest
-	(*AuditResponse)(nil),               // 167: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),           // 168: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),          // 169: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),         // 170: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),        // 171: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),        // 172: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),       // 173: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),          // 174: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),         // 175: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),       // 176: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),      // 177: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),     // 178: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),         // 179: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),     // 180: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),      // 181: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),     // 182: orch.v1.CreateLoginLinkResponse
-	nil,                                 // 183: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                 // 184: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                 // 185: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                 // 186: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                 // 187: orch.v1.ListTasksResponse.MarksEntry
-	nil,                                 // 188: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                 // 189: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                 // 190: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                 // 191: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                 // 192: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                 // 193: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                 // 194: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                 // 195: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                 // 196: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                 // 197: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                     // 198: orch.v1.Cluster
-	(*durationpb.Duration)(nil),         // 199: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),       // 200: google.protobuf.Timestamp
-	(*Bundle)(nil),                      // 201: orch.v1.Bundle
-	(*GivenSecret)(nil),                 // 202: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                 // 203: orch.v1.BuiltImages
-	(*Change)(nil),                      // 204: orch.v1.Change
-	(*StackSpec)(nil),                   // 205: orch.v1.StackSpec
-	(*Reach)(nil),                       // 206: orch.v1.Reach
-	(*Source)(nil),                      // 207: orch.v1.Source
-	(*Image)(nil),                       // 208: orch.v1.Image
-	(*Op)(nil),                          // 209: orch.v1.Op
-	(*Volume)(nil),                      // 210: orch.v1.Volume
-	(*HealthVerdict)(nil),               // 211: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),               // 212: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                     // 213: orch.v1.Rollout
-	(*PortSpec)(nil),                    // 214: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),               // 215: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),              // 216: orch.v1.ServiceProblem
-	(*Release)(nil),                     // 217: orch.v1.Release
-	(*Task)(nil),                        // 218: orch.v1.Task
-	(*SidecarStatus)(nil),               // 219: orch.v1.SidecarStatus
-	(*Node)(nil),                        // 220: orch.v1.Node
-	(*Network)(nil),                     // 221: orch.v1.Network
-	(*Finding)(nil),                     // 222: orch.v1.Finding
-	(*Backup)(nil),                      // 223: orch.v1.Backup
-	(*VolumeWork)(nil),                  // 224: orch.v1.VolumeWork
-	(*BackupWork)(nil),                  // 225: orch.v1.BackupWork
-	(*Service)(nil),                     // 226: orch.v1.Service
-	(*Slot)(nil),                        // 227: orch.v1.Slot
-	(*Scale)(nil),                       // 228: orch.v1.Scale
-	(*Load)(nil),                        // 229: orch.v1.Load
-	(*LoadHistory)(nil),                 // 230: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                // 231: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                   // 232: orch.v1.JobPolicy
-	(*JobRun)(nil),                      // 233: orch.v1.JobRun
-	(*LogFilter)(nil),                   // 234: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                  // 235: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                 // 236: orch.v1.FieldChange
-	(*SecretValue)(nil),                 // 237: orch.v1.SecretValue
-	(*SecretRotation)(nil),              // 238: orch.v1.SecretRotation
-	(*PublicAddress)(nil),               // 239: orch.v1.PublicAddress
-	(*Phrase)(nil),                      // 240: orch.v1.Phrase
-	(*Peer)(nil),                        // 241: orch.v1.Peer
-	(*LoginSettings)(nil),               // 242: orch.v1.LoginSettings
-	(*Allowance)(nil),                   // 243: orch.v1.Allowance
-	(*CiRule)(nil),                      // 244: orch.v1.CiRule
-	(*Operator)(nil),                    // 245: orch.v1.Operator
-	(*RouteSpec)(nil),                   // 246: orch.v1.RouteSpec
-	(*Maintenance)(nil),                 // 247: orch.v1.Maintenance
-	(*AuditEntry)(nil),                  // 248: orch.v1.AuditEntry
-	(*Webhook)(nil),                     // 249: orch.v1.Webhook
-	(*RouteSettings)(nil),               // 250: orch.v1.RouteSettings
-	(*Issuer)(nil),                      // 251: orch.v1.Issuer
-	(*AcmeDirectory)(nil),               // 252: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                 // 253: orch.v1.DnsSettings
-	(*Tracing)(nil),                     // 254: orch.v1.Tracing
-	(*NodeUsage)(nil),                   // 255: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),           // 256: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),            // 257: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),            // 258: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),          // 259: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),           // 260: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),       // 261: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),          // 262: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),     // 263: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),   // 264: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),  // 265: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),      // 266: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),    // 267: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),   // 268: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),       // 269: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),          // 270: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),            // 271: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),         // 272: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),       // 273: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),        // 274: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                 // 275: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),           // 276: orch.v1.OpenTunnelRequest
-	(*FindImagesResponse)(nil),          // 277: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),           // 278: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),           // 279: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),         // 280: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),          // 281: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),      // 282: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),         // 283: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),    // 284: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),  // 285: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil), // 286: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),     // 287: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),   // 288: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),  // 289: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),      // 290: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),         // 291: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),           // 292: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),        // 293: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),             // 294: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),       // 295: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                    // 296: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),          // 297: orch.v1.OpenTunnelResponse
-	(*Membership)(nil),                  // 298: orch.v1.Membership
+	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
+	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
+	(*EngineStatus)(nil),                    // 2: orch.v1.EngineStatus
+	(*PlanRequest)(nil),                     // 3: orch.v1.PlanRequest
+	(*PlanResponse)(nil),                    // 4: orch.v1.PlanResponse
+	(*Plan)(nil),                            // 5: orch.v1.Plan
+	(*DetachedData)(nil),                    // 6: orch.v1.DetachedData
+	(*DetachedCopy)(nil),                    // 7: orch.v1.DetachedCopy
+	(*PlannedBuild)(nil),                    // 8: orch.v1.PlannedBuild
+	(*PlannedVolume)(nil),                   // 9: orch.v1.PlannedVolume
+	(*PlannedRollout)(nil),                  // 10: orch.v1.PlannedRollout
+	(*PlannedTask)(nil),                     // 11: orch.v1.PlannedTask
+	(*ApplyRequest)(nil),                    // 12: orch.v1.ApplyRequest
+	(*ApplyResponse)(nil),                   // 13: orch.v1.ApplyResponse
+	(*ResolvedImage)(nil),                   // 14: orch.v1.ResolvedImage
+	(*WatchStackRequest)(nil),               // 15: orch.v1.WatchStackRequest
+	(*StackStatus)(nil),                     // 16: orch.v1.StackStatus
+	(*ServiceStatus)(nil),                   // 17: orch.v1.ServiceStatus
+	(*RoleStatus)(nil),                      // 18: orch.v1.RoleStatus
+	(*NextStart)(nil),                       // 19: orch.v1.NextStart
+	(*ListStacksRequest)(nil),               // 20: orch.v1.ListStacksRequest
+	(*ListStacksResponse)(nil),              // 21: orch.v1.ListStacksResponse
+	(*ListReleasesRequest)(nil),             // 22: orch.v1.ListReleasesRequest
+	(*ListReleasesResponse)(nil),            // 23: orch.v1.ListReleasesResponse
+	(*ListTasksRequest)(nil),                // 24: orch.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),               // 25: orch.v1.ListTasksResponse
+	(*TaskSummary)(nil),                     // 26: orch.v1.TaskSummary
+	(*ListServicesRequest)(nil),             // 27: orch.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),            // 28: orch.v1.ListServicesResponse
+	(*ListNodesRequest)(nil),                // 29: orch.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),               // 30: orch.v1.ListNodesResponse
+	(*GetUsageRequest)(nil),                 // 31: orch.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),                // 32: orch.v1.GetUsageResponse
+	(*GetMetricsRequest)(nil),               // 33: orch.v1.GetMetricsRequest
+	(*GetMetricsResponse)(nil),              // 34: orch.v1.GetMetricsResponse
+	(*ListNetworksRequest)(nil),             // 35: orch.v1.ListNetworksRequest
+	(*ListNetworksResponse)(nil),            // 36: orch.v1.ListNetworksResponse
+	(*NetworkStatus)(nil),                   // 37: orch.v1.NetworkStatus
+	(*NetworkMember)(nil),                   // 38: orch.v1.NetworkMember
+	(*CheckNetworksRequest)(nil),            // 39: orch.v1.CheckNetworksRequest
+	(*CheckNetworksResponse)(nil),           // 40: orch.v1.CheckNetworksResponse
+	(*CheckStackRequest)(nil),               // 41: orch.v1.CheckStackRequest
+	(*CheckStackResponse)(nil),              // 42: orch.v1.CheckStackResponse
+	(*ListVolumesRequest)(nil),              // 43: orch.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),             // 44: orch.v1.ListVolumesResponse
+	(*VolumeStatus)(nil),                    // 45: orch.v1.VolumeStatus
+	(*RemoveVolumeRequest)(nil),             // 46: orch.v1.RemoveVolumeRequest
+	(*RenameVolumeRequest)(nil),             // 47: orch.v1.RenameVolumeRequest
+	(*RemoveVolumeResponse)(nil),            // 48: orch.v1.RemoveVolumeResponse
+	(*VolumeRequest)(nil),                   // 49: orch.v1.VolumeRequest
+	(*VolumeResponse)(nil),                  // 50: orch.v1.VolumeResponse
+	(*MoveVolumeRequest)(nil),               // 51: orch.v1.MoveVolumeRequest
+	(*VolumeMove)(nil),                      // 52: orch.v1.VolumeMove
+	(*RestoreVolumeRequest)(nil),            // 53: orch.v1.RestoreVolumeRequest
+	(*VolumeRestore)(nil),                   // 54: orch.v1.VolumeRestore
+	(*RestoreWarning)(nil),                  // 55: orch.v1.RestoreWarning
+	(*RestoredVolume)(nil),                  // 56: orch.v1.RestoredVolume
+	(*WatchVolumeOperationRequest)(nil),     // 57: orch.v1.WatchVolumeOperationRequest
+	(*VolumeOperationStatus)(nil),           // 58: orch.v1.VolumeOperationStatus
+	(*InspectServiceRequest)(nil),           // 59: orch.v1.InspectServiceRequest
+	(*InspectServiceResponse)(nil),          // 60: orch.v1.InspectServiceResponse
+	(*SetStackRequest)(nil),                 // 61: orch.v1.SetStackRequest
+	(*SetStackResponse)(nil),                // 62: orch.v1.SetStackResponse
+	(*RollbackStackRequest)(nil),            // 63: orch.v1.RollbackStackRequest
+	(*ScaleServiceRequest)(nil),             // 64: orch.v1.ScaleServiceRequest
+	(*GetScalingRequest)(nil),               // 65: orch.v1.GetScalingRequest
+	(*GetScalingResponse)(nil),              // 66: orch.v1.GetScalingResponse
+	(*RestartServiceRequest)(nil),           // 67: orch.v1.RestartServiceRequest
+	(*RollbackServiceRequest)(nil),          // 68: orch.v1.RollbackServiceRequest
+	(*RemoveServiceRequest)(nil),            // 69: orch.v1.RemoveServiceRequest
+	(*SignalRolloutRequest)(nil),            // 70: orch.v1.SignalRolloutRequest
+	(*SignalRolloutResponse)(nil),           // 71: orch.v1.SignalRolloutResponse
+	(*ListJobsRequest)(nil),                 // 72: orch.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),                // 73: orch.v1.ListJobsResponse
+	(*JobStatus)(nil),                       // 74: orch.v1.JobStatus
+	(*RunJobRequest)(nil),                   // 75: orch.v1.RunJobRequest
+	(*RunJobResponse)(nil),                  // 76: orch.v1.RunJobResponse
+	(*CancelJobRequest)(nil),                // 77: orch.v1.CancelJobRequest
+	(*CancelJobResponse)(nil),               // 78: orch.v1.CancelJobResponse
+	(*WatchRolloutRequest)(nil),             // 79: orch.v1.WatchRolloutRequest
+	(*RolloutStatus)(nil),                   // 80: orch.v1.RolloutStatus
+	(*TrafficSplit)(nil),                    // 81: orch.v1.TrafficSplit
+	(*PreviewRolloutRequest)(nil),           // 82: orch.v1.PreviewRolloutRequest
+	(*PreviewRolloutResponse)(nil),          // 83: orch.v1.PreviewRolloutResponse
+	(*SlotStatus)(nil),                      // 84: orch.v1.SlotStatus
+	(*Signal)(nil),                          // 85: orch.v1.Signal
+	(*LogsRequest)(nil),                     // 86: orch.v1.LogsRequest
+	(*SetLogArchiveRequest)(nil),            // 87: orch.v1.SetLogArchiveRequest
+	(*SetLogArchiveResponse)(nil),           // 88: orch.v1.SetLogArchiveResponse
+	(*PreviewLossRequest)(nil),              // 89: orch.v1.PreviewLossRequest
+	(*PreviewLossResponse)(nil),             // 90: orch.v1.PreviewLossResponse
+	(*ExplainRequest)(nil),                  // 91: orch.v1.ExplainRequest
+	(*Explanation)(nil),                     // 92: orch.v1.Explanation
+	(*DependencyStatus)(nil),                // 93: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),                 // 94: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                         // 95: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),              // 96: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),             // 97: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),              // 98: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),             // 99: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                    // 100: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),            // 101: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),                   // 102: orch.v1.EventsRequest
+	(*Event)(nil),                           // 103: orch.v1.Event
+	(*PutSecretRequest)(nil),                // 104: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),               // 105: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),              // 106: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),             // 107: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),             // 108: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),            // 109: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),             // 110: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),            // 111: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),             // 112: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),            // 113: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),      // 114: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil),     // 115: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),      // 116: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),            // 117: orch.v1.SecretRotationStatus
+	(*InspectNodeRequest)(nil),              // 118: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),             // 119: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),               // 120: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),              // 121: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),               // 122: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),              // 123: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),                // 124: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),               // 125: orch.v1.RebalanceResponse
+	(*Move)(nil),                            // 126: orch.v1.Move
+	(*CreateTokenRequest)(nil),              // 127: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),             // 128: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                    // 129: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),                 // 130: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),                // 131: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),                 // 132: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),                // 133: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),                // 134: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),               // 135: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),              // 136: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                    // 137: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),                 // 138: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                       // 139: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),                 // 140: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),                // 141: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),            // 142: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),             // 143: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),          // 144: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),           // 145: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),          // 146: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),                // 147: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),              // 148: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),             // 149: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),             // 150: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),            // 151: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),            // 152: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),           // 153: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),           // 154: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),          // 155: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),                   // 156: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                     // 157: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),               // 158: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),              // 159: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                     // 160: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),               // 161: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),               // 162: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),              // 163: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),               // 164: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),              // 165: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                    // 166: orch.v1.AuditRequest
+	(*AuditResponse)(nil),                   // 167: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),               // 168: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),              // 169: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),             // 170: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),            // 171: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),            // 172: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),           // 173: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),              // 174: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 175: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),           // 176: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),          // 177: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),         // 178: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),             // 179: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),         // 180: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),          // 181: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),         // 182: orch.v1.CreateLoginLinkResponse
+	nil,                                     // 183: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                     // 184: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                     // 185: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                     // 186: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                     // 187: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                     // 188: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                     // 189: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 190: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 191: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 192: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 193: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 194: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 195: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 196: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 197: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 198: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 199: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 200: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 201: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 202: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 203: orch.v1.BuiltImages
+	(*Change)(nil),                          // 204: orch.v1.Change
+	(*StackSpec)(nil),                       // 205: orch.v1.StackSpec
+	(*Reach)(nil),                           // 206: orch.v1.Reach
+	(*Source)(nil),                          // 207: orch.v1.Source
+	(*Image)(nil),                           // 208: orch.v1.Image
+	(*Op)(nil),                              // 209: orch.v1.Op
+	(*Volume)(nil),                          // 210: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 211: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 212: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 213: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 214: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 215: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 216: orch.v1.ServiceProblem
+	(*Release)(nil),                         // 217: orch.v1.Release
+	(*Task)(nil),                            // 218: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 219: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 220: orch.v1.Node
+	(*Network)(nil),                         // 221: orch.v1.Network
+	(*Finding)(nil),                         // 222: orch.v1.Finding
+	(*Backup)(nil),                          // 223: orch.v1.Backup
+	(*VolumeWork)(nil),                      // 224: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 225: orch.v1.BackupWork
+	(*Service)(nil),                         // 226: orch.v1.Service
+	(*Slot)(nil),                            // 227: orch.v1.Slot
+	(*Scale)(nil),                           // 228: orch.v1.Scale
+	(*Load)(nil),                            // 229: orch.v1.Load
+	(*LoadHistory)(nil),                     // 230: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 231: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 232: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 233: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 234: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 235: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 236: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 237: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 238: orch.v1.SecretRotation
+	(*PublicAddress)(nil),                   // 239: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 240: orch.v1.Phrase
+	(*Peer)(nil),                            // 241: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 242: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 243: orch.v1.Allowance
+	(*CiRule)(nil),                          // 244: orch.v1.CiRule
+	(*Operator)(nil),                        // 245: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 246: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 247: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 248: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 249: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 250: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 251: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 252: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 253: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 254: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 255: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 256: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 257: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 258: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 259: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 260: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 261: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 262: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 263: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 264: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 265: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 266: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 267: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 268: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 269: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 270: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 271: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 272: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 273: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 274: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 275: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 276: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 277: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 278: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 279: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 280: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 281: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 282: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 283: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 284: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 285: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 286: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 287: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 288: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 289: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 290: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 291: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 292: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 293: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 294: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 295: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 296: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 297: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 298: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 299: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 300: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 301: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 302: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 303: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 304: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	198, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -13620,147 +13640,153 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	170, // 265: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
 	172, // 266: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
 	174, // 267: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	178, // 268: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	180, // 269: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	176, // 270: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	118, // 271: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	120, // 272: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 273: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	122, // 274: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	124, // 275: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	127, // 276: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	129, // 277: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	130, // 278: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	132, // 279: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	134, // 280: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	136, // 281: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	152, // 282: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	154, // 283: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	142, // 284: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	137, // 285: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	138, // 286: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	140, // 287: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	144, // 288: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	145, // 289: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	147, // 290: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	148, // 291: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	150, // 292: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	181, // 293: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	156, // 294: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 295: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 296: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 297: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	277, // 298: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	278, // 299: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	279, // 300: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	280, // 301: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	281, // 302: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	282, // 303: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	283, // 304: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	284, // 305: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	285, // 306: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	286, // 307: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 308: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 309: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 310: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 311: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 312: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 313: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 314: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 315: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 316: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 317: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 318: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 319: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 320: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 321: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 322: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 323: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 324: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 325: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 326: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 327: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 328: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 329: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 330: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 331: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 332: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	287, // 333: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	288, // 334: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	289, // 335: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	290, // 336: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	291, // 337: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	292, // 338: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	293, // 339: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	294, // 340: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	295, // 341: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 342: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 343: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 344: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 345: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 346: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 347: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 348: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 349: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 350: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 351: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 352: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 353: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 354: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 355: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 356: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 357: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 358: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 359: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	296, // 360: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 361: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 362: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	275, // 363: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	297, // 364: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 365: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 366: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 367: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 368: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 369: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 370: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 371: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	159, // 372: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	163, // 373: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	165, // 374: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	167, // 375: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	169, // 376: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	171, // 377: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	173, // 378: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	175, // 379: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	179, // 380: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 381: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	177, // 382: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	119, // 383: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	121, // 384: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 385: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	123, // 386: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	125, // 387: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	128, // 388: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	298, // 389: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	131, // 390: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	133, // 391: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	135, // 392: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	143, // 393: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	153, // 394: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	155, // 395: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	143, // 396: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 397: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	139, // 398: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	141, // 399: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	243, // 400: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	146, // 401: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	244, // 402: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	149, // 403: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	151, // 404: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	182, // 405: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	157, // 406: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	295, // [295:407] is the sub-list for method output_type
-	183, // [183:295] is the sub-list for method input_type
+	277, // 268: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	278, // 269: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	279, // 270: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	178, // 271: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	180, // 272: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	176, // 273: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	118, // 274: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	120, // 275: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 276: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	122, // 277: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	124, // 278: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	127, // 279: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	129, // 280: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	130, // 281: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	132, // 282: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	134, // 283: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	136, // 284: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	152, // 285: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	154, // 286: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	142, // 287: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	137, // 288: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	138, // 289: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	140, // 290: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	144, // 291: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	145, // 292: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	147, // 293: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	148, // 294: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	150, // 295: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	181, // 296: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	156, // 297: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 298: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 299: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 300: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	280, // 301: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	281, // 302: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	282, // 303: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	283, // 304: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	284, // 305: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	285, // 306: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	286, // 307: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	287, // 308: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	288, // 309: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	289, // 310: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 311: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 312: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 313: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 314: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 315: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 316: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 317: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 318: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 319: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 320: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 321: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 322: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 323: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 324: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 325: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 326: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 327: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 328: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 329: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 330: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 331: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 332: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 333: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 334: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 335: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	290, // 336: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	291, // 337: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	292, // 338: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	293, // 339: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	294, // 340: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	295, // 341: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	296, // 342: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	297, // 343: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	298, // 344: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 345: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 346: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 347: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 348: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 349: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 350: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 351: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 352: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 353: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 354: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 355: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 356: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 357: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 358: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 359: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 360: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 361: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 362: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	299, // 363: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 364: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 365: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	275, // 366: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	300, // 367: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 368: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 369: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 370: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 371: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 372: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 373: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 374: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	159, // 375: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	163, // 376: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	165, // 377: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	167, // 378: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	169, // 379: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	171, // 380: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	173, // 381: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	175, // 382: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	301, // 383: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	302, // 384: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	303, // 385: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	179, // 386: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 387: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	177, // 388: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	119, // 389: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	121, // 390: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 391: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	123, // 392: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	125, // 393: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	128, // 394: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	304, // 395: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	131, // 396: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	133, // 397: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	135, // 398: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	143, // 399: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	153, // 400: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	155, // 401: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	143, // 402: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	143, // 403: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	139, // 404: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	141, // 405: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	243, // 406: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	146, // 407: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	244, // 408: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	149, // 409: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	151, // 410: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	182, // 411: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	157, // 412: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	298, // [298:413] is the sub-list for method output_type
+	183, // [183:298] is the sub-list for method input_type
 	183, // [183:183] is the sub-list for extension type_name
 	183, // [183:183] is the sub-list for extension extendee
 	0,   // [0:183] is the sub-list for field type_name

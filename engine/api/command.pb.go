@@ -80,6 +80,7 @@ type Command struct {
 	//	*Command_SetScale
 	//	*Command_StartConsole
 	//	*Command_ChangeProblems
+	//	*Command_ChangeAcknowledgements
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -566,6 +567,15 @@ func (x *Command) GetChangeProblems() *ChangeProblems {
 	return nil
 }
 
+func (x *Command) GetChangeAcknowledgements() *ChangeAcknowledgements {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeAcknowledgements); ok {
+			return x.ChangeAcknowledgements
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -759,6 +769,10 @@ type Command_ChangeProblems struct {
 	ChangeProblems *ChangeProblems `protobuf:"bytes,57,opt,name=change_problems,json=changeProblems,proto3,oneof"`
 }
 
+type Command_ChangeAcknowledgements struct {
+	ChangeAcknowledgements *ChangeAcknowledgements `protobuf:"bytes,58,opt,name=change_acknowledgements,json=changeAcknowledgements,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -852,6 +866,8 @@ func (*Command_SetScale) isCommand_Kind() {}
 func (*Command_StartConsole) isCommand_Kind() {}
 
 func (*Command_ChangeProblems) isCommand_Kind() {}
+
+func (*Command_ChangeAcknowledgements) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -3089,6 +3105,7 @@ type Record struct {
 	//	*Record_BackupRun
 	//	*Record_VolumeNames
 	//	*Record_Problem
+	//	*Record_Acknowledgement
 	Row           isRecord_Row `protobuf_oneof:"row"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3419,6 +3436,15 @@ func (x *Record) GetProblem() *Problem {
 	return nil
 }
 
+func (x *Record) GetAcknowledgement() *Acknowledgement {
+	if x != nil {
+		if x, ok := x.Row.(*Record_Acknowledgement); ok {
+			return x.Acknowledgement
+		}
+	}
+	return nil
+}
+
 type isRecord_Row interface {
 	isRecord_Row()
 }
@@ -3551,6 +3577,10 @@ type Record_Problem struct {
 	Problem *Problem `protobuf:"bytes,43,opt,name=problem,proto3,oneof"`
 }
 
+type Record_Acknowledgement struct {
+	Acknowledgement *Acknowledgement `protobuf:"bytes,44,opt,name=acknowledgement,proto3,oneof"`
+}
+
 func (*Record_Cluster) isRecord_Row() {}
 
 func (*Record_Node) isRecord_Row() {}
@@ -3614,6 +3644,8 @@ func (*Record_BackupRun) isRecord_Row() {}
 func (*Record_VolumeNames) isRecord_Row() {}
 
 func (*Record_Problem) isRecord_Row() {}
+
+func (*Record_Acknowledgement) isRecord_Row() {}
 
 // StartConsole creates the task of a console, and its version. Changes stop and delete it like any other task.
 type StartConsole struct {
@@ -3712,7 +3744,7 @@ var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xb3\x18\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\x95\x19\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -3772,7 +3804,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x0echange_backups\x185 \x01(\v2\x16.orch.v1.ChangeBackupsB\x04\x88\xb5\x18\vH\x00R\rchangeBackups\x126\n" +
 	"\tset_scale\x186 \x01(\v2\x11.orch.v1.SetScaleB\x04\x88\xb5\x18\vH\x00R\bsetScale\x12B\n" +
 	"\rstart_console\x188 \x01(\v2\x15.orch.v1.StartConsoleB\x04\x88\xb5\x18\fH\x00R\fstartConsole\x12H\n" +
-	"\x0fchange_problems\x189 \x01(\v2\x17.orch.v1.ChangeProblemsB\x04\x88\xb5\x18\rH\x00R\x0echangeProblemsB\x06\n" +
+	"\x0fchange_problems\x189 \x01(\v2\x17.orch.v1.ChangeProblemsB\x04\x88\xb5\x18\rH\x00R\x0echangeProblems\x12`\n" +
+	"\x17change_acknowledgements\x18: \x01(\v2\x1f.orch.v1.ChangeAcknowledgementsB\x04\x88\xb5\x18\x0eH\x00R\x16changeAcknowledgementsB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3972,7 +4005,7 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\x04full\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\x04full\">\n" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x8b\r\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xd7\r\n" +
 	"\x06Record\x12,\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterH\x00R\acluster\x12#\n" +
 	"\x04node\x18\x02 \x01(\v2\r.orch.v1.NodeH\x00R\x04node\x12&\n" +
@@ -4008,7 +4041,8 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
 	"backup_run\x18( \x01(\v2\x12.orch.v1.BackupRunB\x04\x88\xb5\x18\vH\x00R\tbackupRun\x12?\n" +
 	"\fvolume_names\x18* \x01(\v2\x14.orch.v1.VolumeNamesB\x04\x88\xb5\x18\fH\x00R\vvolumeNames\x122\n" +
-	"\aproblem\x18+ \x01(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rH\x00R\aproblemB\x05\n" +
+	"\aproblem\x18+ \x01(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rH\x00R\aproblem\x12J\n" +
+	"\x0facknowledgement\x18, \x01(\v2\x18.orch.v1.AcknowledgementB\x04\x88\xb5\x18\x0eH\x00R\x0facknowledgementB\x05\n" +
 	"\x03row\"\xee\x02\n" +
 	"\fStartConsole\x12#\n" +
 	"\n" +
@@ -4037,101 +4071,103 @@ func file_engine_api_command_proto_rawDescGZIP() []byte {
 
 var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_engine_api_command_proto_goTypes = []any{
-	(*Command)(nil),               // 0: orch.v1.Command
-	(*PutSecretRotation)(nil),     // 1: orch.v1.PutSecretRotation
-	(*SetAlert)(nil),              // 2: orch.v1.SetAlert
-	(*SetScale)(nil),              // 3: orch.v1.SetScale
-	(*Audited)(nil),               // 4: orch.v1.Audited
-	(*RemoveWebhook)(nil),         // 5: orch.v1.RemoveWebhook
-	(*MarkWebhook)(nil),           // 6: orch.v1.MarkWebhook
-	(*SetCluster)(nil),            // 7: orch.v1.SetCluster
-	(*RemoveTokens)(nil),          // 8: orch.v1.RemoveTokens
-	(*Certify)(nil),               // 9: orch.v1.Certify
-	(*AddOperatorKey)(nil),        // 10: orch.v1.AddOperatorKey
-	(*RemoveOperator)(nil),        // 11: orch.v1.RemoveOperator
-	(*RemoveNode)(nil),            // 12: orch.v1.RemoveNode
-	(*Reports)(nil),               // 13: orch.v1.Reports
-	(*SetNode)(nil),               // 14: orch.v1.SetNode
-	(*PutRelease)(nil),            // 15: orch.v1.PutRelease
-	(*SetStack)(nil),              // 16: orch.v1.SetStack
-	(*Changes)(nil),               // 17: orch.v1.Changes
-	(*RemoveCiRule)(nil),          // 18: orch.v1.RemoveCiRule
-	(*AdmitCi)(nil),               // 19: orch.v1.AdmitCi
-	(*ExpireCi)(nil),              // 20: orch.v1.ExpireCi
-	(*ExpireStack)(nil),           // 21: orch.v1.ExpireStack
-	(*SetMaintenance)(nil),        // 22: orch.v1.SetMaintenance
-	(*TaskChange)(nil),            // 23: orch.v1.TaskChange
-	(*ServiceChange)(nil),         // 24: orch.v1.ServiceChange
-	(*RolloutAdvance)(nil),        // 25: orch.v1.RolloutAdvance
-	(*ReleaseChange)(nil),         // 26: orch.v1.ReleaseChange
-	(*RemoveSecret)(nil),          // 27: orch.v1.RemoveSecret
-	(*StartRun)(nil),              // 28: orch.v1.StartRun
-	(*CancelRun)(nil),             // 29: orch.v1.CancelRun
-	(*SignalRollout)(nil),         // 30: orch.v1.SignalRollout
-	(*SnapshotHeader)(nil),        // 31: orch.v1.SnapshotHeader
-	(*Record)(nil),                // 32: orch.v1.Record
-	(*StartConsole)(nil),          // 33: orch.v1.StartConsole
-	nil,                           // 34: orch.v1.SetNode.LabelsEntry
-	nil,                           // 35: orch.v1.PutRelease.VersionsEntry
-	nil,                           // 36: orch.v1.TaskChange.GenerationsEntry
-	nil,                           // 37: orch.v1.StartConsole.GenerationsEntry
-	(*timestamppb.Timestamp)(nil), // 38: google.protobuf.Timestamp
-	(*AuditEntry)(nil),            // 39: orch.v1.AuditEntry
-	(*Cluster)(nil),               // 40: orch.v1.Cluster
-	(*Node)(nil),                  // 41: orch.v1.Node
-	(*SecretValue)(nil),           // 42: orch.v1.SecretValue
-	(*JoinToken)(nil),             // 43: orch.v1.JoinToken
-	(*Operator)(nil),              // 44: orch.v1.Operator
-	(*RouteSettings)(nil),         // 45: orch.v1.RouteSettings
-	(*TicketKeys)(nil),            // 46: orch.v1.TicketKeys
-	(*Webhook)(nil),               // 47: orch.v1.Webhook
-	(*LoginSettings)(nil),         // 48: orch.v1.LoginSettings
-	(*ChangeVolumes)(nil),         // 49: orch.v1.ChangeVolumes
-	(*Image)(nil),                 // 50: orch.v1.Image
-	(*RemoveImage)(nil),           // 51: orch.v1.RemoveImage
-	(*RegistryLogin)(nil),         // 52: orch.v1.RegistryLogin
-	(*RemoveRegistryLogin)(nil),   // 53: orch.v1.RemoveRegistryLogin
-	(*PutAllowances)(nil),         // 54: orch.v1.PutAllowances
-	(*CiRule)(nil),                // 55: orch.v1.CiRule
-	(*BackupTarget)(nil),          // 56: orch.v1.BackupTarget
-	(*RemoveBackupTarget)(nil),    // 57: orch.v1.RemoveBackupTarget
-	(*ChangeBackups)(nil),         // 58: orch.v1.ChangeBackups
-	(*ChangeProblems)(nil),        // 59: orch.v1.ChangeProblems
-	(*SecretRotation)(nil),        // 60: orch.v1.SecretRotation
-	(*Alert)(nil),                 // 61: orch.v1.Alert
-	(*ScaleChange)(nil),           // 62: orch.v1.ScaleChange
-	(*Trust)(nil),                 // 63: orch.v1.Trust
-	(*Lineage)(nil),               // 64: orch.v1.Lineage
-	(*Certificate)(nil),           // 65: orch.v1.Certificate
-	(*Issuer)(nil),                // 66: orch.v1.Issuer
-	(*ReportStatus)(nil),          // 67: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 68: orch.v1.NodeFacts
-	(*Phrase)(nil),                // 69: orch.v1.Phrase
-	(*PublicAddress)(nil),         // 70: orch.v1.PublicAddress
-	(*Release)(nil),               // 71: orch.v1.Release
-	(*Bundle)(nil),                // 72: orch.v1.Bundle
-	(*VolumeNames)(nil),           // 73: orch.v1.VolumeNames
-	(*Slot)(nil),                  // 74: orch.v1.Slot
-	(*Task)(nil),                  // 75: orch.v1.Task
-	(*CiToken)(nil),               // 76: orch.v1.CiToken
-	(*Maintenance)(nil),           // 77: orch.v1.Maintenance
-	(TaskDesired)(0),              // 78: orch.v1.TaskDesired
-	(*Wait)(nil),                  // 79: orch.v1.Wait
-	(*Revision)(nil),              // 80: orch.v1.Revision
-	(*JobRun)(nil),                // 81: orch.v1.JobRun
-	(*Op)(nil),                    // 82: orch.v1.Op
-	(*ReleaseStep)(nil),           // 83: orch.v1.ReleaseStep
-	(*Stack)(nil),                 // 84: orch.v1.Stack
-	(*Service)(nil),               // 85: orch.v1.Service
-	(*Version)(nil),               // 86: orch.v1.Version
-	(*Rollout)(nil),               // 87: orch.v1.Rollout
-	(*Network)(nil),               // 88: orch.v1.Network
-	(*Volume)(nil),                // 89: orch.v1.Volume
-	(*Allowance)(nil),             // 90: orch.v1.Allowance
-	(*Backup)(nil),                // 91: orch.v1.Backup
-	(*BackupRun)(nil),             // 92: orch.v1.BackupRun
-	(*Problem)(nil),               // 93: orch.v1.Problem
-	(*TaskSpec)(nil),              // 94: orch.v1.TaskSpec
+	(*Command)(nil),                // 0: orch.v1.Command
+	(*PutSecretRotation)(nil),      // 1: orch.v1.PutSecretRotation
+	(*SetAlert)(nil),               // 2: orch.v1.SetAlert
+	(*SetScale)(nil),               // 3: orch.v1.SetScale
+	(*Audited)(nil),                // 4: orch.v1.Audited
+	(*RemoveWebhook)(nil),          // 5: orch.v1.RemoveWebhook
+	(*MarkWebhook)(nil),            // 6: orch.v1.MarkWebhook
+	(*SetCluster)(nil),             // 7: orch.v1.SetCluster
+	(*RemoveTokens)(nil),           // 8: orch.v1.RemoveTokens
+	(*Certify)(nil),                // 9: orch.v1.Certify
+	(*AddOperatorKey)(nil),         // 10: orch.v1.AddOperatorKey
+	(*RemoveOperator)(nil),         // 11: orch.v1.RemoveOperator
+	(*RemoveNode)(nil),             // 12: orch.v1.RemoveNode
+	(*Reports)(nil),                // 13: orch.v1.Reports
+	(*SetNode)(nil),                // 14: orch.v1.SetNode
+	(*PutRelease)(nil),             // 15: orch.v1.PutRelease
+	(*SetStack)(nil),               // 16: orch.v1.SetStack
+	(*Changes)(nil),                // 17: orch.v1.Changes
+	(*RemoveCiRule)(nil),           // 18: orch.v1.RemoveCiRule
+	(*AdmitCi)(nil),                // 19: orch.v1.AdmitCi
+	(*ExpireCi)(nil),               // 20: orch.v1.ExpireCi
+	(*ExpireStack)(nil),            // 21: orch.v1.ExpireStack
+	(*SetMaintenance)(nil),         // 22: orch.v1.SetMaintenance
+	(*TaskChange)(nil),             // 23: orch.v1.TaskChange
+	(*ServiceChange)(nil),          // 24: orch.v1.ServiceChange
+	(*RolloutAdvance)(nil),         // 25: orch.v1.RolloutAdvance
+	(*ReleaseChange)(nil),          // 26: orch.v1.ReleaseChange
+	(*RemoveSecret)(nil),           // 27: orch.v1.RemoveSecret
+	(*StartRun)(nil),               // 28: orch.v1.StartRun
+	(*CancelRun)(nil),              // 29: orch.v1.CancelRun
+	(*SignalRollout)(nil),          // 30: orch.v1.SignalRollout
+	(*SnapshotHeader)(nil),         // 31: orch.v1.SnapshotHeader
+	(*Record)(nil),                 // 32: orch.v1.Record
+	(*StartConsole)(nil),           // 33: orch.v1.StartConsole
+	nil,                            // 34: orch.v1.SetNode.LabelsEntry
+	nil,                            // 35: orch.v1.PutRelease.VersionsEntry
+	nil,                            // 36: orch.v1.TaskChange.GenerationsEntry
+	nil,                            // 37: orch.v1.StartConsole.GenerationsEntry
+	(*timestamppb.Timestamp)(nil),  // 38: google.protobuf.Timestamp
+	(*AuditEntry)(nil),             // 39: orch.v1.AuditEntry
+	(*Cluster)(nil),                // 40: orch.v1.Cluster
+	(*Node)(nil),                   // 41: orch.v1.Node
+	(*SecretValue)(nil),            // 42: orch.v1.SecretValue
+	(*JoinToken)(nil),              // 43: orch.v1.JoinToken
+	(*Operator)(nil),               // 44: orch.v1.Operator
+	(*RouteSettings)(nil),          // 45: orch.v1.RouteSettings
+	(*TicketKeys)(nil),             // 46: orch.v1.TicketKeys
+	(*Webhook)(nil),                // 47: orch.v1.Webhook
+	(*LoginSettings)(nil),          // 48: orch.v1.LoginSettings
+	(*ChangeVolumes)(nil),          // 49: orch.v1.ChangeVolumes
+	(*Image)(nil),                  // 50: orch.v1.Image
+	(*RemoveImage)(nil),            // 51: orch.v1.RemoveImage
+	(*RegistryLogin)(nil),          // 52: orch.v1.RegistryLogin
+	(*RemoveRegistryLogin)(nil),    // 53: orch.v1.RemoveRegistryLogin
+	(*PutAllowances)(nil),          // 54: orch.v1.PutAllowances
+	(*CiRule)(nil),                 // 55: orch.v1.CiRule
+	(*BackupTarget)(nil),           // 56: orch.v1.BackupTarget
+	(*RemoveBackupTarget)(nil),     // 57: orch.v1.RemoveBackupTarget
+	(*ChangeBackups)(nil),          // 58: orch.v1.ChangeBackups
+	(*ChangeProblems)(nil),         // 59: orch.v1.ChangeProblems
+	(*ChangeAcknowledgements)(nil), // 60: orch.v1.ChangeAcknowledgements
+	(*SecretRotation)(nil),         // 61: orch.v1.SecretRotation
+	(*Alert)(nil),                  // 62: orch.v1.Alert
+	(*ScaleChange)(nil),            // 63: orch.v1.ScaleChange
+	(*Trust)(nil),                  // 64: orch.v1.Trust
+	(*Lineage)(nil),                // 65: orch.v1.Lineage
+	(*Certificate)(nil),            // 66: orch.v1.Certificate
+	(*Issuer)(nil),                 // 67: orch.v1.Issuer
+	(*ReportStatus)(nil),           // 68: orch.v1.ReportStatus
+	(*NodeFacts)(nil),              // 69: orch.v1.NodeFacts
+	(*Phrase)(nil),                 // 70: orch.v1.Phrase
+	(*PublicAddress)(nil),          // 71: orch.v1.PublicAddress
+	(*Release)(nil),                // 72: orch.v1.Release
+	(*Bundle)(nil),                 // 73: orch.v1.Bundle
+	(*VolumeNames)(nil),            // 74: orch.v1.VolumeNames
+	(*Slot)(nil),                   // 75: orch.v1.Slot
+	(*Task)(nil),                   // 76: orch.v1.Task
+	(*CiToken)(nil),                // 77: orch.v1.CiToken
+	(*Maintenance)(nil),            // 78: orch.v1.Maintenance
+	(TaskDesired)(0),               // 79: orch.v1.TaskDesired
+	(*Wait)(nil),                   // 80: orch.v1.Wait
+	(*Revision)(nil),               // 81: orch.v1.Revision
+	(*JobRun)(nil),                 // 82: orch.v1.JobRun
+	(*Op)(nil),                     // 83: orch.v1.Op
+	(*ReleaseStep)(nil),            // 84: orch.v1.ReleaseStep
+	(*Stack)(nil),                  // 85: orch.v1.Stack
+	(*Service)(nil),                // 86: orch.v1.Service
+	(*Version)(nil),                // 87: orch.v1.Version
+	(*Rollout)(nil),                // 88: orch.v1.Rollout
+	(*Network)(nil),                // 89: orch.v1.Network
+	(*Volume)(nil),                 // 90: orch.v1.Volume
+	(*Allowance)(nil),              // 91: orch.v1.Allowance
+	(*Backup)(nil),                 // 92: orch.v1.Backup
+	(*BackupRun)(nil),              // 93: orch.v1.BackupRun
+	(*Problem)(nil),                // 94: orch.v1.Problem
+	(*Acknowledgement)(nil),        // 95: orch.v1.Acknowledgement
+	(*TaskSpec)(nil),               // 96: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
 	38,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
@@ -4183,93 +4219,95 @@ var file_engine_api_command_proto_depIdxs = []int32{
 	3,   // 46: orch.v1.Command.set_scale:type_name -> orch.v1.SetScale
 	33,  // 47: orch.v1.Command.start_console:type_name -> orch.v1.StartConsole
 	59,  // 48: orch.v1.Command.change_problems:type_name -> orch.v1.ChangeProblems
-	60,  // 49: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	42,  // 50: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	15,  // 51: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	61,  // 52: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	62,  // 53: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
-	63,  // 54: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	64,  // 55: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
-	65,  // 56: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	66,  // 57: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	67,  // 58: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	34,  // 59: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	68,  // 60: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	69,  // 61: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 62: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
-	71,  // 63: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	72,  // 64: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	35,  // 65: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	42,  // 66: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	49,  // 67: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	73,  // 68: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
-	74,  // 69: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	75,  // 70: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 71: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 72: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 73: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 74: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	49,  // 75: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	58,  // 76: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	44,  // 77: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	76,  // 78: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	55,  // 79: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	77,  // 80: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	78,  // 81: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	79,  // 82: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	80,  // 83: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	69,  // 84: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	69,  // 85: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	69,  // 86: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	36,  // 87: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	81,  // 88: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	82,  // 89: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	82,  // 90: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	74,  // 91: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	82,  // 92: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 93: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	69,  // 94: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	83,  // 95: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	69,  // 96: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	40,  // 97: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	41,  // 98: orch.v1.Record.node:type_name -> orch.v1.Node
-	84,  // 99: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	71,  // 100: orch.v1.Record.release:type_name -> orch.v1.Release
-	85,  // 101: orch.v1.Record.service:type_name -> orch.v1.Service
-	86,  // 102: orch.v1.Record.version:type_name -> orch.v1.Version
-	74,  // 103: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	75,  // 104: orch.v1.Record.task:type_name -> orch.v1.Task
-	87,  // 105: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	42,  // 106: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	72,  // 107: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	43,  // 108: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	44,  // 109: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	88,  // 110: orch.v1.Record.network:type_name -> orch.v1.Network
-	45,  // 111: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	66,  // 112: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	65,  // 113: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	46,  // 114: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	47,  // 115: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	39,  // 116: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	60,  // 117: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	89,  // 118: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	50,  // 119: orch.v1.Record.image:type_name -> orch.v1.Image
-	52,  // 120: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	90,  // 121: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	55,  // 122: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	76,  // 123: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	56,  // 124: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	91,  // 125: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	92,  // 126: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	73,  // 127: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
-	93,  // 128: orch.v1.Record.problem:type_name -> orch.v1.Problem
-	94,  // 129: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	37,  // 130: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	131, // [131:131] is the sub-list for method output_type
-	131, // [131:131] is the sub-list for method input_type
-	131, // [131:131] is the sub-list for extension type_name
-	131, // [131:131] is the sub-list for extension extendee
-	0,   // [0:131] is the sub-list for field type_name
+	60,  // 49: orch.v1.Command.change_acknowledgements:type_name -> orch.v1.ChangeAcknowledgements
+	61,  // 50: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	42,  // 51: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	15,  // 52: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	62,  // 53: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	63,  // 54: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
+	64,  // 55: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	65,  // 56: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	66,  // 57: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	67,  // 58: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	68,  // 59: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	34,  // 60: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	69,  // 61: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	70,  // 62: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	71,  // 63: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
+	72,  // 64: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	73,  // 65: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	35,  // 66: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	42,  // 67: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	49,  // 68: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	74,  // 69: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
+	75,  // 70: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	76,  // 71: orch.v1.Changes.create:type_name -> orch.v1.Task
+	23,  // 72: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	25,  // 73: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	24,  // 74: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	26,  // 75: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	49,  // 76: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	58,  // 77: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	44,  // 78: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	77,  // 79: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	55,  // 80: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	78,  // 81: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	79,  // 82: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	80,  // 83: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	81,  // 84: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	70,  // 85: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	70,  // 86: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	70,  // 87: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	36,  // 88: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	82,  // 89: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	83,  // 90: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	83,  // 91: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	75,  // 92: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	83,  // 93: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	24,  // 94: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	70,  // 95: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	84,  // 96: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	70,  // 97: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	40,  // 98: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	41,  // 99: orch.v1.Record.node:type_name -> orch.v1.Node
+	85,  // 100: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	72,  // 101: orch.v1.Record.release:type_name -> orch.v1.Release
+	86,  // 102: orch.v1.Record.service:type_name -> orch.v1.Service
+	87,  // 103: orch.v1.Record.version:type_name -> orch.v1.Version
+	75,  // 104: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	76,  // 105: orch.v1.Record.task:type_name -> orch.v1.Task
+	88,  // 106: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	42,  // 107: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	73,  // 108: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	43,  // 109: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	44,  // 110: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	89,  // 111: orch.v1.Record.network:type_name -> orch.v1.Network
+	45,  // 112: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	67,  // 113: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	66,  // 114: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	46,  // 115: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	47,  // 116: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	39,  // 117: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	61,  // 118: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	90,  // 119: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	50,  // 120: orch.v1.Record.image:type_name -> orch.v1.Image
+	52,  // 121: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	91,  // 122: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	55,  // 123: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	77,  // 124: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	56,  // 125: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	92,  // 126: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	93,  // 127: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	74,  // 128: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	94,  // 129: orch.v1.Record.problem:type_name -> orch.v1.Problem
+	95,  // 130: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
+	96,  // 131: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	37,  // 132: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	133, // [133:133] is the sub-list for method output_type
+	133, // [133:133] is the sub-list for method input_type
+	133, // [133:133] is the sub-list for extension type_name
+	133, // [133:133] is the sub-list for extension extendee
+	0,   // [0:133] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4335,6 +4373,7 @@ func file_engine_api_command_proto_init() {
 		(*Command_SetScale)(nil),
 		(*Command_StartConsole)(nil),
 		(*Command_ChangeProblems)(nil),
+		(*Command_ChangeAcknowledgements)(nil),
 	}
 	file_engine_api_command_proto_msgTypes[7].OneofWrappers = []any{}
 	file_engine_api_command_proto_msgTypes[32].OneofWrappers = []any{
@@ -4370,6 +4409,7 @@ func file_engine_api_command_proto_init() {
 		(*Record_BackupRun)(nil),
 		(*Record_VolumeNames)(nil),
 		(*Record_Problem)(nil),
+		(*Record_Acknowledgement)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

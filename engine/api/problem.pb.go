@@ -11,6 +11,7 @@ package api
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -467,11 +468,503 @@ func (x *ChangeProblems) GetProblems() []*Problem {
 	return nil
 }
 
+// Acknowledgement says that an operator knows of a problem. The leader deletes it once it has expired, or once the
+// problem has ended or changed.
+type Acknowledgement struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // this and the next five are as in Problem, at the time of the acknowledgement
+	Code        string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	Level       string                 `protobuf:"bytes,3,opt,name=level,proto3" json:"level,omitempty"`
+	SubjectKind string                 `protobuf:"bytes,4,opt,name=subject_kind,json=subjectKind,proto3" json:"subject_kind,omitempty"`
+	Subject     string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
+	Stack       string                 `protobuf:"bytes,6,opt,name=stack,proto3" json:"stack,omitempty"`
+	// Opaque keys for what was wrong, such as the release that had failed. A problem with another key has changed.
+	Marks         []string               `protobuf:"bytes,7,rep,name=marks,proto3" json:"marks,omitempty"`
+	Extent        uint32                 `protobuf:"varint,8,opt,name=extent,proto3" json:"extent,omitempty"`   // how much was wrong, such as the tasks that a service lacked; more is a change
+	Cause         string                 `protobuf:"bytes,9,opt,name=cause,proto3" json:"cause,omitempty"`      // the id of the acknowledgement with which this one was made, if any
+	By            string                 `protobuf:"bytes,10,opt,name=by,proto3" json:"by,omitempty"`           // the operator
+	Comment       string                 `protobuf:"bytes,11,opt,name=comment,proto3" json:"comment,omitempty"` // the operator's reason
+	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // unset: it has no time limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Acknowledgement) Reset() {
+	*x = Acknowledgement{}
+	mi := &file_engine_api_problem_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Acknowledgement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Acknowledgement) ProtoMessage() {}
+
+func (x *Acknowledgement) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Acknowledgement.ProtoReflect.Descriptor instead.
+func (*Acknowledgement) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Acknowledgement) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetLevel() string {
+	if x != nil {
+		return x.Level
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetSubjectKind() string {
+	if x != nil {
+		return x.SubjectKind
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetMarks() []string {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *Acknowledgement) GetExtent() uint32 {
+	if x != nil {
+		return x.Extent
+	}
+	return 0
+}
+
+func (x *Acknowledgement) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+func (x *Acknowledgement) GetCreatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return nil
+}
+
+func (x *Acknowledgement) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+// ChangeAcknowledgements deletes and stores acknowledgements.
+type ChangeAcknowledgements struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Put           []*Acknowledgement     `protobuf:"bytes,1,rep,name=put,proto3" json:"put,omitempty"`
+	Delete        []*Acknowledgement     `protobuf:"bytes,2,rep,name=delete,proto3" json:"delete,omitempty"` // a row that has been replaced meanwhile stays
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeAcknowledgements) Reset() {
+	*x = ChangeAcknowledgements{}
+	mi := &file_engine_api_problem_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeAcknowledgements) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeAcknowledgements) ProtoMessage() {}
+
+func (x *ChangeAcknowledgements) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeAcknowledgements.ProtoReflect.Descriptor instead.
+func (*ChangeAcknowledgements) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChangeAcknowledgements) GetPut() []*Acknowledgement {
+	if x != nil {
+		return x.Put
+	}
+	return nil
+}
+
+func (x *ChangeAcknowledgements) GetDelete() []*Acknowledgement {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
+type AcknowledgeProblemRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // this and the subject are as in `orch doctor -o json`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	Comment       string                 `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`   // the reason; required
+	Duration      *durationpb.Duration   `protobuf:"bytes,4,opt,name=duration,proto3" json:"duration,omitempty"` // unset: it only ends when the problem ends or changes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcknowledgeProblemRequest) Reset() {
+	*x = AcknowledgeProblemRequest{}
+	mi := &file_engine_api_problem_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeProblemRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeProblemRequest) ProtoMessage() {}
+
+func (x *AcknowledgeProblemRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeProblemRequest.ProtoReflect.Descriptor instead.
+func (*AcknowledgeProblemRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *AcknowledgeProblemRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *AcknowledgeProblemRequest) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *AcknowledgeProblemRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+func (x *AcknowledgeProblemRequest) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+type AcknowledgeProblemResponse struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Acknowledgements []*Acknowledgement     `protobuf:"bytes,1,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"` // of the problem, and of its consequences in the same stack
+	Remaining        []*Problem             `protobuf:"bytes,2,rep,name=remaining,proto3" json:"remaining,omitempty"`               // its consequences that still count, with only their codes and subjects
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *AcknowledgeProblemResponse) Reset() {
+	*x = AcknowledgeProblemResponse{}
+	mi := &file_engine_api_problem_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeProblemResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeProblemResponse) ProtoMessage() {}
+
+func (x *AcknowledgeProblemResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeProblemResponse.ProtoReflect.Descriptor instead.
+func (*AcknowledgeProblemResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *AcknowledgeProblemResponse) GetAcknowledgements() []*Acknowledgement {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
+func (x *AcknowledgeProblemResponse) GetRemaining() []*Problem {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
+type WithdrawAcknowledgementRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawAcknowledgementRequest) Reset() {
+	*x = WithdrawAcknowledgementRequest{}
+	mi := &file_engine_api_problem_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawAcknowledgementRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawAcknowledgementRequest) ProtoMessage() {}
+
+func (x *WithdrawAcknowledgementRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawAcknowledgementRequest.ProtoReflect.Descriptor instead.
+func (*WithdrawAcknowledgementRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WithdrawAcknowledgementRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *WithdrawAcknowledgementRequest) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+type WithdrawAcknowledgementResponse struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Acknowledgements []*Acknowledgement     `protobuf:"bytes,1,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *WithdrawAcknowledgementResponse) Reset() {
+	*x = WithdrawAcknowledgementResponse{}
+	mi := &file_engine_api_problem_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawAcknowledgementResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawAcknowledgementResponse) ProtoMessage() {}
+
+func (x *WithdrawAcknowledgementResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawAcknowledgementResponse.ProtoReflect.Descriptor instead.
+func (*WithdrawAcknowledgementResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *WithdrawAcknowledgementResponse) GetAcknowledgements() []*Acknowledgement {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
+type ListAcknowledgementsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAcknowledgementsRequest) Reset() {
+	*x = ListAcknowledgementsRequest{}
+	mi := &file_engine_api_problem_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAcknowledgementsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAcknowledgementsRequest) ProtoMessage() {}
+
+func (x *ListAcknowledgementsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAcknowledgementsRequest.ProtoReflect.Descriptor instead.
+func (*ListAcknowledgementsRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{10}
+}
+
+type ListAcknowledgementsResponse struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Acknowledgements []*Acknowledgement     `protobuf:"bytes,1,rep,name=acknowledgements,proto3" json:"acknowledgements,omitempty"` // without those that have expired
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ListAcknowledgementsResponse) Reset() {
+	*x = ListAcknowledgementsResponse{}
+	mi := &file_engine_api_problem_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAcknowledgementsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAcknowledgementsResponse) ProtoMessage() {}
+
+func (x *ListAcknowledgementsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_problem_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAcknowledgementsResponse.ProtoReflect.Descriptor instead.
+func (*ListAcknowledgementsResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_problem_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListAcknowledgementsResponse) GetAcknowledgements() []*Acknowledgement {
+	if x != nil {
+		return x.Acknowledgements
+	}
+	return nil
+}
+
 var File_engine_api_problem_proto protoreflect.FileDescriptor
 
 const file_engine_api_problem_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
+	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
 	"\aSymptom\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
@@ -513,7 +1006,43 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	"\ffollows_type\x18\x0e \x01(\tB\x04\x88\xb5\x18\rR\vfollowsType\x12)\n" +
 	"\rfollows_stack\x18\x0f \x01(\tB\x04\x88\xb5\x18\rR\ffollowsStack\"D\n" +
 	"\x0eChangeProblems\x122\n" +
-	"\bproblems\x18\x01 \x03(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rR\bproblemsB\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\bproblems\x18\x01 \x03(\v2\x10.orch.v1.ProblemB\x04\x88\xb5\x18\rR\bproblems\"\xd0\x03\n" +
+	"\x0fAcknowledgement\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x02id\x12\x18\n" +
+	"\x04code\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\x04code\x12\x1a\n" +
+	"\x05level\x18\x03 \x01(\tB\x04\x88\xb5\x18\x0eR\x05level\x12'\n" +
+	"\fsubject_kind\x18\x04 \x01(\tB\x04\x88\xb5\x18\x0eR\vsubjectKind\x12\x1e\n" +
+	"\asubject\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\asubject\x12\x1a\n" +
+	"\x05stack\x18\x06 \x01(\tB\x04\x88\xb5\x18\x0eR\x05stack\x12\x1a\n" +
+	"\x05marks\x18\a \x03(\tB\x04\x88\xb5\x18\x0eR\x05marks\x12\x1c\n" +
+	"\x06extent\x18\b \x01(\rB\x04\x88\xb5\x18\x0eR\x06extent\x12\x1a\n" +
+	"\x05cause\x18\t \x01(\tB\x04\x88\xb5\x18\x0eR\x05cause\x12\x14\n" +
+	"\x02by\x18\n" +
+	" \x01(\tB\x04\x88\xb5\x18\x0eR\x02by\x12\x1e\n" +
+	"\acomment\x18\v \x01(\tB\x04\x88\xb5\x18\x0eR\acomment\x12?\n" +
+	"\n" +
+	"created_at\x18\f \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0eR\tcreatedAt\x12?\n" +
+	"\n" +
+	"expires_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0eR\texpiresAt\"\x82\x01\n" +
+	"\x16ChangeAcknowledgements\x120\n" +
+	"\x03put\x18\x01 \x03(\v2\x18.orch.v1.AcknowledgementB\x04\x88\xb5\x18\x0eR\x03put\x126\n" +
+	"\x06delete\x18\x02 \x03(\v2\x18.orch.v1.AcknowledgementB\x04\x88\xb5\x18\x0eR\x06delete\"\x9a\x01\n" +
+	"\x19AcknowledgeProblemRequest\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\x125\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x92\x01\n" +
+	"\x1aAcknowledgeProblemResponse\x12D\n" +
+	"\x10acknowledgements\x18\x01 \x03(\v2\x18.orch.v1.AcknowledgementR\x10acknowledgements\x12.\n" +
+	"\tremaining\x18\x02 \x03(\v2\x10.orch.v1.ProblemR\tremaining\"N\n" +
+	"\x1eWithdrawAcknowledgementRequest\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\"g\n" +
+	"\x1fWithdrawAcknowledgementResponse\x12D\n" +
+	"\x10acknowledgements\x18\x01 \x03(\v2\x18.orch.v1.AcknowledgementR\x10acknowledgements\"\x1d\n" +
+	"\x1bListAcknowledgementsRequest\"d\n" +
+	"\x1cListAcknowledgementsResponse\x12D\n" +
+	"\x10acknowledgements\x18\x01 \x03(\v2\x18.orch.v1.AcknowledgementR\x10acknowledgementsB\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_problem_proto_rawDescOnce sync.Once
@@ -527,25 +1056,43 @@ func file_engine_api_problem_proto_rawDescGZIP() []byte {
 	return file_engine_api_problem_proto_rawDescData
 }
 
-var file_engine_api_problem_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_engine_api_problem_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_engine_api_problem_proto_goTypes = []any{
-	(*Symptom)(nil),               // 0: orch.v1.Symptom
-	(*ServiceProblem)(nil),        // 1: orch.v1.ServiceProblem
-	(*Problem)(nil),               // 2: orch.v1.Problem
-	(*ChangeProblems)(nil),        // 3: orch.v1.ChangeProblems
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*Symptom)(nil),                         // 0: orch.v1.Symptom
+	(*ServiceProblem)(nil),                  // 1: orch.v1.ServiceProblem
+	(*Problem)(nil),                         // 2: orch.v1.Problem
+	(*ChangeProblems)(nil),                  // 3: orch.v1.ChangeProblems
+	(*Acknowledgement)(nil),                 // 4: orch.v1.Acknowledgement
+	(*ChangeAcknowledgements)(nil),          // 5: orch.v1.ChangeAcknowledgements
+	(*AcknowledgeProblemRequest)(nil),       // 6: orch.v1.AcknowledgeProblemRequest
+	(*AcknowledgeProblemResponse)(nil),      // 7: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementRequest)(nil),  // 8: orch.v1.WithdrawAcknowledgementRequest
+	(*WithdrawAcknowledgementResponse)(nil), // 9: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsRequest)(nil),     // 10: orch.v1.ListAcknowledgementsRequest
+	(*ListAcknowledgementsResponse)(nil),    // 11: orch.v1.ListAcknowledgementsResponse
+	(*timestamppb.Timestamp)(nil),           // 12: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),             // 13: google.protobuf.Duration
 }
 var file_engine_api_problem_proto_depIdxs = []int32{
-	4, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
-	4, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
-	4, // 2: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
-	4, // 3: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
-	2, // 4: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	12, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
+	12, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
+	12, // 2: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
+	12, // 3: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
+	2,  // 4: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
+	12, // 5: orch.v1.Acknowledgement.created_at:type_name -> google.protobuf.Timestamp
+	12, // 6: orch.v1.Acknowledgement.expires_at:type_name -> google.protobuf.Timestamp
+	4,  // 7: orch.v1.ChangeAcknowledgements.put:type_name -> orch.v1.Acknowledgement
+	4,  // 8: orch.v1.ChangeAcknowledgements.delete:type_name -> orch.v1.Acknowledgement
+	13, // 9: orch.v1.AcknowledgeProblemRequest.duration:type_name -> google.protobuf.Duration
+	4,  // 10: orch.v1.AcknowledgeProblemResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	2,  // 11: orch.v1.AcknowledgeProblemResponse.remaining:type_name -> orch.v1.Problem
+	4,  // 12: orch.v1.WithdrawAcknowledgementResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	4,  // 13: orch.v1.ListAcknowledgementsResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_problem_proto_init() }
@@ -560,7 +1107,7 @@ func file_engine_api_problem_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_problem_proto_rawDesc), len(file_engine_api_problem_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

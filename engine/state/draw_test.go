@@ -271,6 +271,9 @@ func (d drawer) aim(command proto.Message) {
 		m.Change.From, m.Change.To = state.Replicas(svc), oneOf[int32](d, 0, 1, 2)
 	case *api.ChangeProblems:
 		m.Problems = append(m.Problems, &api.Problem{Id: oneOf(d, "a", "b"), Ended: oneOf(d, false, true)})
+	case *api.ChangeAcknowledgements:
+		m.Put = append(m.Put, &api.Acknowledgement{Id: oneOf(d, "a", "b")})
+		m.Delete = append(m.Delete, d.Acknowledgements()...)
 	case *api.SetAlert:
 		svc := oneOf(d, d.Services()...)
 		if m.ServiceId = svc.GetId(); m.Ended {

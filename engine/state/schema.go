@@ -44,6 +44,8 @@ var (
 	secretRotationTable = table((*api.SecretRotation).GetName)
 	problemTable        = table((*api.Problem).GetId)
 	registryLoginTable  = table(func(l *api.RegistryLogin) string { return registryLoginID(l.Host, l.Stacks) })
+
+	acknowledgementTable = table((*api.Acknowledgement).GetId)
 )
 
 // The indexes. What belongs to a stack or a service needs none, as its id starts with theirs.

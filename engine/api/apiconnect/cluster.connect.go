@@ -277,6 +277,15 @@ const (
 	// ClusterServiceTestWebhookProcedure is the fully-qualified name of the ClusterService's
 	// TestWebhook RPC.
 	ClusterServiceTestWebhookProcedure = "/orch.v1.ClusterService/TestWebhook"
+	// ClusterServiceAcknowledgeProblemProcedure is the fully-qualified name of the ClusterService's
+	// AcknowledgeProblem RPC.
+	ClusterServiceAcknowledgeProblemProcedure = "/orch.v1.ClusterService/AcknowledgeProblem"
+	// ClusterServiceWithdrawAcknowledgementProcedure is the fully-qualified name of the
+	// ClusterService's WithdrawAcknowledgement RPC.
+	ClusterServiceWithdrawAcknowledgementProcedure = "/orch.v1.ClusterService/WithdrawAcknowledgement"
+	// ClusterServiceListAcknowledgementsProcedure is the fully-qualified name of the ClusterService's
+	// ListAcknowledgements RPC.
+	ClusterServiceListAcknowledgementsProcedure = "/orch.v1.ClusterService/ListAcknowledgements"
 	// ClusterServiceGetRouteSettingsProcedure is the fully-qualified name of the ClusterService's
 	// GetRouteSettings RPC.
 	ClusterServiceGetRouteSettingsProcedure = "/orch.v1.ClusterService/GetRouteSettings"
@@ -499,6 +508,11 @@ type ClusterServiceClient interface {
 	RemoveWebhook(context.Context, *connect.Request[api.RemoveWebhookRequest]) (*connect.Response[api.RemoveWebhookResponse], error)
 	// TestWebhook sends an event of type "webhook.test", and returns an error if the URL doesn't accept it.
 	TestWebhook(context.Context, *connect.Request[api.TestWebhookRequest]) (*connect.Response[api.TestWebhookResponse], error)
+	// AcknowledgeProblem keeps a present problem from failing `orch doctor` and from repeating in webhooks.
+	AcknowledgeProblem(context.Context, *connect.Request[api.AcknowledgeProblemRequest]) (*connect.Response[api.AcknowledgeProblemResponse], error)
+	// WithdrawAcknowledgement lets an acknowledged problem count again.
+	WithdrawAcknowledgement(context.Context, *connect.Request[api.WithdrawAcknowledgementRequest]) (*connect.Response[api.WithdrawAcknowledgementResponse], error)
+	ListAcknowledgements(context.Context, *connect.Request[api.ListAcknowledgementsRequest]) (*connect.Response[api.ListAcknowledgementsResponse], error)
 	GetRouteSettings(context.Context, *connect.Request[api.GetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error)
 	// SetRouteSettings changes how the cluster serves routes, and returns the new settings.
 	SetRouteSettings(context.Context, *connect.Request[api.SetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error)
@@ -1063,6 +1077,24 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("TestWebhook")),
 			connect.WithClientOptions(opts...),
 		),
+		acknowledgeProblem: connect.NewClient[api.AcknowledgeProblemRequest, api.AcknowledgeProblemResponse](
+			httpClient,
+			baseURL+ClusterServiceAcknowledgeProblemProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("AcknowledgeProblem")),
+			connect.WithClientOptions(opts...),
+		),
+		withdrawAcknowledgement: connect.NewClient[api.WithdrawAcknowledgementRequest, api.WithdrawAcknowledgementResponse](
+			httpClient,
+			baseURL+ClusterServiceWithdrawAcknowledgementProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("WithdrawAcknowledgement")),
+			connect.WithClientOptions(opts...),
+		),
+		listAcknowledgements: connect.NewClient[api.ListAcknowledgementsRequest, api.ListAcknowledgementsResponse](
+			httpClient,
+			baseURL+ClusterServiceListAcknowledgementsProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ListAcknowledgements")),
+			connect.WithClientOptions(opts...),
+		),
 		getRouteSettings: connect.NewClient[api.GetRouteSettingsRequest, api.RouteSettingsStatus](
 			httpClient,
 			baseURL+ClusterServiceGetRouteSettingsProcedure,
@@ -1230,118 +1262,121 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	info                  *connect.Client[api.InfoRequest, api.InfoResponse]
-	plan                  *connect.Client[api.PlanRequest, api.PlanResponse]
-	apply                 *connect.Client[api.ApplyRequest, api.ApplyResponse]
-	findImages            *connect.Client[api.FindImagesRequest, api.FindImagesResponse]
-	beginPush             *connect.Client[api.BeginPushRequest, api.BeginPushResponse]
-	pushLayer             *connect.Client[api.PushLayerRequest, api.PushLayerResponse]
-	commitImage           *connect.Client[api.CommitImageRequest, api.CommitImageResponse]
-	listImages            *connect.Client[api.ListImagesRequest, api.ListImagesResponse]
-	planImagePrune        *connect.Client[api.PlanImagePruneRequest, api.PlanImagePruneResponse]
-	pruneImages           *connect.Client[api.PruneImagesRequest, api.PruneImagesResponse]
-	putRegistryLogin      *connect.Client[api.PutRegistryLoginRequest, api.PutRegistryLoginResponse]
-	listRegistryLogins    *connect.Client[api.ListRegistryLoginsRequest, api.ListRegistryLoginsResponse]
-	deleteRegistryLogin   *connect.Client[api.DeleteRegistryLoginRequest, api.DeleteRegistryLoginResponse]
-	watchStack            *connect.Client[api.WatchStackRequest, api.StackStatus]
-	listStacks            *connect.Client[api.ListStacksRequest, api.ListStacksResponse]
-	listReleases          *connect.Client[api.ListReleasesRequest, api.ListReleasesResponse]
-	listTasks             *connect.Client[api.ListTasksRequest, api.ListTasksResponse]
-	listServices          *connect.Client[api.ListServicesRequest, api.ListServicesResponse]
-	listNodes             *connect.Client[api.ListNodesRequest, api.ListNodesResponse]
-	getUsage              *connect.Client[api.GetUsageRequest, api.GetUsageResponse]
-	getMetrics            *connect.Client[api.GetMetricsRequest, api.GetMetricsResponse]
-	listNetworks          *connect.Client[api.ListNetworksRequest, api.ListNetworksResponse]
-	checkStack            *connect.Client[api.CheckStackRequest, api.CheckStackResponse]
-	checkNetworks         *connect.Client[api.CheckNetworksRequest, api.CheckNetworksResponse]
-	listVolumes           *connect.Client[api.ListVolumesRequest, api.ListVolumesResponse]
-	removeVolume          *connect.Client[api.RemoveVolumeRequest, api.RemoveVolumeResponse]
-	undeleteVolume        *connect.Client[api.VolumeRequest, api.VolumeResponse]
-	purgeVolume           *connect.Client[api.VolumeRequest, api.VolumeResponse]
-	adoptVolume           *connect.Client[api.VolumeRequest, api.VolumeResponse]
-	renameVolume          *connect.Client[api.RenameVolumeRequest, api.ApplyResponse]
-	abandonVolume         *connect.Client[api.VolumeRequest, api.VolumeResponse]
-	planVolumeMove        *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
-	moveVolume            *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
-	importVolume          *connect.Client[api.VolumeRequest, api.VolumeMove]
-	cancelVolumeOperation *connect.Client[api.VolumeRequest, api.VolumeResponse]
-	watchVolumeOperation  *connect.Client[api.WatchVolumeOperationRequest, api.VolumeOperationStatus]
-	planVolumeRestore     *connect.Client[api.RestoreVolumeRequest, api.VolumeRestore]
-	restoreVolume         *connect.Client[api.RestoreVolumeRequest, api.VolumeRestore]
-	putBackupTarget       *connect.Client[api.PutBackupTargetRequest, api.PutBackupTargetResponse]
-	listBackupTargets     *connect.Client[api.ListBackupTargetsRequest, api.ListBackupTargetsResponse]
-	deleteBackupTarget    *connect.Client[api.DeleteBackupTargetRequest, api.DeleteBackupTargetResponse]
-	getRecoveryKey        *connect.Client[api.GetRecoveryKeyRequest, api.GetRecoveryKeyResponse]
-	listBackups           *connect.Client[api.ListBackupsRequest, api.ListBackupsResponse]
-	runBackup             *connect.Client[api.RunBackupRequest, api.RunBackupResponse]
-	cancelBackup          *connect.Client[api.CancelBackupRequest, api.CancelBackupResponse]
-	watchBackupRun        *connect.Client[api.WatchBackupRunRequest, api.BackupRunStatus]
-	deleteBackups         *connect.Client[api.DeleteBackupsRequest, api.DeleteBackupsResponse]
-	inspectService        *connect.Client[api.InspectServiceRequest, api.InspectServiceResponse]
-	explain               *connect.Client[api.ExplainRequest, api.Explanation]
-	getPlaybook           *connect.Client[api.GetPlaybookRequest, api.GetPlaybookResponse]
-	listConfigs           *connect.Client[api.ListConfigsRequest, api.ListConfigsResponse]
-	setStack              *connect.Client[api.SetStackRequest, api.SetStackResponse]
-	rollbackStack         *connect.Client[api.RollbackStackRequest, api.ApplyResponse]
-	scaleService          *connect.Client[api.ScaleServiceRequest, api.ApplyResponse]
-	getScaling            *connect.Client[api.GetScalingRequest, api.GetScalingResponse]
-	updateService         *connect.Client[api.UpdateServiceRequest, api.ApplyResponse]
-	restartService        *connect.Client[api.RestartServiceRequest, api.ApplyResponse]
-	rollbackService       *connect.Client[api.RollbackServiceRequest, api.ApplyResponse]
-	removeService         *connect.Client[api.RemoveServiceRequest, api.ApplyResponse]
-	signalRollout         *connect.Client[api.SignalRolloutRequest, api.SignalRolloutResponse]
-	listJobs              *connect.Client[api.ListJobsRequest, api.ListJobsResponse]
-	runJob                *connect.Client[api.RunJobRequest, api.RunJobResponse]
-	cancelJob             *connect.Client[api.CancelJobRequest, api.CancelJobResponse]
-	watchRollout          *connect.Client[api.WatchRolloutRequest, api.RolloutStatus]
-	previewRollout        *connect.Client[api.PreviewRolloutRequest, api.PreviewRolloutResponse]
-	logs                  *connect.Client[api.LogsRequest, api.LogBatch]
-	setLogArchive         *connect.Client[api.SetLogArchiveRequest, api.SetLogArchiveResponse]
-	events                *connect.Client[api.EventsRequest, api.Event]
-	tunnel                *connect.Client[api.TunnelFrame, api.TunnelFrame]
-	openTunnel            *connect.Client[api.OpenTunnelRequest, api.OpenTunnelResponse]
-	putSecret             *connect.Client[api.PutSecretRequest, api.PutSecretResponse]
-	listSecrets           *connect.Client[api.ListSecretsRequest, api.ListSecretsResponse]
-	removeSecret          *connect.Client[api.RemoveSecretRequest, api.RemoveSecretResponse]
-	getRecipient          *connect.Client[api.GetRecipientRequest, api.GetRecipientResponse]
-	rotateSecret          *connect.Client[api.RotateSecretRequest, api.RotateSecretResponse]
-	startSecretRotation   *connect.Client[api.StartSecretRotationRequest, api.StartSecretRotationResponse]
-	watchSecretRotation   *connect.Client[api.WatchSecretRotationRequest, api.SecretRotationStatus]
-	listRoutes            *connect.Client[api.ListRoutesRequest, api.ListRoutesResponse]
-	retryRoute            *connect.Client[api.RetryRouteRequest, api.RetryRouteResponse]
-	renewRoute            *connect.Client[api.RenewRouteRequest, api.RenewRouteResponse]
-	audit                 *connect.Client[api.AuditRequest, api.AuditResponse]
-	putWebhook            *connect.Client[api.PutWebhookRequest, api.PutWebhookResponse]
-	listWebhooks          *connect.Client[api.ListWebhooksRequest, api.ListWebhooksResponse]
-	removeWebhook         *connect.Client[api.RemoveWebhookRequest, api.RemoveWebhookResponse]
-	testWebhook           *connect.Client[api.TestWebhookRequest, api.TestWebhookResponse]
-	getRouteSettings      *connect.Client[api.GetRouteSettingsRequest, api.RouteSettingsStatus]
-	setRouteSettings      *connect.Client[api.SetRouteSettingsRequest, api.RouteSettingsStatus]
-	setMaintenance        *connect.Client[api.SetMaintenanceRequest, api.SetMaintenanceResponse]
-	inspectNode           *connect.Client[api.InspectNodeRequest, api.InspectNodeResponse]
-	updateNode            *connect.Client[api.UpdateNodeRequest, api.UpdateNodeResponse]
-	previewLoss           *connect.Client[api.PreviewLossRequest, api.PreviewLossResponse]
-	deleteNode            *connect.Client[api.DeleteNodeRequest, api.DeleteNodeResponse]
-	rebalance             *connect.Client[api.RebalanceRequest, api.RebalanceResponse]
-	createToken           *connect.Client[api.CreateTokenRequest, api.CreateTokenResponse]
-	admit                 *connect.Client[api.AdmitRequest, api.Membership]
-	rotateCA              *connect.Client[api.RotateCARequest, api.RotateCAResponse]
-	autolock              *connect.Client[api.AutolockRequest, api.AutolockResponse]
-	unlockKey             *connect.Client[api.UnlockKeyRequest, api.UnlockKeyResponse]
-	addOperator           *connect.Client[api.AddOperatorRequest, api.OperatorCredentials]
-	listOperators         *connect.Client[api.ListOperatorsRequest, api.ListOperatorsResponse]
-	deleteOperator        *connect.Client[api.DeleteOperatorRequest, api.DeleteOperatorResponse]
-	renewOperator         *connect.Client[api.RenewOperatorRequest, api.OperatorCredentials]
-	login                 *connect.Client[api.LoginRequest, api.OperatorCredentials]
-	getLogin              *connect.Client[api.GetLoginRequest, api.LoginInfo]
-	setLogin              *connect.Client[api.SetLoginRequest, api.SetLoginResponse]
-	changeAllowance       *connect.Client[api.ChangeAllowanceRequest, api.Allowance]
-	listAllowances        *connect.Client[api.ListAllowancesRequest, api.ListAllowancesResponse]
-	putCiRule             *connect.Client[api.PutCiRuleRequest, api.CiRule]
-	listCiRules           *connect.Client[api.ListCiRulesRequest, api.ListCiRulesResponse]
-	deleteCiRule          *connect.Client[api.DeleteCiRuleRequest, api.DeleteCiRuleResponse]
-	createLoginLink       *connect.Client[api.CreateLoginLinkRequest, api.CreateLoginLinkResponse]
-	backup                *connect.Client[api.BackupRequest, api.BackupChunk]
+	info                    *connect.Client[api.InfoRequest, api.InfoResponse]
+	plan                    *connect.Client[api.PlanRequest, api.PlanResponse]
+	apply                   *connect.Client[api.ApplyRequest, api.ApplyResponse]
+	findImages              *connect.Client[api.FindImagesRequest, api.FindImagesResponse]
+	beginPush               *connect.Client[api.BeginPushRequest, api.BeginPushResponse]
+	pushLayer               *connect.Client[api.PushLayerRequest, api.PushLayerResponse]
+	commitImage             *connect.Client[api.CommitImageRequest, api.CommitImageResponse]
+	listImages              *connect.Client[api.ListImagesRequest, api.ListImagesResponse]
+	planImagePrune          *connect.Client[api.PlanImagePruneRequest, api.PlanImagePruneResponse]
+	pruneImages             *connect.Client[api.PruneImagesRequest, api.PruneImagesResponse]
+	putRegistryLogin        *connect.Client[api.PutRegistryLoginRequest, api.PutRegistryLoginResponse]
+	listRegistryLogins      *connect.Client[api.ListRegistryLoginsRequest, api.ListRegistryLoginsResponse]
+	deleteRegistryLogin     *connect.Client[api.DeleteRegistryLoginRequest, api.DeleteRegistryLoginResponse]
+	watchStack              *connect.Client[api.WatchStackRequest, api.StackStatus]
+	listStacks              *connect.Client[api.ListStacksRequest, api.ListStacksResponse]
+	listReleases            *connect.Client[api.ListReleasesRequest, api.ListReleasesResponse]
+	listTasks               *connect.Client[api.ListTasksRequest, api.ListTasksResponse]
+	listServices            *connect.Client[api.ListServicesRequest, api.ListServicesResponse]
+	listNodes               *connect.Client[api.ListNodesRequest, api.ListNodesResponse]
+	getUsage                *connect.Client[api.GetUsageRequest, api.GetUsageResponse]
+	getMetrics              *connect.Client[api.GetMetricsRequest, api.GetMetricsResponse]
+	listNetworks            *connect.Client[api.ListNetworksRequest, api.ListNetworksResponse]
+	checkStack              *connect.Client[api.CheckStackRequest, api.CheckStackResponse]
+	checkNetworks           *connect.Client[api.CheckNetworksRequest, api.CheckNetworksResponse]
+	listVolumes             *connect.Client[api.ListVolumesRequest, api.ListVolumesResponse]
+	removeVolume            *connect.Client[api.RemoveVolumeRequest, api.RemoveVolumeResponse]
+	undeleteVolume          *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	purgeVolume             *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	adoptVolume             *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	renameVolume            *connect.Client[api.RenameVolumeRequest, api.ApplyResponse]
+	abandonVolume           *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	planVolumeMove          *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
+	moveVolume              *connect.Client[api.MoveVolumeRequest, api.VolumeMove]
+	importVolume            *connect.Client[api.VolumeRequest, api.VolumeMove]
+	cancelVolumeOperation   *connect.Client[api.VolumeRequest, api.VolumeResponse]
+	watchVolumeOperation    *connect.Client[api.WatchVolumeOperationRequest, api.VolumeOperationStatus]
+	planVolumeRestore       *connect.Client[api.RestoreVolumeRequest, api.VolumeRestore]
+	restoreVolume           *connect.Client[api.RestoreVolumeRequest, api.VolumeRestore]
+	putBackupTarget         *connect.Client[api.PutBackupTargetRequest, api.PutBackupTargetResponse]
+	listBackupTargets       *connect.Client[api.ListBackupTargetsRequest, api.ListBackupTargetsResponse]
+	deleteBackupTarget      *connect.Client[api.DeleteBackupTargetRequest, api.DeleteBackupTargetResponse]
+	getRecoveryKey          *connect.Client[api.GetRecoveryKeyRequest, api.GetRecoveryKeyResponse]
+	listBackups             *connect.Client[api.ListBackupsRequest, api.ListBackupsResponse]
+	runBackup               *connect.Client[api.RunBackupRequest, api.RunBackupResponse]
+	cancelBackup            *connect.Client[api.CancelBackupRequest, api.CancelBackupResponse]
+	watchBackupRun          *connect.Client[api.WatchBackupRunRequest, api.BackupRunStatus]
+	deleteBackups           *connect.Client[api.DeleteBackupsRequest, api.DeleteBackupsResponse]
+	inspectService          *connect.Client[api.InspectServiceRequest, api.InspectServiceResponse]
+	explain                 *connect.Client[api.ExplainRequest, api.Explanation]
+	getPlaybook             *connect.Client[api.GetPlaybookRequest, api.GetPlaybookResponse]
+	listConfigs             *connect.Client[api.ListConfigsRequest, api.ListConfigsResponse]
+	setStack                *connect.Client[api.SetStackRequest, api.SetStackResponse]
+	rollbackStack           *connect.Client[api.RollbackStackRequest, api.ApplyResponse]
+	scaleService            *connect.Client[api.ScaleServiceRequest, api.ApplyResponse]
+	getScaling              *connect.Client[api.GetScalingRequest, api.GetScalingResponse]
+	updateService           *connect.Client[api.UpdateServiceRequest, api.ApplyResponse]
+	restartService          *connect.Client[api.RestartServiceRequest, api.ApplyResponse]
+	rollbackService         *connect.Client[api.RollbackServiceRequest, api.ApplyResponse]
+	removeService           *connect.Client[api.RemoveServiceRequest, api.ApplyResponse]
+	signalRollout           *connect.Client[api.SignalRolloutRequest, api.SignalRolloutResponse]
+	listJobs                *connect.Client[api.ListJobsRequest, api.ListJobsResponse]
+	runJob                  *connect.Client[api.RunJobRequest, api.RunJobResponse]
+	cancelJob               *connect.Client[api.CancelJobRequest, api.CancelJobResponse]
+	watchRollout            *connect.Client[api.WatchRolloutRequest, api.RolloutStatus]
+	previewRollout          *connect.Client[api.PreviewRolloutRequest, api.PreviewRolloutResponse]
+	logs                    *connect.Client[api.LogsRequest, api.LogBatch]
+	setLogArchive           *connect.Client[api.SetLogArchiveRequest, api.SetLogArchiveResponse]
+	events                  *connect.Client[api.EventsRequest, api.Event]
+	tunnel                  *connect.Client[api.TunnelFrame, api.TunnelFrame]
+	openTunnel              *connect.Client[api.OpenTunnelRequest, api.OpenTunnelResponse]
+	putSecret               *connect.Client[api.PutSecretRequest, api.PutSecretResponse]
+	listSecrets             *connect.Client[api.ListSecretsRequest, api.ListSecretsResponse]
+	removeSecret            *connect.Client[api.RemoveSecretRequest, api.RemoveSecretResponse]
+	getRecipient            *connect.Client[api.GetRecipientRequest, api.GetRecipientResponse]
+	rotateSecret            *connect.Client[api.RotateSecretRequest, api.RotateSecretResponse]
+	startSecretRotation     *connect.Client[api.StartSecretRotationRequest, api.StartSecretRotationResponse]
+	watchSecretRotation     *connect.Client[api.WatchSecretRotationRequest, api.SecretRotationStatus]
+	listRoutes              *connect.Client[api.ListRoutesRequest, api.ListRoutesResponse]
+	retryRoute              *connect.Client[api.RetryRouteRequest, api.RetryRouteResponse]
+	renewRoute              *connect.Client[api.RenewRouteRequest, api.RenewRouteResponse]
+	audit                   *connect.Client[api.AuditRequest, api.AuditResponse]
+	putWebhook              *connect.Client[api.PutWebhookRequest, api.PutWebhookResponse]
+	listWebhooks            *connect.Client[api.ListWebhooksRequest, api.ListWebhooksResponse]
+	removeWebhook           *connect.Client[api.RemoveWebhookRequest, api.RemoveWebhookResponse]
+	testWebhook             *connect.Client[api.TestWebhookRequest, api.TestWebhookResponse]
+	acknowledgeProblem      *connect.Client[api.AcknowledgeProblemRequest, api.AcknowledgeProblemResponse]
+	withdrawAcknowledgement *connect.Client[api.WithdrawAcknowledgementRequest, api.WithdrawAcknowledgementResponse]
+	listAcknowledgements    *connect.Client[api.ListAcknowledgementsRequest, api.ListAcknowledgementsResponse]
+	getRouteSettings        *connect.Client[api.GetRouteSettingsRequest, api.RouteSettingsStatus]
+	setRouteSettings        *connect.Client[api.SetRouteSettingsRequest, api.RouteSettingsStatus]
+	setMaintenance          *connect.Client[api.SetMaintenanceRequest, api.SetMaintenanceResponse]
+	inspectNode             *connect.Client[api.InspectNodeRequest, api.InspectNodeResponse]
+	updateNode              *connect.Client[api.UpdateNodeRequest, api.UpdateNodeResponse]
+	previewLoss             *connect.Client[api.PreviewLossRequest, api.PreviewLossResponse]
+	deleteNode              *connect.Client[api.DeleteNodeRequest, api.DeleteNodeResponse]
+	rebalance               *connect.Client[api.RebalanceRequest, api.RebalanceResponse]
+	createToken             *connect.Client[api.CreateTokenRequest, api.CreateTokenResponse]
+	admit                   *connect.Client[api.AdmitRequest, api.Membership]
+	rotateCA                *connect.Client[api.RotateCARequest, api.RotateCAResponse]
+	autolock                *connect.Client[api.AutolockRequest, api.AutolockResponse]
+	unlockKey               *connect.Client[api.UnlockKeyRequest, api.UnlockKeyResponse]
+	addOperator             *connect.Client[api.AddOperatorRequest, api.OperatorCredentials]
+	listOperators           *connect.Client[api.ListOperatorsRequest, api.ListOperatorsResponse]
+	deleteOperator          *connect.Client[api.DeleteOperatorRequest, api.DeleteOperatorResponse]
+	renewOperator           *connect.Client[api.RenewOperatorRequest, api.OperatorCredentials]
+	login                   *connect.Client[api.LoginRequest, api.OperatorCredentials]
+	getLogin                *connect.Client[api.GetLoginRequest, api.LoginInfo]
+	setLogin                *connect.Client[api.SetLoginRequest, api.SetLoginResponse]
+	changeAllowance         *connect.Client[api.ChangeAllowanceRequest, api.Allowance]
+	listAllowances          *connect.Client[api.ListAllowancesRequest, api.ListAllowancesResponse]
+	putCiRule               *connect.Client[api.PutCiRuleRequest, api.CiRule]
+	listCiRules             *connect.Client[api.ListCiRulesRequest, api.ListCiRulesResponse]
+	deleteCiRule            *connect.Client[api.DeleteCiRuleRequest, api.DeleteCiRuleResponse]
+	createLoginLink         *connect.Client[api.CreateLoginLinkRequest, api.CreateLoginLinkResponse]
+	backup                  *connect.Client[api.BackupRequest, api.BackupChunk]
 }
 
 // Info calls orch.v1.ClusterService.Info.
@@ -1769,6 +1804,21 @@ func (c *clusterServiceClient) TestWebhook(ctx context.Context, req *connect.Req
 	return c.testWebhook.CallUnary(ctx, req)
 }
 
+// AcknowledgeProblem calls orch.v1.ClusterService.AcknowledgeProblem.
+func (c *clusterServiceClient) AcknowledgeProblem(ctx context.Context, req *connect.Request[api.AcknowledgeProblemRequest]) (*connect.Response[api.AcknowledgeProblemResponse], error) {
+	return c.acknowledgeProblem.CallUnary(ctx, req)
+}
+
+// WithdrawAcknowledgement calls orch.v1.ClusterService.WithdrawAcknowledgement.
+func (c *clusterServiceClient) WithdrawAcknowledgement(ctx context.Context, req *connect.Request[api.WithdrawAcknowledgementRequest]) (*connect.Response[api.WithdrawAcknowledgementResponse], error) {
+	return c.withdrawAcknowledgement.CallUnary(ctx, req)
+}
+
+// ListAcknowledgements calls orch.v1.ClusterService.ListAcknowledgements.
+func (c *clusterServiceClient) ListAcknowledgements(ctx context.Context, req *connect.Request[api.ListAcknowledgementsRequest]) (*connect.Response[api.ListAcknowledgementsResponse], error) {
+	return c.listAcknowledgements.CallUnary(ctx, req)
+}
+
 // GetRouteSettings calls orch.v1.ClusterService.GetRouteSettings.
 func (c *clusterServiceClient) GetRouteSettings(ctx context.Context, req *connect.Request[api.GetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error) {
 	return c.getRouteSettings.CallUnary(ctx, req)
@@ -2050,6 +2100,11 @@ type ClusterServiceHandler interface {
 	RemoveWebhook(context.Context, *connect.Request[api.RemoveWebhookRequest]) (*connect.Response[api.RemoveWebhookResponse], error)
 	// TestWebhook sends an event of type "webhook.test", and returns an error if the URL doesn't accept it.
 	TestWebhook(context.Context, *connect.Request[api.TestWebhookRequest]) (*connect.Response[api.TestWebhookResponse], error)
+	// AcknowledgeProblem keeps a present problem from failing `orch doctor` and from repeating in webhooks.
+	AcknowledgeProblem(context.Context, *connect.Request[api.AcknowledgeProblemRequest]) (*connect.Response[api.AcknowledgeProblemResponse], error)
+	// WithdrawAcknowledgement lets an acknowledged problem count again.
+	WithdrawAcknowledgement(context.Context, *connect.Request[api.WithdrawAcknowledgementRequest]) (*connect.Response[api.WithdrawAcknowledgementResponse], error)
+	ListAcknowledgements(context.Context, *connect.Request[api.ListAcknowledgementsRequest]) (*connect.Response[api.ListAcknowledgementsResponse], error)
 	GetRouteSettings(context.Context, *connect.Request[api.GetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error)
 	// SetRouteSettings changes how the cluster serves routes, and returns the new settings.
 	SetRouteSettings(context.Context, *connect.Request[api.SetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error)
@@ -2610,6 +2665,24 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("TestWebhook")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceAcknowledgeProblemHandler := connect.NewUnaryHandler(
+		ClusterServiceAcknowledgeProblemProcedure,
+		svc.AcknowledgeProblem,
+		connect.WithSchema(clusterServiceMethods.ByName("AcknowledgeProblem")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceWithdrawAcknowledgementHandler := connect.NewUnaryHandler(
+		ClusterServiceWithdrawAcknowledgementProcedure,
+		svc.WithdrawAcknowledgement,
+		connect.WithSchema(clusterServiceMethods.ByName("WithdrawAcknowledgement")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceListAcknowledgementsHandler := connect.NewUnaryHandler(
+		ClusterServiceListAcknowledgementsProcedure,
+		svc.ListAcknowledgements,
+		connect.WithSchema(clusterServiceMethods.ByName("ListAcknowledgements")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceGetRouteSettingsHandler := connect.NewUnaryHandler(
 		ClusterServiceGetRouteSettingsProcedure,
 		svc.GetRouteSettings,
@@ -2944,6 +3017,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceRemoveWebhookHandler.ServeHTTP(w, r)
 		case ClusterServiceTestWebhookProcedure:
 			clusterServiceTestWebhookHandler.ServeHTTP(w, r)
+		case ClusterServiceAcknowledgeProblemProcedure:
+			clusterServiceAcknowledgeProblemHandler.ServeHTTP(w, r)
+		case ClusterServiceWithdrawAcknowledgementProcedure:
+			clusterServiceWithdrawAcknowledgementHandler.ServeHTTP(w, r)
+		case ClusterServiceListAcknowledgementsProcedure:
+			clusterServiceListAcknowledgementsHandler.ServeHTTP(w, r)
 		case ClusterServiceGetRouteSettingsProcedure:
 			clusterServiceGetRouteSettingsHandler.ServeHTTP(w, r)
 		case ClusterServiceSetRouteSettingsProcedure:
@@ -3345,6 +3424,18 @@ func (UnimplementedClusterServiceHandler) RemoveWebhook(context.Context, *connec
 
 func (UnimplementedClusterServiceHandler) TestWebhook(context.Context, *connect.Request[api.TestWebhookRequest]) (*connect.Response[api.TestWebhookResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.TestWebhook is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) AcknowledgeProblem(context.Context, *connect.Request[api.AcknowledgeProblemRequest]) (*connect.Response[api.AcknowledgeProblemResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.AcknowledgeProblem is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) WithdrawAcknowledgement(context.Context, *connect.Request[api.WithdrawAcknowledgementRequest]) (*connect.Response[api.WithdrawAcknowledgementResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.WithdrawAcknowledgement is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ListAcknowledgements(context.Context, *connect.Request[api.ListAcknowledgementsRequest]) (*connect.Response[api.ListAcknowledgementsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListAcknowledgements is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) GetRouteSettings(context.Context, *connect.Request[api.GetRouteSettingsRequest]) (*connect.Response[api.RouteSettingsStatus], error) {
