@@ -2363,6 +2363,7 @@ type Ask struct {
 	//	*Ask_Ports
 	//	*Ask_Written
 	//	*Ask_Folder
+	//	*Ask_Cleanup
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2565,6 +2566,15 @@ func (x *Ask) GetFolder() *FolderQuery {
 	return nil
 }
 
+func (x *Ask) GetCleanup() *CleanupQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_Cleanup); ok {
+			return x.Cleanup
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2637,6 +2647,10 @@ type Ask_Folder struct {
 	Folder *FolderQuery `protobuf:"bytes,18,opt,name=folder,proto3,oneof"`
 }
 
+type Ask_Cleanup struct {
+	Cleanup *CleanupQuery `protobuf:"bytes,19,opt,name=cleanup,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2670,6 +2684,8 @@ func (*Ask_Ports) isAsk_What() {}
 func (*Ask_Written) isAsk_What() {}
 
 func (*Ask_Folder) isAsk_What() {}
+
+func (*Ask_Cleanup) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -2778,6 +2794,105 @@ func (x *WrittenQuery) GetFileVersions() []*FileRef {
 	return nil
 }
 
+// CleanupQuery asks what a node still has to remove from its runtimes.
+type CleanupQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ids of the node's tasks that stay. It may not have heard yet that the others are deleted.
+	KeptTasks     []string `protobuf:"bytes,1,rep,name=kept_tasks,json=keptTasks,proto3" json:"kept_tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CleanupQuery) Reset() {
+	*x = CleanupQuery{}
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CleanupQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CleanupQuery) ProtoMessage() {}
+
+func (x *CleanupQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CleanupQuery.ProtoReflect.Descriptor instead.
+func (*CleanupQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *CleanupQuery) GetKeptTasks() []string {
+	if x != nil {
+		return x.KeptTasks
+	}
+	return nil
+}
+
+// NodeCleanup is the answer to a CleanupQuery. It is empty once the node has finished.
+type NodeCleanup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tasks         []string               `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`        // ids of those that it still has to stop or remove, sorted
+	Networks      bool                   `protobuf:"varint,2,opt,name=networks,proto3" json:"networks,omitempty"` // it is looking for unused networks, or removing them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCleanup) Reset() {
+	*x = NodeCleanup{}
+	mi := &file_engine_api_agent_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCleanup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCleanup) ProtoMessage() {}
+
+func (x *NodeCleanup) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCleanup.ProtoReflect.Descriptor instead.
+func (*NodeCleanup) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *NodeCleanup) GetTasks() []string {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *NodeCleanup) GetNetworks() bool {
+	if x != nil {
+		return x.Networks
+	}
+	return false
+}
+
 // FolderQuery asks what a release would do to a volume that follows a folder of a Compose project. It changes nothing.
 type FolderQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2789,7 +2904,7 @@ type FolderQuery struct {
 
 func (x *FolderQuery) Reset() {
 	*x = FolderQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2916,7 @@ func (x *FolderQuery) String() string {
 func (*FolderQuery) ProtoMessage() {}
 
 func (x *FolderQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[23]
+	mi := &file_engine_api_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2929,7 @@ func (x *FolderQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderQuery.ProtoReflect.Descriptor instead.
 func (*FolderQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FolderQuery) GetRow() *Volume {
@@ -2846,7 +2961,7 @@ type FolderPreview struct {
 
 func (x *FolderPreview) Reset() {
 	*x = FolderPreview{}
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2858,7 +2973,7 @@ func (x *FolderPreview) String() string {
 func (*FolderPreview) ProtoMessage() {}
 
 func (x *FolderPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[24]
+	mi := &file_engine_api_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2871,7 +2986,7 @@ func (x *FolderPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPreview.ProtoReflect.Descriptor instead.
 func (*FolderPreview) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FolderPreview) GetHeld() []*StaleFiles {
@@ -2935,13 +3050,14 @@ type Answer struct {
 	Unwritten     bool                   `protobuf:"varint,15,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
 	Folder        *FolderPreview         `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
 	ErrorCode     string                 `protobuf:"bytes,17,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"` // only for a TargetQuery; as in BackupWork
+	Cleanup       *NodeCleanup           `protobuf:"bytes,18,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3069,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[25]
+	mi := &file_engine_api_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3082,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Answer) GetId() string {
@@ -3088,6 +3204,13 @@ func (x *Answer) GetErrorCode() string {
 	return ""
 }
 
+func (x *Answer) GetCleanup() *NodeCleanup {
+	if x != nil {
+		return x.Cleanup
+	}
+	return nil
+}
+
 // AddressQuery returns the address at which processes of the node's host reach a port of a service,
 // once that takes connections.
 type AddressQuery struct {
@@ -3100,7 +3223,7 @@ type AddressQuery struct {
 
 func (x *AddressQuery) Reset() {
 	*x = AddressQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3235,7 @@ func (x *AddressQuery) String() string {
 func (*AddressQuery) ProtoMessage() {}
 
 func (x *AddressQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[26]
+	mi := &file_engine_api_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3248,7 @@ func (x *AddressQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressQuery.ProtoReflect.Descriptor instead.
 func (*AddressQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddressQuery) GetService() string {
@@ -3156,7 +3279,7 @@ type VolumeQuery struct {
 
 func (x *VolumeQuery) Reset() {
 	*x = VolumeQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3291,7 @@ func (x *VolumeQuery) String() string {
 func (*VolumeQuery) ProtoMessage() {}
 
 func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[27]
+	mi := &file_engine_api_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3304,7 @@ func (x *VolumeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeQuery.ProtoReflect.Descriptor instead.
 func (*VolumeQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VolumeQuery) GetRemove() string {
@@ -3237,7 +3360,7 @@ type HostVolume struct {
 
 func (x *HostVolume) Reset() {
 	*x = HostVolume{}
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3372,7 @@ func (x *HostVolume) String() string {
 func (*HostVolume) ProtoMessage() {}
 
 func (x *HostVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[28]
+	mi := &file_engine_api_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3385,7 @@ func (x *HostVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostVolume.ProtoReflect.Descriptor instead.
 func (*HostVolume) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HostVolume) GetId() string {
@@ -3361,7 +3484,7 @@ type VolumeOrders struct {
 
 func (x *VolumeOrders) Reset() {
 	*x = VolumeOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3496,7 @@ func (x *VolumeOrders) String() string {
 func (*VolumeOrders) ProtoMessage() {}
 
 func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[29]
+	mi := &file_engine_api_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3509,7 @@ func (x *VolumeOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrders.ProtoReflect.Descriptor instead.
 func (*VolumeOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VolumeOrders) GetIndex() uint64 {
@@ -3417,7 +3540,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3552,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[30]
+	mi := &file_engine_api_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3565,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VolumeReport) GetIndex() uint64 {
@@ -3484,7 +3607,7 @@ type BackupOrders struct {
 
 func (x *BackupOrders) Reset() {
 	*x = BackupOrders{}
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3619,7 @@ func (x *BackupOrders) String() string {
 func (*BackupOrders) ProtoMessage() {}
 
 func (x *BackupOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[31]
+	mi := &file_engine_api_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3632,7 @@ func (x *BackupOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrders.ProtoReflect.Descriptor instead.
 func (*BackupOrders) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BackupOrders) GetIndex() uint64 {
@@ -3544,7 +3667,7 @@ type BackupOrder struct {
 
 func (x *BackupOrder) Reset() {
 	*x = BackupOrder{}
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3679,7 @@ func (x *BackupOrder) String() string {
 func (*BackupOrder) ProtoMessage() {}
 
 func (x *BackupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[32]
+	mi := &file_engine_api_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3692,7 @@ func (x *BackupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrder.ProtoReflect.Descriptor instead.
 func (*BackupOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BackupOrder) GetRun() *BackupRun {
@@ -3649,7 +3772,7 @@ type ImageQuery struct {
 
 func (x *ImageQuery) Reset() {
 	*x = ImageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3784,7 @@ func (x *ImageQuery) String() string {
 func (*ImageQuery) ProtoMessage() {}
 
 func (x *ImageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[33]
+	mi := &file_engine_api_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3797,7 @@ func (x *ImageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
 func (*ImageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ImageQuery) GetImage() string {
@@ -3744,7 +3867,7 @@ type ImageDigest struct {
 
 func (x *ImageDigest) Reset() {
 	*x = ImageDigest{}
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3879,7 @@ func (x *ImageDigest) String() string {
 func (*ImageDigest) ProtoMessage() {}
 
 func (x *ImageDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[34]
+	mi := &file_engine_api_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3892,7 @@ func (x *ImageDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageDigest.ProtoReflect.Descriptor instead.
 func (*ImageDigest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ImageDigest) GetDigest() string {
@@ -3848,7 +3971,7 @@ type TrafficQuery struct {
 
 func (x *TrafficQuery) Reset() {
 	*x = TrafficQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3983,7 @@ func (x *TrafficQuery) String() string {
 func (*TrafficQuery) ProtoMessage() {}
 
 func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[35]
+	mi := &file_engine_api_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3996,7 @@ func (x *TrafficQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficQuery.ProtoReflect.Descriptor instead.
 func (*TrafficQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TrafficQuery) GetService() string {
@@ -3922,7 +4045,7 @@ type TrafficCount struct {
 
 func (x *TrafficCount) Reset() {
 	*x = TrafficCount{}
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3934,7 +4057,7 @@ func (x *TrafficCount) String() string {
 func (*TrafficCount) ProtoMessage() {}
 
 func (x *TrafficCount) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[36]
+	mi := &file_engine_api_agent_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3947,7 +4070,7 @@ func (x *TrafficCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficCount.ProtoReflect.Descriptor instead.
 func (*TrafficCount) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TrafficCount) GetRequests() uint64 {
@@ -4005,7 +4128,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4140,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[37]
+	mi := &file_engine_api_agent_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4153,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -4067,7 +4190,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4079,7 +4202,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[38]
+	mi := &file_engine_api_agent_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4092,7 +4215,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -4136,7 +4259,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4271,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4284,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -4204,7 +4327,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4216,7 +4339,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4229,7 +4352,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4267,7 +4390,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4402,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4415,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -4354,7 +4477,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4489,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4502,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4490,7 +4613,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +4625,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +4638,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4585,7 +4708,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4597,7 +4720,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4610,7 +4733,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4648,7 +4771,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4783,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4796,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -4752,7 +4875,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +4887,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +4900,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -4818,7 +4941,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4953,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4966,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -4867,7 +4990,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4879,7 +5002,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4892,7 +5015,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Finding) GetNode() string {
@@ -4950,7 +5073,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5085,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5098,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5070,7 +5193,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5205,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5218,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5140,7 +5263,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5275,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5288,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ExecResult) GetId() string {
@@ -5215,7 +5338,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5227,7 +5350,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5240,7 +5363,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5312,7 +5435,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5447,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5460,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5380,7 +5503,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5515,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5528,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5441,7 +5564,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5576,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5589,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5499,7 +5622,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5511,7 +5634,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5524,7 +5647,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5548,7 +5671,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5560,7 +5683,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5573,7 +5696,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5630,7 +5753,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5642,7 +5765,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5655,7 +5778,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -5694,7 +5817,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5706,7 +5829,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5719,7 +5842,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -5983,7 +6106,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xa8\a\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xe1\a\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6003,7 +6126,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x04logs\x18\x0f \x01(\v2\x12.orch.v1.LogsQueryB\x04\x88\xb5\x18\fH\x00R\x04logs\x121\n" +
 	"\x05ports\x18\x10 \x01(\v2\x13.orch.v1.PortsQueryB\x04\x88\xb5\x18\rH\x00R\x05ports\x127\n" +
 	"\awritten\x18\x11 \x01(\v2\x15.orch.v1.WrittenQueryB\x04\x88\xb5\x18\rH\x00R\awritten\x124\n" +
-	"\x06folder\x18\x12 \x01(\v2\x14.orch.v1.FolderQueryB\x04\x88\xb5\x18\x0eH\x00R\x06folderB\x06\n" +
+	"\x06folder\x18\x12 \x01(\v2\x14.orch.v1.FolderQueryB\x04\x88\xb5\x18\x0eH\x00R\x06folder\x127\n" +
+	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanupB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
@@ -6011,7 +6135,13 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\fWrittenQuery\x12\x18\n" +
 	"\x04task\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x04task\x12\x18\n" +
 	"\x04path\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04path\x12;\n" +
-	"\rfile_versions\x18\x03 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\rR\ffileVersions\"i\n" +
+	"\rfile_versions\x18\x03 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\rR\ffileVersions\"3\n" +
+	"\fCleanupQuery\x12#\n" +
+	"\n" +
+	"kept_tasks\x18\x01 \x03(\tB\x04\x88\xb5\x18\x0eR\tkeptTasks\"K\n" +
+	"\vNodeCleanup\x12\x1a\n" +
+	"\x05tasks\x18\x01 \x03(\tB\x04\x88\xb5\x18\x0eR\x05tasks\x12 \n" +
+	"\bnetworks\x18\x02 \x01(\bB\x04\x88\xb5\x18\x0eR\bnetworks\"i\n" +
 	"\vFolderQuery\x12'\n" +
 	"\x03row\x18\x01 \x01(\v2\x0f.orch.v1.VolumeB\x04\x88\xb5\x18\x0eR\x03row\x121\n" +
 	"\x06volume\x18\x02 \x01(\v2\x13.orch.v1.VolumeSpecB\x04\x88\xb5\x18\x0eR\x06volume\"\xdc\x01\n" +
@@ -6021,7 +6151,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xff\x05\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xb5\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6043,7 +6173,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tunwritten\x18\x0f \x01(\bB\x04\x88\xb5\x18\rR\tunwritten\x124\n" +
 	"\x06folder\x18\x10 \x01(\v2\x16.orch.v1.FolderPreviewB\x04\x88\xb5\x18\x0eR\x06folder\x12#\n" +
 	"\n" +
-	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\"<\n" +
+	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\x124\n" +
+	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6294,7 +6425,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6319,239 +6450,243 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*Ask)(nil),                   // 20: orch.v1.Ask
 	(*PortsQuery)(nil),            // 21: orch.v1.PortsQuery
 	(*WrittenQuery)(nil),          // 22: orch.v1.WrittenQuery
-	(*FolderQuery)(nil),           // 23: orch.v1.FolderQuery
-	(*FolderPreview)(nil),         // 24: orch.v1.FolderPreview
-	(*Answer)(nil),                // 25: orch.v1.Answer
-	(*AddressQuery)(nil),          // 26: orch.v1.AddressQuery
-	(*VolumeQuery)(nil),           // 27: orch.v1.VolumeQuery
-	(*HostVolume)(nil),            // 28: orch.v1.HostVolume
-	(*VolumeOrders)(nil),          // 29: orch.v1.VolumeOrders
-	(*VolumeReport)(nil),          // 30: orch.v1.VolumeReport
-	(*BackupOrders)(nil),          // 31: orch.v1.BackupOrders
-	(*BackupOrder)(nil),           // 32: orch.v1.BackupOrder
-	(*ImageQuery)(nil),            // 33: orch.v1.ImageQuery
-	(*ImageDigest)(nil),           // 34: orch.v1.ImageDigest
-	(*TrafficQuery)(nil),          // 35: orch.v1.TrafficQuery
-	(*TrafficCount)(nil),          // 36: orch.v1.TrafficCount
-	(*UsageQuery)(nil),            // 37: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 38: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 39: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 40: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 41: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 42: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 43: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 44: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 45: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 46: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 47: orch.v1.CheckQuery
-	(*Finding)(nil),               // 48: orch.v1.Finding
-	(*TaskFile)(nil),              // 49: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 50: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 51: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 52: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 53: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 54: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 55: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 56: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 57: orch.v1.LogBatch
-	(*LogLine)(nil),               // 58: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 59: orch.v1.PublishLogsResponse
-	nil,                           // 60: orch.v1.Assignment.LabelsEntry
-	nil,                           // 61: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 62: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 63: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 64: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 65: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 66: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 67: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 68: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 69: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 70: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 71: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 72: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 73: orch.v1.BackupReport
-	(*Wake)(nil),                  // 74: orch.v1.Wake
-	(*TaskStatus)(nil),            // 75: orch.v1.TaskStatus
-	(*Membership)(nil),            // 76: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
-	(TaskDesired)(0),              // 78: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 79: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 80: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 81: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 82: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 83: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 84: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 85: orch.v1.Tracing
-	(*Maintenance)(nil),           // 86: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 87: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 88: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 89: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 90: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 91: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 92: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 93: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 94: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 95: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 96: orch.v1.LoadQuery
-	(*FileRef)(nil),               // 97: orch.v1.FileRef
-	(*Volume)(nil),                // 98: orch.v1.Volume
-	(*StaleFiles)(nil),            // 99: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 100: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 101: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 102: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 103: orch.v1.LoadReport
-	(*Symptom)(nil),               // 104: orch.v1.Symptom
-	(*BackupRun)(nil),             // 105: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 106: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 107: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 108: orch.v1.HealthCheck
+	(*CleanupQuery)(nil),          // 23: orch.v1.CleanupQuery
+	(*NodeCleanup)(nil),           // 24: orch.v1.NodeCleanup
+	(*FolderQuery)(nil),           // 25: orch.v1.FolderQuery
+	(*FolderPreview)(nil),         // 26: orch.v1.FolderPreview
+	(*Answer)(nil),                // 27: orch.v1.Answer
+	(*AddressQuery)(nil),          // 28: orch.v1.AddressQuery
+	(*VolumeQuery)(nil),           // 29: orch.v1.VolumeQuery
+	(*HostVolume)(nil),            // 30: orch.v1.HostVolume
+	(*VolumeOrders)(nil),          // 31: orch.v1.VolumeOrders
+	(*VolumeReport)(nil),          // 32: orch.v1.VolumeReport
+	(*BackupOrders)(nil),          // 33: orch.v1.BackupOrders
+	(*BackupOrder)(nil),           // 34: orch.v1.BackupOrder
+	(*ImageQuery)(nil),            // 35: orch.v1.ImageQuery
+	(*ImageDigest)(nil),           // 36: orch.v1.ImageDigest
+	(*TrafficQuery)(nil),          // 37: orch.v1.TrafficQuery
+	(*TrafficCount)(nil),          // 38: orch.v1.TrafficCount
+	(*UsageQuery)(nil),            // 39: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 40: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 41: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 42: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 43: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 44: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 45: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 46: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 47: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 48: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 49: orch.v1.CheckQuery
+	(*Finding)(nil),               // 50: orch.v1.Finding
+	(*TaskFile)(nil),              // 51: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 52: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 53: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 54: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 55: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 56: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 57: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 58: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 59: orch.v1.LogBatch
+	(*LogLine)(nil),               // 60: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 61: orch.v1.PublishLogsResponse
+	nil,                           // 62: orch.v1.Assignment.LabelsEntry
+	nil,                           // 63: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 64: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 65: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 66: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 67: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 68: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 69: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 70: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 71: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 72: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 73: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 74: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 75: orch.v1.BackupReport
+	(*Wake)(nil),                  // 76: orch.v1.Wake
+	(*TaskStatus)(nil),            // 77: orch.v1.TaskStatus
+	(*Membership)(nil),            // 78: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
+	(TaskDesired)(0),              // 80: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 81: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 82: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 83: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 84: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 85: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 86: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 87: orch.v1.Tracing
+	(*Maintenance)(nil),           // 88: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 89: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 90: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 91: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 92: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 93: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 94: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 95: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 96: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 97: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 98: orch.v1.LoadQuery
+	(*FileRef)(nil),               // 99: orch.v1.FileRef
+	(*Volume)(nil),                // 100: orch.v1.Volume
+	(*StaleFiles)(nil),            // 101: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 102: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 103: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 104: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 105: orch.v1.LoadReport
+	(*Symptom)(nil),               // 106: orch.v1.Symptom
+	(*BackupRun)(nil),             // 107: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 108: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 109: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 110: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	71,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	72,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	51,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	73,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	74,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	53,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
-	25,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
-	30,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	73,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	74,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	72,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	75,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	27,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
+	32,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
+	75,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	76,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	74,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	77,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	52,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	56,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	54,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	58,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	76,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	50,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	78,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	52,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
-	29,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
+	31,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
-	31,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	77,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	33,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
+	79,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	78,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	79,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	49,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	80,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	81,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	51,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	80,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	60,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	81,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	82,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	82,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	61,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	62,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	82,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	77,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	82,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	62,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	83,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	84,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	84,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	77,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	63,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	64,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	84,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	79,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	83,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	85,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	84,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	86,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	85,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	86,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	81,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	63,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	87,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	64,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	65,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	66,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	67,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	88,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	81,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	89,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	68,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	69,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	70,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
-	35,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	47,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
-	33,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
-	27,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
-	26,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	90,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	37,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	91,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	92,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	93,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	94,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	95,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	96,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	53,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	87,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	88,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	83,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	65,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	89,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	66,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	67,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	68,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	69,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	90,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	83,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	91,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	70,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	71,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	72,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	37,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
+	49,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	35,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
+	29,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
+	28,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
+	92,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	39,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	93,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	94,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	95,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	96,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	97,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	98,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	55,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
 	21,  // 81: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
 	22,  // 82: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
-	23,  // 83: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
-	97,  // 84: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	98,  // 85: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	80,  // 86: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	99,  // 87: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	36,  // 88: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	48,  // 89: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	34,  // 90: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	28,  // 91: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	42,  // 92: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	100, // 93: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	101, // 94: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	102, // 95: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	103, // 96: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	54,  // 97: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	104, // 98: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	24,  // 99: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	98,  // 100: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	82,  // 101: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	98,  // 102: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	28,  // 103: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	100, // 104: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	32,  // 105: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	105, // 106: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	106, // 107: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 108: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 109: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	77,  // 110: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	107, // 111: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	108, // 112: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	77,  // 113: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	77,  // 114: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	82,  // 115: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	77,  // 116: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	82,  // 117: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	40,  // 118: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	41,  // 119: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	82,  // 120: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	43,  // 121: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	45,  // 122: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	38,  // 123: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	46,  // 124: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	39,  // 125: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	44,  // 126: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	38,  // 127: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	82,  // 128: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	77,  // 129: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	82,  // 130: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	55,  // 131: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	82,  // 132: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	82,  // 133: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	58,  // 134: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	82,  // 135: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 136: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	57,  // 137: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 138: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	59,  // 139: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	138, // [138:140] is the sub-list for method output_type
-	136, // [136:138] is the sub-list for method input_type
-	136, // [136:136] is the sub-list for extension type_name
-	136, // [136:136] is the sub-list for extension extendee
-	0,   // [0:136] is the sub-list for field type_name
+	25,  // 83: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
+	23,  // 84: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
+	99,  // 85: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	100, // 86: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	82,  // 87: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	101, // 88: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	38,  // 89: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	50,  // 90: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	36,  // 91: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	30,  // 92: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	44,  // 93: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	102, // 94: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	103, // 95: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	104, // 96: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	105, // 97: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	56,  // 98: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	106, // 99: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	26,  // 100: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	24,  // 101: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	100, // 102: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	84,  // 103: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	100, // 104: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	30,  // 105: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	102, // 106: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	34,  // 107: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	107, // 108: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	108, // 109: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 110: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 111: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	79,  // 112: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	109, // 113: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	110, // 114: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	79,  // 115: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	79,  // 116: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	84,  // 117: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	79,  // 118: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	84,  // 119: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	42,  // 120: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	43,  // 121: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	84,  // 122: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	45,  // 123: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	47,  // 124: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	40,  // 125: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	48,  // 126: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	41,  // 127: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	46,  // 128: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	40,  // 129: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	84,  // 130: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	79,  // 131: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	84,  // 132: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	57,  // 133: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	84,  // 134: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	84,  // 135: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	60,  // 136: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	84,  // 137: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 138: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	59,  // 139: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 140: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	61,  // 141: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	140, // [140:142] is the sub-list for method output_type
+	138, // [138:140] is the sub-list for method input_type
+	138, // [138:138] is the sub-list for extension type_name
+	138, // [138:138] is the sub-list for extension extendee
+	0,   // [0:138] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6618,16 +6753,17 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Ports)(nil),
 		(*Ask_Written)(nil),
 		(*Ask_Folder)(nil),
+		(*Ask_Cleanup)(nil),
 	}
-	file_engine_api_agent_proto_msgTypes[28].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[49].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[30].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[51].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   71,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -8447,6 +8447,94 @@ func (x *SecretRotationStatus) GetRefusals() map[string]string {
 	return nil
 }
 
+type GetNodeCleanupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetNodeCleanupRequest) Reset() {
+	*x = GetNodeCleanupRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetNodeCleanupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetNodeCleanupRequest) ProtoMessage() {}
+
+func (x *GetNodeCleanupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetNodeCleanupRequest.ProtoReflect.Descriptor instead.
+func (*GetNodeCleanupRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+}
+
+func (x *GetNodeCleanupRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type GetNodeCleanupResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cleanup       *NodeCleanup           `protobuf:"bytes,1,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetNodeCleanupResponse) Reset() {
+	*x = GetNodeCleanupResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetNodeCleanupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetNodeCleanupResponse) ProtoMessage() {}
+
+func (x *GetNodeCleanupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetNodeCleanupResponse.ProtoReflect.Descriptor instead.
+func (*GetNodeCleanupResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+}
+
+func (x *GetNodeCleanupResponse) GetCleanup() *NodeCleanup {
+	if x != nil {
+		return x.Cleanup
+	}
+	return nil
+}
+
 type InspectNodeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -8456,7 +8544,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8468,7 +8556,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8481,7 +8569,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -8502,7 +8590,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8514,7 +8602,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8527,7 +8615,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -8566,7 +8654,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8578,7 +8666,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8591,7 +8679,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8652,7 +8740,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8664,7 +8752,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8677,7 +8765,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8698,7 +8786,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8710,7 +8798,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8723,7 +8811,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8755,7 +8843,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +8855,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +8868,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 type RebalanceRequest struct {
@@ -8793,7 +8881,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8805,7 +8893,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8818,7 +8906,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8845,7 +8933,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8857,7 +8945,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8870,7 +8958,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -8901,7 +8989,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8913,7 +9001,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8926,7 +9014,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Move) GetTaskId() string {
@@ -8975,7 +9063,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8987,7 +9075,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9000,7 +9088,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -9035,7 +9123,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9047,7 +9135,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9060,7 +9148,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -9099,7 +9187,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9111,7 +9199,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9124,7 +9212,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -9184,7 +9272,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9196,7 +9284,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9209,7 +9297,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 type RotateCAResponse struct {
@@ -9220,7 +9308,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9320,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9333,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type AutolockRequest struct {
@@ -9258,7 +9346,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9270,7 +9358,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9283,7 +9371,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -9309,7 +9397,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9321,7 +9409,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9334,7 +9422,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -9352,7 +9440,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9364,7 +9452,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9377,7 +9465,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 type UnlockKeyResponse struct {
@@ -9389,7 +9477,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9401,7 +9489,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9414,7 +9502,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -9437,7 +9525,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9537,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9550,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -9514,7 +9602,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9526,7 +9614,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9539,7 +9627,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -9592,7 +9680,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9692,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9705,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9635,7 +9723,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9647,7 +9735,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9660,7 +9748,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9714,7 +9802,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9726,7 +9814,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9739,7 +9827,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9757,7 +9845,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9769,7 +9857,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9782,7 +9870,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 type RenewOperatorRequest struct {
@@ -9794,7 +9882,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9806,7 +9894,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9819,7 +9907,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9846,7 +9934,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9858,7 +9946,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9871,7 +9959,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -9947,7 +10035,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9959,7 +10047,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9972,7 +10060,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -10039,7 +10127,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10051,7 +10139,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10064,7 +10152,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type ListAllowancesResponse struct {
@@ -10076,7 +10164,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10088,7 +10176,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10101,7 +10189,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -10121,7 +10209,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10133,7 +10221,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10146,7 +10234,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -10171,7 +10259,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10183,7 +10271,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10196,7 +10284,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 type ListCiRulesResponse struct {
@@ -10208,7 +10296,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10220,7 +10308,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10233,7 +10321,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -10252,7 +10340,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10264,7 +10352,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10277,7 +10365,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -10295,7 +10383,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10307,7 +10395,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10320,7 +10408,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 type ListOperatorsRequest struct {
@@ -10331,7 +10419,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10343,7 +10431,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10356,7 +10444,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 type ListOperatorsResponse struct {
@@ -10368,7 +10456,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10380,7 +10468,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10393,7 +10481,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -10412,7 +10500,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10424,7 +10512,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10437,7 +10525,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -10455,7 +10543,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10555,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10480,7 +10568,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 type BackupRequest struct {
@@ -10491,7 +10579,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10503,7 +10591,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10516,7 +10604,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type BackupChunk struct {
@@ -10528,7 +10616,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10540,7 +10628,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10553,7 +10641,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -10571,7 +10659,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10583,7 +10671,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10596,7 +10684,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 type ListRoutesResponse struct {
@@ -10608,7 +10696,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10620,7 +10708,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10633,7 +10721,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10661,7 +10749,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10673,7 +10761,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10686,7 +10774,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10769,7 +10857,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10781,7 +10869,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10794,7 +10882,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10869,7 +10957,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10881,7 +10969,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10894,7 +10982,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -10912,7 +11000,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11012,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11025,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 type RenewRouteRequest struct {
@@ -10949,7 +11037,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10961,7 +11049,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10974,7 +11062,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -10992,7 +11080,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11004,7 +11092,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11017,7 +11105,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 type AuditRequest struct {
@@ -11030,7 +11118,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11042,7 +11130,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11055,7 +11143,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -11081,7 +11169,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11093,7 +11181,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11106,7 +11194,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -11131,7 +11219,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11143,7 +11231,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11156,7 +11244,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -11216,7 +11304,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11228,7 +11316,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11241,7 +11329,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 type ListWebhooksRequest struct {
@@ -11252,7 +11340,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11264,7 +11352,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11277,7 +11365,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 type ListWebhooksResponse struct {
@@ -11289,7 +11377,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11301,7 +11389,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11314,7 +11402,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -11333,7 +11421,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11345,7 +11433,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11358,7 +11446,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -11376,7 +11464,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11388,7 +11476,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11401,7 +11489,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 type TestWebhookRequest struct {
@@ -11413,7 +11501,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11425,7 +11513,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11438,7 +11526,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -11456,7 +11544,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11468,7 +11556,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11481,7 +11569,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 type SetMaintenanceRequest struct {
@@ -11496,7 +11584,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11508,7 +11596,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11521,7 +11609,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -11562,7 +11650,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11574,7 +11662,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11587,7 +11675,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11612,7 +11700,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11624,7 +11712,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11637,7 +11725,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11651,7 +11739,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11663,7 +11751,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11676,7 +11764,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11716,7 +11804,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11728,7 +11816,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11741,7 +11829,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11823,7 +11911,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11835,7 +11923,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11848,7 +11936,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11867,7 +11955,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11879,7 +11967,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11892,7 +11980,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -12619,7 +12707,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\brefusals\x18\x02 \x03(\v2+.orch.v1.SecretRotationStatus.RefusalsEntryR\brefusals\x1a;\n" +
 	"\rRefusalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"(\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"+\n" +
+	"\x15GetNodeCleanupRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"H\n" +
+	"\x16GetNodeCleanupResponse\x12.\n" +
+	"\acleanup\x18\x01 \x01(\v2\x14.orch.v1.NodeCleanupR\acleanup\"(\n" +
 	"\x12InspectNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\x8c\x01\n" +
 	"\x13InspectNodeResponse\x12!\n" +
@@ -12849,7 +12941,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xe3V\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\xbeW\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -13003,7 +13095,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06change\x12\x12settings of routes\x12y\n" +
 	"\x0eSetMaintenance\x12\x1e.orch.v1.SetMaintenanceRequest\x1a\x1f.orch.v1.SetMaintenanceResponse\"&ҵ\x18\"\b\x03\x1a\x1e\n" +
 	"\x06change\x12\x14maintenance of $host\x12R\n" +
-	"\vInspectNode\x12\x1b.orch.v1.InspectNodeRequest\x1a\x1c.orch.v1.InspectNodeResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12c\n" +
+	"\vInspectNode\x12\x1b.orch.v1.InspectNodeRequest\x1a\x1c.orch.v1.InspectNodeResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12Y\n" +
+	"\x0eGetNodeCleanup\x12\x1e.orch.v1.GetNodeCleanupRequest\x1a\x1f.orch.v1.GetNodeCleanupResponse\"\x06ҵ\x18\x02\b\x02\x12c\n" +
 	"\n" +
 	"UpdateNode\x12\x1a.orch.v1.UpdateNodeRequest\x1a\x1b.orch.v1.UpdateNodeResponse\"\x1cҵ\x18\x18\b\x04\x1a\x14\n" +
 	"\x06change\x12\n" +
@@ -13063,7 +13156,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
@@ -13183,613 +13276,619 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*StartSecretRotationResponse)(nil),     // 115: orch.v1.StartSecretRotationResponse
 	(*WatchSecretRotationRequest)(nil),      // 116: orch.v1.WatchSecretRotationRequest
 	(*SecretRotationStatus)(nil),            // 117: orch.v1.SecretRotationStatus
-	(*InspectNodeRequest)(nil),              // 118: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),             // 119: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),               // 120: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),              // 121: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),               // 122: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),              // 123: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),                // 124: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),               // 125: orch.v1.RebalanceResponse
-	(*Move)(nil),                            // 126: orch.v1.Move
-	(*CreateTokenRequest)(nil),              // 127: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),             // 128: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                    // 129: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),                 // 130: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),                // 131: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),                 // 132: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),                // 133: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),                // 134: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),               // 135: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),              // 136: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                    // 137: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),                 // 138: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                       // 139: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),                 // 140: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),                // 141: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),            // 142: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),             // 143: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),          // 144: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),           // 145: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),          // 146: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),                // 147: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),              // 148: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),             // 149: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),             // 150: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),            // 151: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),            // 152: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),           // 153: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),           // 154: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),          // 155: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),                   // 156: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                     // 157: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),               // 158: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),              // 159: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                     // 160: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),               // 161: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),               // 162: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),              // 163: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),               // 164: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),              // 165: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                    // 166: orch.v1.AuditRequest
-	(*AuditResponse)(nil),                   // 167: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),               // 168: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),              // 169: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),             // 170: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),            // 171: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),            // 172: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),           // 173: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),              // 174: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),             // 175: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),           // 176: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),          // 177: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),         // 178: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),             // 179: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),         // 180: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),          // 181: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),         // 182: orch.v1.CreateLoginLinkResponse
-	nil,                                     // 183: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                     // 184: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                     // 185: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                     // 186: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                     // 187: orch.v1.ListTasksResponse.MarksEntry
-	nil,                                     // 188: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                     // 189: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                     // 190: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                     // 191: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                     // 192: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                     // 193: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                     // 194: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                     // 195: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                     // 196: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                     // 197: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                         // 198: orch.v1.Cluster
-	(*durationpb.Duration)(nil),             // 199: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 200: google.protobuf.Timestamp
-	(*Bundle)(nil),                          // 201: orch.v1.Bundle
-	(*GivenSecret)(nil),                     // 202: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                     // 203: orch.v1.BuiltImages
-	(*Change)(nil),                          // 204: orch.v1.Change
-	(*StackSpec)(nil),                       // 205: orch.v1.StackSpec
-	(*Reach)(nil),                           // 206: orch.v1.Reach
-	(*Source)(nil),                          // 207: orch.v1.Source
-	(*Image)(nil),                           // 208: orch.v1.Image
-	(*Op)(nil),                              // 209: orch.v1.Op
-	(*Volume)(nil),                          // 210: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 211: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 212: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 213: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 214: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 215: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 216: orch.v1.ServiceProblem
-	(*Release)(nil),                         // 217: orch.v1.Release
-	(*Task)(nil),                            // 218: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 219: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 220: orch.v1.Node
-	(*Network)(nil),                         // 221: orch.v1.Network
-	(*Finding)(nil),                         // 222: orch.v1.Finding
-	(*Backup)(nil),                          // 223: orch.v1.Backup
-	(*VolumeWork)(nil),                      // 224: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 225: orch.v1.BackupWork
-	(*Service)(nil),                         // 226: orch.v1.Service
-	(*Slot)(nil),                            // 227: orch.v1.Slot
-	(*Scale)(nil),                           // 228: orch.v1.Scale
-	(*Load)(nil),                            // 229: orch.v1.Load
-	(*LoadHistory)(nil),                     // 230: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 231: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 232: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 233: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 234: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 235: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 236: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 237: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 238: orch.v1.SecretRotation
-	(*PublicAddress)(nil),                   // 239: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 240: orch.v1.Phrase
-	(*Peer)(nil),                            // 241: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 242: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 243: orch.v1.Allowance
-	(*CiRule)(nil),                          // 244: orch.v1.CiRule
-	(*Operator)(nil),                        // 245: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 246: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 247: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 248: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 249: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 250: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 251: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 252: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 253: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 254: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 255: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 256: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 257: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 258: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 259: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 260: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 261: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 262: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 263: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 264: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 265: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 266: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 267: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 268: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 269: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 270: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 271: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 272: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 273: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 274: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 275: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 276: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 277: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 278: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 279: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 280: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 281: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 282: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 283: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 284: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 285: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 286: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 287: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 288: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 289: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 290: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 291: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 292: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 293: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 294: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 295: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 296: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 297: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 298: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 299: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 300: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 301: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 302: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 303: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 304: orch.v1.Membership
+	(*GetNodeCleanupRequest)(nil),           // 118: orch.v1.GetNodeCleanupRequest
+	(*GetNodeCleanupResponse)(nil),          // 119: orch.v1.GetNodeCleanupResponse
+	(*InspectNodeRequest)(nil),              // 120: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),             // 121: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),               // 122: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),              // 123: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),               // 124: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),              // 125: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),                // 126: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),               // 127: orch.v1.RebalanceResponse
+	(*Move)(nil),                            // 128: orch.v1.Move
+	(*CreateTokenRequest)(nil),              // 129: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),             // 130: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                    // 131: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),                 // 132: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),                // 133: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),                 // 134: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),                // 135: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),                // 136: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),               // 137: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),              // 138: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                    // 139: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),                 // 140: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                       // 141: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),                 // 142: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),                // 143: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),            // 144: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),             // 145: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),          // 146: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),           // 147: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),          // 148: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),                // 149: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),              // 150: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),             // 151: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),             // 152: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),            // 153: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),            // 154: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),           // 155: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),           // 156: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),          // 157: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),                   // 158: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                     // 159: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),               // 160: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),              // 161: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                     // 162: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),               // 163: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),               // 164: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),              // 165: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),               // 166: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),              // 167: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                    // 168: orch.v1.AuditRequest
+	(*AuditResponse)(nil),                   // 169: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),               // 170: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),              // 171: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),             // 172: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),            // 173: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),            // 174: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),           // 175: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),              // 176: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 177: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),           // 178: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),          // 179: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),         // 180: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),             // 181: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),         // 182: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),          // 183: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),         // 184: orch.v1.CreateLoginLinkResponse
+	nil,                                     // 185: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                     // 186: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                     // 187: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                     // 188: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                     // 189: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                     // 190: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                     // 191: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 192: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 193: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 194: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 195: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 196: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 197: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 198: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 199: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 200: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 201: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 202: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 203: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 204: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 205: orch.v1.BuiltImages
+	(*Change)(nil),                          // 206: orch.v1.Change
+	(*StackSpec)(nil),                       // 207: orch.v1.StackSpec
+	(*Reach)(nil),                           // 208: orch.v1.Reach
+	(*Source)(nil),                          // 209: orch.v1.Source
+	(*Image)(nil),                           // 210: orch.v1.Image
+	(*Op)(nil),                              // 211: orch.v1.Op
+	(*Volume)(nil),                          // 212: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 213: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 214: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 215: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 216: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 217: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 218: orch.v1.ServiceProblem
+	(*Release)(nil),                         // 219: orch.v1.Release
+	(*Task)(nil),                            // 220: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 221: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 222: orch.v1.Node
+	(*Network)(nil),                         // 223: orch.v1.Network
+	(*Finding)(nil),                         // 224: orch.v1.Finding
+	(*Backup)(nil),                          // 225: orch.v1.Backup
+	(*VolumeWork)(nil),                      // 226: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 227: orch.v1.BackupWork
+	(*Service)(nil),                         // 228: orch.v1.Service
+	(*Slot)(nil),                            // 229: orch.v1.Slot
+	(*Scale)(nil),                           // 230: orch.v1.Scale
+	(*Load)(nil),                            // 231: orch.v1.Load
+	(*LoadHistory)(nil),                     // 232: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 233: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 234: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 235: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 236: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 237: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 238: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 239: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 240: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 241: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 242: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 243: orch.v1.Phrase
+	(*Peer)(nil),                            // 244: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 245: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 246: orch.v1.Allowance
+	(*CiRule)(nil),                          // 247: orch.v1.CiRule
+	(*Operator)(nil),                        // 248: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 249: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 250: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 251: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 252: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 253: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 254: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 255: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 256: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 257: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 258: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 259: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 260: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 261: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 262: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 263: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 264: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 265: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 266: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 267: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 268: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 269: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 270: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 271: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 272: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 273: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 274: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 275: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 276: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 277: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 278: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 279: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 280: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 281: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 282: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 283: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 284: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 285: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 286: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 287: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 288: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 289: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 290: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 291: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 292: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 293: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 294: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 295: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 296: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 297: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 298: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 299: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 300: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 301: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 302: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 303: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 304: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 305: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 306: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 307: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	198, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	200, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	199, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	199, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	200, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	201, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	202, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	203, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	201, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	201, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	202, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	203, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	204, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	205, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	204, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	205, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	206, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	207, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	206, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	207, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	207, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	208, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	209, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	209, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	208, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	209, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	199, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	201, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	210, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	211, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	201, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	203, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	202, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	203, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	207, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	204, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	204, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	205, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	209, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	206, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	200, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	210, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	207, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	202, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	212, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	209, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	210, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	200, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	211, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	212, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	213, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	214, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	200, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	200, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	200, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	183, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	215, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	212, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	202, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	213, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	214, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	215, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	216, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	202, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	202, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	202, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	185, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	217, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	184, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	186, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	216, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	211, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	212, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	218, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	213, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	214, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
 	16,  // 54: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	217, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	218, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	185, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	186, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	219, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	220, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	187, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	188, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	26,  // 59: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	187, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	200, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	200, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	219, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	189, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	202, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	202, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	221, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	16,  // 64: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	220, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	188, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	189, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	190, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	222, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	190, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	191, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	192, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	37,  // 69: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	221, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	223, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	38,  // 71: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	38,  // 72: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	222, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	216, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	224, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	218, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
 	45,  // 75: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	191, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	210, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	200, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	210, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	210, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	199, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	193, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	212, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	202, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	212, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	212, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	201, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	45,  // 82: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	210, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	200, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	212, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	202, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
 	52,  // 85: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
 	56,  // 86: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
 	55,  // 87: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	223, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	200, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	210, // 90: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	224, // 91: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	225, // 92: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	226, // 93: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	225, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	202, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	212, // 90: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	226, // 91: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	227, // 92: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	228, // 93: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	17,  // 94: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	227, // 95: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	218, // 96: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	213, // 97: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	192, // 98: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	215, // 99: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	228, // 100: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	229, // 101: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	200, // 102: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	230, // 103: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	231, // 104: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	229, // 95: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	220, // 96: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	215, // 97: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	194, // 98: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	217, // 99: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	230, // 100: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	231, // 101: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	202, // 102: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	232, // 103: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	233, // 104: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
 	74,  // 105: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	232, // 106: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	233, // 107: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	233, // 108: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	200, // 109: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	233, // 110: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	213, // 111: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	234, // 106: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	235, // 107: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	235, // 108: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	202, // 109: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	235, // 110: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	215, // 111: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	17,  // 112: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	200, // 113: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	200, // 114: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	202, // 113: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	202, // 114: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
 	84,  // 115: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
 	85,  // 116: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
 	81,  // 117: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	207, // 118: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	207, // 119: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	209, // 120: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	199, // 121: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	200, // 122: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	234, // 123: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	209, // 118: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	209, // 119: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	211, // 120: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	201, // 121: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	202, // 122: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	236, // 123: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	11,  // 124: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	199, // 125: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	201, // 125: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
 	17,  // 126: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
 	93,  // 127: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
 	94,  // 128: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	218, // 129: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	193, // 130: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	220, // 129: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	195, // 130: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
 	95,  // 131: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	201, // 132: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	203, // 132: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
 	100, // 133: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	235, // 134: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	200, // 135: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	236, // 136: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	200, // 137: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	207, // 138: orch.v1.Event.source:type_name -> orch.v1.Source
+	237, // 134: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	202, // 135: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	238, // 136: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	202, // 137: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	209, // 138: orch.v1.Event.source:type_name -> orch.v1.Source
 	103, // 139: orch.v1.Event.follows:type_name -> orch.v1.Event
-	237, // 140: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	239, // 140: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
 	13,  // 141: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	238, // 142: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	238, // 143: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	194, // 144: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	220, // 145: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	218, // 146: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 147: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	195, // 148: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	239, // 149: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	220, // 150: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	126, // 151: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	196, // 152: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	240, // 153: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	199, // 154: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	241, // 155: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	200, // 156: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	197, // 157: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	199, // 158: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	241, // 159: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	242, // 160: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	242, // 161: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	241, // 162: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	199, // 163: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	243, // 164: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	244, // 165: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	244, // 166: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	245, // 167: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	160, // 168: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	246, // 169: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	161, // 170: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	247, // 171: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	200, // 172: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	200, // 173: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	200, // 174: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	248, // 175: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	249, // 176: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	250, // 177: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	251, // 178: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	252, // 179: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	253, // 180: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	254, // 181: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	255, // 182: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 183: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 184: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 185: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	256, // 186: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	257, // 187: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	258, // 188: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	259, // 189: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	260, // 190: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	261, // 191: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	262, // 192: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	263, // 193: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	264, // 194: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	265, // 195: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 196: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 197: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 198: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 199: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 200: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 201: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 202: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 203: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 204: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 205: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 206: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 207: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 208: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 209: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 210: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 211: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 212: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 213: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 214: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 215: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 216: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 217: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 218: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 219: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 220: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	266, // 221: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	267, // 222: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	268, // 223: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	269, // 224: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	270, // 225: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	271, // 226: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	272, // 227: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	273, // 228: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	274, // 229: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 230: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	91,  // 231: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	96,  // 232: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	98,  // 233: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 234: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 235: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 236: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 237: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	101, // 238: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 239: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 240: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 241: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 242: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 243: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 244: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 245: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 246: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 247: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 248: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 249: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	102, // 250: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	275, // 251: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	276, // 252: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	104, // 253: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	106, // 254: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	110, // 255: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	108, // 256: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	112, // 257: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	114, // 258: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	116, // 259: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	158, // 260: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	162, // 261: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	164, // 262: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	166, // 263: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	168, // 264: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	170, // 265: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	172, // 266: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	174, // 267: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	277, // 268: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	278, // 269: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	279, // 270: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	178, // 271: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	180, // 272: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	176, // 273: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	118, // 274: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	120, // 275: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 276: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	122, // 277: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	124, // 278: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	127, // 279: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	129, // 280: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	130, // 281: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	132, // 282: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	134, // 283: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	136, // 284: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	152, // 285: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	154, // 286: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	142, // 287: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	137, // 288: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	138, // 289: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	140, // 290: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	144, // 291: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	145, // 292: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	147, // 293: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	148, // 294: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	150, // 295: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	181, // 296: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	156, // 297: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 298: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 299: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 300: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	280, // 301: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	281, // 302: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	282, // 303: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	283, // 304: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	284, // 305: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	285, // 306: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	286, // 307: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	287, // 308: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	288, // 309: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	289, // 310: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 311: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 312: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 313: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 314: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 315: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 316: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 317: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 318: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 319: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 320: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 321: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 322: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 323: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 324: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 325: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 326: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 327: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 328: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 329: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 330: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 331: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 332: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 333: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 334: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 335: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	290, // 336: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	291, // 337: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	292, // 338: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	293, // 339: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	294, // 340: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	295, // 341: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	296, // 342: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	297, // 343: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	298, // 344: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 345: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 346: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 347: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 348: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 349: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 350: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 351: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 352: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 353: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 354: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 355: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 356: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 357: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 358: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 359: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 360: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 361: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 362: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	299, // 363: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 364: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 365: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	275, // 366: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	300, // 367: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 368: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 369: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 370: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 371: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 372: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 373: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 374: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	159, // 375: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	163, // 376: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	165, // 377: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	167, // 378: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	169, // 379: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	171, // 380: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	173, // 381: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	175, // 382: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	301, // 383: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	302, // 384: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	303, // 385: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	179, // 386: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 387: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	177, // 388: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	119, // 389: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	121, // 390: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 391: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	123, // 392: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	125, // 393: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	128, // 394: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	304, // 395: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	131, // 396: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	133, // 397: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	135, // 398: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	143, // 399: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	153, // 400: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	155, // 401: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	143, // 402: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	143, // 403: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	139, // 404: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	141, // 405: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	243, // 406: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	146, // 407: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	244, // 408: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	149, // 409: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	151, // 410: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	182, // 411: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	157, // 412: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	298, // [298:413] is the sub-list for method output_type
-	183, // [183:298] is the sub-list for method input_type
-	183, // [183:183] is the sub-list for extension type_name
-	183, // [183:183] is the sub-list for extension extendee
-	0,   // [0:183] is the sub-list for field type_name
+	240, // 142: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	240, // 143: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	196, // 144: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	241, // 145: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	222, // 146: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	220, // 147: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 148: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	197, // 149: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	242, // 150: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	222, // 151: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	128, // 152: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	198, // 153: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	243, // 154: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	201, // 155: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	244, // 156: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	202, // 157: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	199, // 158: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	201, // 159: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	244, // 160: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	245, // 161: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	245, // 162: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	244, // 163: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	201, // 164: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	246, // 165: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	247, // 166: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	247, // 167: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	248, // 168: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	162, // 169: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	249, // 170: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	163, // 171: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	250, // 172: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	202, // 173: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	202, // 174: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	202, // 175: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	251, // 176: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	252, // 177: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	253, // 178: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	254, // 179: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	255, // 180: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	256, // 181: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	257, // 182: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	258, // 183: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 184: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 185: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 186: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	259, // 187: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	260, // 188: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	261, // 189: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	262, // 190: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	263, // 191: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	264, // 192: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	265, // 193: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	266, // 194: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	267, // 195: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	268, // 196: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 197: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 198: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 199: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 200: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 201: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 202: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 203: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 204: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 205: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 206: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 207: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 208: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 209: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 210: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 211: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 212: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 213: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 214: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 215: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 216: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 217: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 218: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 219: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 220: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 221: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	269, // 222: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	270, // 223: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	271, // 224: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	272, // 225: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	273, // 226: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	274, // 227: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	275, // 228: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	276, // 229: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	277, // 230: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 231: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	91,  // 232: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	96,  // 233: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	98,  // 234: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 235: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 236: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 237: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 238: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	101, // 239: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 240: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 241: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 242: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 243: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 244: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 245: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 246: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 247: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 248: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 249: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 250: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	102, // 251: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	278, // 252: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	279, // 253: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	104, // 254: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	106, // 255: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	110, // 256: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	108, // 257: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	112, // 258: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	114, // 259: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	116, // 260: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	160, // 261: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	164, // 262: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	166, // 263: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	168, // 264: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	170, // 265: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	172, // 266: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	174, // 267: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	176, // 268: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	280, // 269: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	281, // 270: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	282, // 271: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	180, // 272: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	182, // 273: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	178, // 274: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	120, // 275: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	118, // 276: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	122, // 277: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 278: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	124, // 279: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	126, // 280: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	129, // 281: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	131, // 282: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	132, // 283: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	134, // 284: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	136, // 285: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	138, // 286: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	154, // 287: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	156, // 288: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	144, // 289: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	139, // 290: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	140, // 291: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	142, // 292: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	146, // 293: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	147, // 294: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	149, // 295: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	150, // 296: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	152, // 297: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	183, // 298: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	158, // 299: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 300: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 301: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 302: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	283, // 303: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	284, // 304: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	285, // 305: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	286, // 306: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	287, // 307: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	288, // 308: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	289, // 309: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	290, // 310: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	291, // 311: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	292, // 312: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 313: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 314: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 315: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 316: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 317: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 318: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 319: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 320: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 321: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 322: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 323: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 324: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 325: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 326: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 327: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 328: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 329: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 330: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 331: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 332: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 333: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 334: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 335: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 336: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 337: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	293, // 338: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	294, // 339: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	295, // 340: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	296, // 341: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	297, // 342: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	298, // 343: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	299, // 344: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	300, // 345: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	301, // 346: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 347: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 348: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 349: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 350: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 351: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 352: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 353: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 354: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 355: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 356: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 357: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 358: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 359: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 360: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 361: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 362: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 363: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 364: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	302, // 365: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 366: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 367: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	278, // 368: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	303, // 369: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 370: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 371: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 372: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 373: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 374: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 375: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 376: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	161, // 377: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	165, // 378: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	167, // 379: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	169, // 380: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	171, // 381: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	173, // 382: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	175, // 383: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	177, // 384: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	304, // 385: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	305, // 386: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	306, // 387: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	181, // 388: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	181, // 389: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 390: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	121, // 391: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	119, // 392: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	123, // 393: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 394: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	125, // 395: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	127, // 396: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	130, // 397: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	307, // 398: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	133, // 399: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	135, // 400: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	137, // 401: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	145, // 402: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	155, // 403: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	157, // 404: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	145, // 405: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	145, // 406: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	141, // 407: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	143, // 408: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	246, // 409: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	148, // 410: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	247, // 411: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	151, // 412: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	153, // 413: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	184, // 414: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	159, // 415: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	300, // [300:416] is the sub-list for method output_type
+	184, // [184:300] is the sub-list for method input_type
+	184, // [184:184] is the sub-list for extension type_name
+	184, // [184:184] is the sub-list for extension extendee
+	0,   // [0:184] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13819,15 +13918,15 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_cluster_proto_msgTypes[49].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[66].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[87].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[144].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[180].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[146].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[182].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   198,
+			NumMessages:   200,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -298,6 +298,9 @@ const (
 	// ClusterServiceInspectNodeProcedure is the fully-qualified name of the ClusterService's
 	// InspectNode RPC.
 	ClusterServiceInspectNodeProcedure = "/orch.v1.ClusterService/InspectNode"
+	// ClusterServiceGetNodeCleanupProcedure is the fully-qualified name of the ClusterService's
+	// GetNodeCleanup RPC.
+	ClusterServiceGetNodeCleanupProcedure = "/orch.v1.ClusterService/GetNodeCleanup"
 	// ClusterServiceUpdateNodeProcedure is the fully-qualified name of the ClusterService's UpdateNode
 	// RPC.
 	ClusterServiceUpdateNodeProcedure = "/orch.v1.ClusterService/UpdateNode"
@@ -519,6 +522,9 @@ type ClusterServiceClient interface {
 	// SetMaintenance starts or ends the maintenance of a host name.
 	SetMaintenance(context.Context, *connect.Request[api.SetMaintenanceRequest]) (*connect.Response[api.SetMaintenanceResponse], error)
 	InspectNode(context.Context, *connect.Request[api.InspectNodeRequest]) (*connect.Response[api.InspectNodeResponse], error)
+	// GetNodeCleanup asks a node what it still has to remove after its tasks have ended. It fails with Unimplemented if
+	// the node's agent is too old to tell, and with FailedPrecondition if the node is down.
+	GetNodeCleanup(context.Context, *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error)
 	// UpdateNode changes availability, labels or role. A change that would lose the
 	// quorum is refused.
 	UpdateNode(context.Context, *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error)
@@ -1119,6 +1125,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("InspectNode")),
 			connect.WithClientOptions(opts...),
 		),
+		getNodeCleanup: connect.NewClient[api.GetNodeCleanupRequest, api.GetNodeCleanupResponse](
+			httpClient,
+			baseURL+ClusterServiceGetNodeCleanupProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("GetNodeCleanup")),
+			connect.WithClientOptions(opts...),
+		),
 		updateNode: connect.NewClient[api.UpdateNodeRequest, api.UpdateNodeResponse](
 			httpClient,
 			baseURL+ClusterServiceUpdateNodeProcedure,
@@ -1354,6 +1366,7 @@ type clusterServiceClient struct {
 	setRouteSettings        *connect.Client[api.SetRouteSettingsRequest, api.RouteSettingsStatus]
 	setMaintenance          *connect.Client[api.SetMaintenanceRequest, api.SetMaintenanceResponse]
 	inspectNode             *connect.Client[api.InspectNodeRequest, api.InspectNodeResponse]
+	getNodeCleanup          *connect.Client[api.GetNodeCleanupRequest, api.GetNodeCleanupResponse]
 	updateNode              *connect.Client[api.UpdateNodeRequest, api.UpdateNodeResponse]
 	previewLoss             *connect.Client[api.PreviewLossRequest, api.PreviewLossResponse]
 	deleteNode              *connect.Client[api.DeleteNodeRequest, api.DeleteNodeResponse]
@@ -1839,6 +1852,11 @@ func (c *clusterServiceClient) InspectNode(ctx context.Context, req *connect.Req
 	return c.inspectNode.CallUnary(ctx, req)
 }
 
+// GetNodeCleanup calls orch.v1.ClusterService.GetNodeCleanup.
+func (c *clusterServiceClient) GetNodeCleanup(ctx context.Context, req *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error) {
+	return c.getNodeCleanup.CallUnary(ctx, req)
+}
+
 // UpdateNode calls orch.v1.ClusterService.UpdateNode.
 func (c *clusterServiceClient) UpdateNode(ctx context.Context, req *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error) {
 	return c.updateNode.CallUnary(ctx, req)
@@ -2111,6 +2129,9 @@ type ClusterServiceHandler interface {
 	// SetMaintenance starts or ends the maintenance of a host name.
 	SetMaintenance(context.Context, *connect.Request[api.SetMaintenanceRequest]) (*connect.Response[api.SetMaintenanceResponse], error)
 	InspectNode(context.Context, *connect.Request[api.InspectNodeRequest]) (*connect.Response[api.InspectNodeResponse], error)
+	// GetNodeCleanup asks a node what it still has to remove after its tasks have ended. It fails with Unimplemented if
+	// the node's agent is too old to tell, and with FailedPrecondition if the node is down.
+	GetNodeCleanup(context.Context, *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error)
 	// UpdateNode changes availability, labels or role. A change that would lose the
 	// quorum is refused.
 	UpdateNode(context.Context, *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error)
@@ -2707,6 +2728,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("InspectNode")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceGetNodeCleanupHandler := connect.NewUnaryHandler(
+		ClusterServiceGetNodeCleanupProcedure,
+		svc.GetNodeCleanup,
+		connect.WithSchema(clusterServiceMethods.ByName("GetNodeCleanup")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceUpdateNodeHandler := connect.NewUnaryHandler(
 		ClusterServiceUpdateNodeProcedure,
 		svc.UpdateNode,
@@ -3031,6 +3058,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceSetMaintenanceHandler.ServeHTTP(w, r)
 		case ClusterServiceInspectNodeProcedure:
 			clusterServiceInspectNodeHandler.ServeHTTP(w, r)
+		case ClusterServiceGetNodeCleanupProcedure:
+			clusterServiceGetNodeCleanupHandler.ServeHTTP(w, r)
 		case ClusterServiceUpdateNodeProcedure:
 			clusterServiceUpdateNodeHandler.ServeHTTP(w, r)
 		case ClusterServicePreviewLossProcedure:
@@ -3452,6 +3481,10 @@ func (UnimplementedClusterServiceHandler) SetMaintenance(context.Context, *conne
 
 func (UnimplementedClusterServiceHandler) InspectNode(context.Context, *connect.Request[api.InspectNodeRequest]) (*connect.Response[api.InspectNodeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.InspectNode is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) GetNodeCleanup(context.Context, *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.GetNodeCleanup is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) UpdateNode(context.Context, *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error) {
