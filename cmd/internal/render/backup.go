@@ -3,7 +3,6 @@ package render
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
@@ -115,21 +115,24 @@ type backupProgress struct {
 func (p *backupProgress) follow(
 	ctx context.Context, client clients.Cluster, run *api.BackupRun,
 ) (*api.BackupRunStatus, error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
 	if !p.json {
 		activity := BackupActivity(run)
 		fmt.Fprintf(p.out, "%s%s\n", strings.ToUpper(activity[:1]), activity[1:])
 	}
 	open := clients.BindStream(client.WatchBackupRun, &api.WatchBackupRunRequest{Subject: run.Subject, Run: run.Id})
-	statuses, ended := receive(ctx, open) // ends with ctx, or with the run
-	for s := range statuses {
-		if s.Run != nil && !s.Run.Open() && !s.Recording {
-			return s, nil
-		}
-		p.status(s, time.Now())
-	}
-	return nil, cmp.Or(<-ended, errors.New("the cluster has stopped reporting on it"))
+	return wait.Until(ctx, wait.Config[*api.BackupRunStatus]{
+		Source: wait.Stream(open),
+		Goal:   hasBackupRunEnded,
+		Show: func(s *api.BackupRunStatus) {
+			if !hasBackupRunEnded(s) { // end prints the last status
+				p.status(s, time.Now())
+			}
+		},
+	})
+}
+
+func hasBackupRunEnded(s *api.BackupRunStatus) bool {
+	return s.Run != nil && !s.Run.Open() && !s.Recording
 }
 
 // status prints what is new in the status of a run in progress.

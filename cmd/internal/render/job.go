@@ -1,78 +1,76 @@
 package render
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 )
 
 // FollowJob prints the output of a job's run until it ends, and what it waits for. It returns the run.
 func FollowJob(cmd *cobra.Command, client clients.Cluster, job string, number uint64) (*api.JobRun, error) {
-	ctx, stop := context.WithCancel(cmd.Context())
-	defer stop()
+	ctx := cmd.Context()
 	status, _, err := runOf(ctx, client, job, number)
 	if err != nil {
 		return nil, err
 	}
 	o := &LogOptions{noPrefix: status.Policy.GetCompletions() <= 1}
-	request := &api.LogsRequest{Follow: true, Tail: -1, Run: number}
-	request.Stack, request.Service, _ = strings.Cut(job, "/")
-	// After a lost connection, the stream resumes just after the last line that was printed. receive calls open.
-	var resumeAt atomic.Pointer[timestamppb.Timestamp]
-	open := func(ctx context.Context) (*connect.ServerStreamForClient[api.LogBatch], error) {
-		request.Since = resumeAt.Load()
-		return client.Logs(ctx, connect.NewRequest(request))
-	}
-	batches, ended := receive(ctx, open) // ends with ctx, or with the run
-	poll := time.NewTicker(time.Second)
-	defer poll.Stop()
+	var printErr error
 	lastReason := ""
-streaming:
-	for {
-		select {
-		case b, ok := <-batches:
-			if !ok {
-				break streaming
-			}
-			if n := len(b.Lines); n > 0 {
-				resumeAt.Store(timestamppb.New(b.Lines[n-1].Time.AsTime().Add(time.Nanosecond)))
-			}
-			if err := o.batch(b, cmd.OutOrStdout(), cmd.ErrOrStderr()); err != nil {
-				return nil, err
-			}
-		case <-poll.C:
-			// A run whose task can't start has no output, so the command would seem to hang without the reason.
+	_, err = wait.Until(ctx, wait.Config[*api.LogBatch]{
+		Source: outputOfRun(client, job, number),
+		Goal:   func(*api.LogBatch) bool { return printErr != nil }, // otherwise the stream ends with the run
+		Show:   func(b *api.LogBatch) { printErr = o.batch(b, cmd.OutOrStdout(), cmd.ErrOrStderr()) },
+		// A run whose task can't start has no output, so the command would seem to hang without the reason.
+		Refresh: func(*api.LogBatch) {
 			s, _, err := runOf(ctx, client, job, number)
 			if err != nil || s.Active == nil || s.Reason == lastReason {
-				continue
+				return
 			}
 			lastReason = s.Reason
 			if s.Reason != "" {
 				fmt.Fprintf(cmd.ErrOrStderr(), "orch: run %d: %s\n", number, term.Line(s.Reason))
 			}
-		}
-	}
-	err = <-ended
+		},
+	})
 	if cmd.Context().Err() != nil {
 		return nil, cli.Exit(1, fmt.Sprintf("orch: stopped waiting: run %d of %s continues in the cluster; "+
 			"`orch job cancel %s` ends it", number, job, job))
 	}
-	if err != nil {
-		return nil, err
+	if !errors.Is(err, wait.ErrEnded) {
+		return nil, cmp.Or(printErr, err)
 	}
 	_, run, err := runOf(ctx, client, job, number)
 	return run, err
+}
+
+// outputOfRun returns the output of a job's run. It starts with an empty batch, so that a silent run is refreshed too.
+func outputOfRun(client clients.Cluster, job string, number uint64) wait.Source[*api.LogBatch] {
+	request := &api.LogsRequest{Follow: true, Tail: -1, Run: number}
+	request.Stack, request.Service, _ = strings.Cut(job, "/")
+	batches := wait.Stream(clients.BindStream(client.Logs, request))
+	return func(ctx context.Context, emit func(*api.LogBatch) bool) error {
+		if !emit(&api.LogBatch{}) {
+			return ctx.Err()
+		}
+		return batches(ctx, func(b *api.LogBatch) bool {
+			if n := len(b.Lines); n > 0 { // after a lost connection, the stream resumes just after this line
+				request.Since = timestamppb.New(b.Lines[n-1].Time.AsTime().Add(time.Nanosecond))
+			}
+			return emit(b)
+		})
+	}
 }
 
 // JobError returns an error with the exit code of a run that has ended, or nil if it succeeded.

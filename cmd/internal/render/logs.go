@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/api/logcursor"
 	"orch/internal/wake"
@@ -130,18 +131,18 @@ func isDisconnected(err error) bool {
 
 // awaitLeader waits until the cluster has a leader again, and reports whether it has one in time.
 func awaitLeader(ctx context.Context, client clients.Cluster) bool {
-	ctx, cancel := context.WithTimeout(ctx, reconnectTimeout)
-	defer cancel()
-	for lost := time.Now(); wake.Sleep(ctx, reconnectInterval); {
-		r, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
-		if err == nil && r.Leader != "" {
-			return true
-		}
-		if isGoneForGood(lost, err) {
-			break
-		}
+	lostAt := time.Now()
+	// Without this pause, a stream that keeps failing under a working leader would be reopened in a busy loop.
+	if !wake.Sleep(ctx, wait.ReconnectInterval) {
+		return false
 	}
-	return false
+	hasLeader := false
+	err := wait.For(ctx, wait.ReconnectTimeout, wait.ReconnectInterval, func(ctx context.Context) bool {
+		r, err := clients.Call(ctx, client.Info, &api.InfoRequest{})
+		hasLeader = r.GetLeader() != ""
+		return hasLeader || wait.IsGoneForGood(lostAt, err)
+	})
+	return err == nil && hasLeader
 }
 
 func readLogs(

@@ -1,17 +1,17 @@
 package render
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state/phrase"
@@ -26,49 +26,33 @@ func WatchRollout(cmd *cobra.Command, client clients.Cluster, service, output st
 	if _, err := NewestRollout(cmd, client, service); err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(cmd.Context())
-	defer stop()
-	open := clients.BindStream(client.WatchRollout, &api.WatchRolloutRequest{Service: service})
-	statuses, ended := receive(ctx, open) // ends with ctx, or with the service
 	p := &rolloutProgress{Painter: term.NewPainter(cmd.OutOrStdout()), out: cmd.OutOrStdout(), json: output == "json"}
-	refresh := time.NewTicker(time.Second)
-	defer refresh.Stop()
-	var last *api.RolloutStatus
-	for {
-		select {
-		case <-refresh.C: // times advance without a new status
-			if last != nil && p.Width > 0 && !p.json {
-				p.status(last)
-			}
-			continue
-		case s, ok := <-statuses:
-			if !ok {
-				return streamEnded(cmd, ended, service)
-			}
-			last = s
-		}
-		p.status(last)
-		switch r := last.Rollout; r.GetOutcome() {
-		case "", api.OutcomeSuperseded:
-			continue // it is in progress, or the stream goes on with the rollout that has replaced it
-		case api.OutcomeSucceeded:
-			return nil
-		default:
-			why := ResultText(r.Reason)
-			return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s %s: %s", service, phrase.Outcome(r.Outcome), why))
-		}
-	}
-}
-
-// streamEnded returns the result of a command whose stream ended before the rollout did.
-func streamEnded(cmd *cobra.Command, ended <-chan error, service string) error {
-	if cmd.Context().Err() != nil {
+	last, err := wait.Until(cmd.Context(), wait.Config[*api.RolloutStatus]{
+		Source:  wait.Stream(clients.BindStream(client.WatchRollout, &api.WatchRolloutRequest{Service: service})),
+		Goal:    hasRolloutEnded,
+		Show:    p.status,
+		Refresh: p.refresh,
+	})
+	switch {
+	case err != nil && cmd.Context().Err() != nil:
 		return nil // the user has stopped watching
-	}
-	if err := <-ended; err != nil {
+	case errors.Is(err, wait.ErrEnded):
+		return cli.Exit(1, fmt.Sprintf("orch: service %s was removed", service))
+	case err != nil:
 		return err
 	}
-	return cli.Exit(1, fmt.Sprintf("orch: service %s was removed", service))
+	if r := last.Rollout; r.Outcome != api.OutcomeSucceeded {
+		why := ResultText(r.Reason)
+		return cli.Exit(1, fmt.Sprintf("orch: the rollout of %s %s: %s", service, phrase.Outcome(r.Outcome), why))
+	}
+	return nil
+}
+
+// hasRolloutEnded reports whether there is nothing more to watch. After a rollout that was superseded, the stream goes
+// on with its successor.
+func hasRolloutEnded(s *api.RolloutStatus) bool {
+	outcome := s.Rollout.GetOutcome()
+	return outcome != "" && outcome != api.OutcomeSuperseded
 }
 
 // rolloutProgress prints the progress of a rollout: on a terminal as a block of lines that is updated in place,
@@ -99,6 +83,13 @@ func (p *rolloutProgress) status(s *api.RolloutStatus) {
 		p.Block(rolloutBlock(s))
 	default:
 		p.print(s)
+	}
+}
+
+// refresh repaints a terminal, whose times advance without a new status.
+func (p *rolloutProgress) refresh(s *api.RolloutStatus) {
+	if p.Width > 0 && !p.json {
+		p.status(s)
 	}
 }
 

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,49 +10,40 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 )
-
-// ErrNotYet means that what Rotation.Await waits for hasn't happened in time.
-var ErrNotYet = errors.New("it timed out")
 
 // Rotation is the status of a secret's newest rotation, as far as it has arrived.
 type Rotation struct {
 	*api.SecretRotationStatus // nil at first
-	statuses                  chan *api.SecretRotationStatus
-	err                       error // why statuses was closed
+	name                      string
+	source                    wait.Source[*api.SecretRotationStatus]
 }
 
-// WatchRotation receives the status of a secret's rotation, also from later leaders, until ctx ends.
-func WatchRotation(ctx context.Context, client clients.Cluster, name string) *Rotation {
-	r := &Rotation{statuses: make(chan *api.SecretRotationStatus)}
+// WatchRotation returns the rotation of a secret, whose status Await updates.
+func WatchRotation(client clients.Cluster, name string) *Rotation {
 	open := clients.BindStream(client.WatchSecretRotation, &api.WatchSecretRotationRequest{Name: name})
-	go func() {
-		defer close(r.statuses)
-		r.err = forwardStream(ctx, open, r.statuses)
-		if r.err == nil {
-			r.err = connect.NewError(connect.CodeNotFound, fmt.Errorf("secret %q was removed", name))
-		}
-	}()
-	return r
+	return &Rotation{name: name, source: wait.Stream(open)}
 }
 
-// Await takes statuses until is returns true for the rotation, or until a time (zero: no limit).
-func (r *Rotation) Await(until time.Time, is func(*api.SecretRotation) bool) error {
-	var late <-chan time.Time
-	if !until.IsZero() {
-		late = time.After(time.Until(until))
+// Await updates the status until the rotation meets a goal, or until a deadline (zero: none). It returns the errors of
+// wait.Until.
+func (r *Rotation) Await(ctx context.Context, deadline time.Time, goal func(*api.SecretRotation) bool) error {
+	if r.SecretRotationStatus != nil && goal(r.Rotation) {
+		return nil
 	}
-	for r.SecretRotationStatus == nil || !is(r.Rotation) {
-		select {
-		case <-late:
-			return ErrNotYet
-		case s, ok := <-r.statuses:
-			if !ok {
-				return r.err
-			}
-			r.SecretRotationStatus = s
-		}
+	c := wait.Config[*api.SecretRotationStatus]{
+		Source: r.source,
+		Goal:   func(s *api.SecretRotationStatus) bool { return goal(s.Rotation) },
 	}
-	return nil
+	if !deadline.IsZero() {
+		c.Timeout = max(time.Until(deadline), wait.Once)
+	}
+	last, err := wait.Until(ctx, c)
+	r.SecretRotationStatus = cmp.Or(last, r.SecretRotationStatus)
+	if errors.Is(err, wait.ErrEnded) {
+		return connect.NewError(connect.CodeNotFound, fmt.Errorf("secret %q was removed", r.name))
+	}
+	return err
 }

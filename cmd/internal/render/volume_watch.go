@@ -1,7 +1,7 @@
 package render
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,6 +10,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 )
@@ -17,32 +18,34 @@ import (
 // FollowVolumeOperation prints the progress of an operation until it ends, also across a change of leader. It
 // returns an error unless the operation succeeds. An interrupt leaves the operation running. output is text or json.
 func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, output string) error {
-	ctx, stop := context.WithCancel(cmd.Context())
-	defer stop()
 	open := clients.BindStream(client.WatchVolumeOperation, &api.WatchVolumeOperationRequest{Operation: id})
-	statuses, ended := receive(ctx, open) // ends with ctx, or with the operation
 	out := cmd.OutOrStdout()
 	p := &volumeProgress{Painter: term.NewPainter(out), out: out, json: output == "json"}
-	var last *api.VolumeOperationStatus
-	for s := range statuses {
-		if len(s.Volumes) == 0 {
-			continue
-		}
-		last = s
-		p.status(s, time.Now())
-		if operationOf(s).GetOutcome() != "" {
-			return p.end(s)
-		}
+	last, err := wait.Until(cmd.Context(), wait.Config[*api.VolumeOperationStatus]{
+		Source: wait.Stream(open),
+		Goal:   hasOperationEnded,
+		Show: func(s *api.VolumeOperationStatus) {
+			if len(s.Volumes) > 0 {
+				p.status(s, time.Now())
+			}
+		},
+	})
+	if err == nil {
+		return p.end(last)
 	}
-	if err := <-ended; err != nil && ctx.Err() == nil {
+	if cmd.Context().Err() == nil && !errors.Is(err, wait.ErrEnded) {
 		return cli.Exit(1, fmt.Sprintf("orch: %s\nStopped waiting: %s", clients.Explain(err), continuesText(last)))
 	}
 	return cli.Exit(1, "orch: stopped waiting: "+continuesText(last))
 }
 
+func hasOperationEnded(s *api.VolumeOperationStatus) bool {
+	return len(s.Volumes) > 0 && operationOf(s).GetOutcome() != ""
+}
+
 // continuesText returns how to follow or cancel an operation that this command no longer waits for. s may be nil.
 func continuesText(s *api.VolumeOperationStatus) string {
-	if s == nil {
+	if len(s.GetVolumes()) == 0 {
 		return "the operation continues in the cluster; `orch volume ls` shows its state"
 	}
 	op, v := operationOf(s), s.Volumes[0]

@@ -11,6 +11,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/internal/span"
@@ -25,8 +26,8 @@ func WatchStack(
 	return watchStack(ctx, client, stack, release, timeout, p, asReported)
 }
 
-// firstStatusTimeout is how long a shorter timeout waits for the first status, without which it has no result.
-const firstStatusTimeout = 15 * time.Second
+// portsTimeout is how long the check of a converged stack's ports may take as a whole.
+const portsTimeout = 15 * time.Second
 
 // watchStack is like WatchStack, but passes each status through judge, which may change whether it counts as converged
 // or failed. That verdict may depend on the time, as in Pins.monitor, so judge is also called each second.
@@ -34,71 +35,42 @@ func watchStack(
 	ctx context.Context, client clients.Cluster, stack string, release uint64, timeout time.Duration, p *Progress,
 	judge func(*api.StackStatus, time.Time) *api.StackStatus,
 ) error {
-	deadline := time.Now().Add(timeout)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	expiry := time.AfterFunc(max(timeout, firstStatusTimeout), func() {
-		if timeout > 0 {
-			cancel(context.DeadlineExceeded)
-		}
+	request := &api.WatchStackRequest{Stack: stack, Release: release}
+	last, err := wait.Until(ctx, wait.Config[*api.StackStatus]{
+		Source:  wait.Stream(clients.BindStream(client.WatchStack, request)),
+		Goal:    func(s *api.StackStatus) bool { return s.Failed || s.Converged },
+		Timeout: timeout,
+		Judge:   judge,
+		Show: func(s *api.StackStatus) {
+			p.offer(s)
+			p.status(s)
+		},
+		Refresh: p.refresh,
 	})
-	defer expiry.Stop()
-	streaming, stop := context.WithCancel(ctx)
-	defer stop()
-	open := clients.BindStream(client.WatchStack, &api.WatchStackRequest{Stack: stack, Release: release})
-	statuses, ended := receive(streaming, open) // ends with streaming, or with the stack
-
-	var reported *api.StackStatus // the engine's newest status
-	var last *api.StackStatus     // what judge has made of it
-	refresh := time.NewTicker(time.Second)
-	defer refresh.Stop()
-	for {
-		select {
-		case <-refresh.C:
-			if reported == nil {
-				continue
-			}
-			last = judge(reported, time.Now())
-			p.refresh(last)
-		case s, ok := <-statuses:
-			if !ok {
-				if ctx.Err() == nil {
-					return <-ended
-				}
-				if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-					return p.reportTimeout(stack, last, timeout)
-				}
-				return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
-			}
-			isFirst := reported == nil
-			reported = s
-			last = judge(s, time.Now())
-			// With a status to report, the real timeout applies. A stack that has already converged keeps the longer
-			// one, or a short timeout would cancel the check of its ports.
-			if isFirst && !last.Converged {
-				expiry.Reset(time.Until(deadline))
-			}
-			p.offer(last)
-			p.status(last)
-		}
-		switch {
-		case last.Failed:
-			p.printFailed(last)
-			return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
-		case last.Converged:
-			p.endpoint = publishedEndpoint(ctx, client)
-			checkPorts(ctx, client, last)
-			p.printConverged(last)
-			return nil
-		}
+	switch {
+	case errors.Is(err, wait.ErrTimeout):
+		return p.reportTimeout(stack, last, timeout)
+	case err != nil && ctx.Err() != nil:
+		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
+	case err != nil:
+		return err
+	case last.Failed:
+		p.printFailed(last)
+		return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
 	}
+	ctx, cancel := context.WithTimeout(ctx, portsTimeout)
+	defer cancel()
+	p.endpoint = publishedEndpoint(ctx, client)
+	checkPorts(ctx, client, last)
+	p.printConverged(last)
+	return nil
 }
 
 // reportTimeout returns the error for a stack that has not converged in time. last is nil if no status has arrived.
 func (p *Progress) reportTimeout(stack string, last *api.StackStatus, timeout time.Duration) error {
 	if last == nil {
 		return fmt.Errorf("the cluster reported nothing about stack %s within %s",
-			stack, span.Format(max(timeout, firstStatusTimeout)))
+			stack, span.Format(max(timeout, wait.FirstStatusTimeout)))
 	}
 	p.printFailed(last)
 	text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))

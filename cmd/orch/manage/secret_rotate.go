@@ -113,11 +113,9 @@ func rotateInSeveral(
 	if err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(cmd.Context())
-	defer stop()
 	f := rotationFollower{
 		Command: cmd, client: client, timeout: timeout, started: out.Rotation,
-		status: render.WatchRotation(ctx, client, request.Name),
+		status: render.WatchRotation(client, request.Name),
 	}
 	return f.follow(0)
 }

@@ -2,7 +2,6 @@ package manage
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/internal/span"
 )
@@ -27,10 +27,9 @@ func secretWatch() *cobra.Command {
 one ended. The exit code is 0 if all stacks got the new value.`,
 		Args: cli.Exactly("a secret"),
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-			ctx, stop := context.WithCancel(cmd.Context())
-			defer stop()
-			status := render.WatchRotation(ctx, client, args[0])
-			if err := status.Await(time.Time{}, func(*api.SecretRotation) bool { return true }); err != nil {
+			status := render.WatchRotation(client, args[0])
+			isAny := func(*api.SecretRotation) bool { return true }
+			if err := status.Await(cmd.Context(), time.Time{}, isAny); err != nil {
 				return err
 			}
 			r := status.Rotation
@@ -122,7 +121,7 @@ func (f *rotationFollower) followStep(i int) error {
 func (f *rotationFollower) await(deadline time.Time, releaseErr error, isDone func(*api.SecretRotation) bool) error {
 	name := f.started.Name
 	// The number is compared first: isDone may index Steps, of which a newer rotation may have fewer.
-	err := f.status.Await(deadline, func(r *api.SecretRotation) bool {
+	err := f.status.Await(f.Context(), deadline, func(r *api.SecretRotation) bool {
 		return r.Number != f.started.Number || r.Outcome != "" || isDone(r)
 	})
 	continues := fmt.Sprintf("rotation of secret %s continues in the cluster; `orch secret watch %s` follows it",
@@ -132,7 +131,7 @@ func (f *rotationFollower) await(deadline time.Time, releaseErr error, isDone fu
 		return cli.Exit(1, "orch: stopped waiting: the "+continues)
 	case connect.CodeOf(err) == connect.CodeNotFound:
 		return err
-	case errors.Is(err, render.ErrNotYet) && releaseErr == nil:
+	case errors.Is(err, wait.ErrTimeout) && releaseErr == nil:
 		return fmt.Errorf("no progress within %s: the %s", span.Format(f.timeout), continues)
 	case err != nil:
 		fmt.Fprintf(f.ErrOrStderr(), "The %s.\n", continues)
