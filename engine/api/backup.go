@@ -52,3 +52,8 @@ func (r *BackupRun) Open() bool { return r != nil && r.Outcome == "" }
 
 // Worked reports whether the node has reported the end of the run's current step.
 func (r *BackupRun) Worked() bool { return r.GetWork() != nil && r.Work.Step == r.Step }
+
+// IsEmpty reports whether a backup, which may be nil, is of a volume that had no files.
+func (b *Backup) IsEmpty() bool {
+	return b != nil && b.Subject != ClusterSubject && b.Size == 0 && b.Files == 0
+}

@@ -2650,7 +2650,7 @@ type TaskSummary struct {
 	Sidecars  []*SidecarStatus       `protobuf:"bytes,12,rep,name=sidecars,proto3" json:"sidecars,omitempty"`                    // until the task has ended
 	Roles     []string               `protobuf:"bytes,13,rep,name=roles,proto3" json:"roles,omitempty"`                          // that it has now
 	HasRoles  bool                   `protobuf:"varint,14,opt,name=has_roles,json=hasRoles,proto3" json:"has_roles,omitempty"`   // its service declares some
-	// old | canary | surge. Empty for a regular task of the version that its service is meant to run.
+	// old | withdrawn | canary | surge. Empty for a regular task of the version that its service is meant to run.
 	Mark          string `protobuf:"bytes,15,opt,name=mark,proto3" json:"mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

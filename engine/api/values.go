@@ -242,6 +242,14 @@ const (
 	HealthNone = "none" // no check, not even that of the image
 )
 
+// Marks of a task that isn't a regular replica of its service's current version.
+const (
+	MarkOld       = "old"       // it has an earlier version
+	MarkWithdrawn = "withdrawn" // it has a version that is being rolled back, or has been
+	MarkCanary    = "canary"    // it is an extra task of a rollout's surge named "canary"
+	MarkSurge     = "surge"     // it is any other extra task of a rollout's surge
+)
+
 // Signals of TaskSpec.stop_signal with a meaning of their own.
 const (
 	StopByImage = "SIGTERM" // the image's signal, or SIGTERM if it has none: the default before images counted
