@@ -15,6 +15,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // maxExplainedSlots is the maximum number of slots of a service that one answer explains.
@@ -30,7 +31,8 @@ func (s *Server) Explain(
 		return nil, err
 	}
 	out := &api.Explanation{
-		Service: svc.Id, Status: serviceStatus(v, svc, now), Dependencies: reconcile.Dependencies(v, svc, now),
+		Service: svc.Id, Status: verdict.NewJudge(v, now).Service(svc),
+		Dependencies: reconcile.Dependencies(v, svc, now),
 	}
 	out.Advice = adviceFor(v, svc, out, now)
 	notes := volumeNotesOf(v, v.VolumesOf(svc.Stack))

@@ -7,10 +7,10 @@ import (
 	"connectrpc.com/connect"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/security/ca"
 	"orch/engine/simulate"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // previewTimeout limits how long a rollout is simulated for a preview. Real rollouts get their ops from the same
@@ -41,7 +41,7 @@ func (s *Server) WatchRollout(
 		if svc == nil {
 			return nil
 		}
-		return status.Rollout(v, svc, time.Now())
+		return verdict.NewJudge(v, time.Now()).Rollout(svc)
 	}
 	return streamStatus(ctx, s, out, watched[*api.RolloutStatus]{status: statusIn, notFound: missing})
 }

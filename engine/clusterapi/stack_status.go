@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/schedule"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 )
 
 // ListStacks returns the status of all stacks.
@@ -38,15 +38,15 @@ func (s *Server) ListServices(
 // stackStatuses returns the status of the stack named only, or of all stacks if that is "".
 func (s *Server) stackStatuses(only string) []*api.StackStatus {
 	v, now := s.Store.View(), time.Now()
+	judge := verdict.NewJudge(v, now)
 	var all []*api.StackStatus
 	for _, st := range v.Stacks() {
 		if !matchesFilter(only, st.Name) {
 			continue
 		}
-		stack := status.Stack(v, st.Name, now)
+		stack := judge.Stack(st.Name)
 		for _, svc := range stack.Services {
 			row := v.Service(spec.ServiceID(st.Name, svc.Name))
-			addNextStart(v, row, svc, now)
 			// Once nothing moves any more, point out a service whose replicas all run on one node although they
 			// needn't.
 			if svc.Converged {
@@ -92,7 +92,7 @@ func (s *Server) InspectService(
 		return nil, notFound(v, "service", r.Msg.Service)
 	}
 	out := &api.InspectServiceResponse{
-		Service: svc, Status: serviceStatus(v, svc, time.Now()), Slots: v.SlotsOf(svc.Id),
+		Service: svc, Status: verdict.NewJudge(v, time.Now()).Service(svc), Slots: v.SlotsOf(svc.Id),
 		Tasks: v.TasksOf(svc.Id), Rollouts: v.RolloutsOf(svc.Id),
 	}
 	addMissingGrants(ctx, v, out)

@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // refreshInterval is the interval at which a watched status is computed even without a change of the state,
@@ -30,7 +31,7 @@ func (s *Server) WatchStack(
 	missing := notFound(s.Store.View(), "stack", r.Msg.Stack)
 	statusIn := func(v state.View) *api.StackStatus {
 		now := time.Now()
-		out := status.Release(v, r.Msg.Stack, r.Msg.Release, now)
+		out := verdict.NewJudge(v, now).Release(r.Msg.Stack, r.Msg.Release)
 		status.AwaitPorts(v, out, now) // it isn't converged until nodes have had time to open its new ports
 		if out != nil && !out.Converged {
 			out.Unowned = awaitedAdoptions(v, r.Msg.Stack) // existing volumes that an operator has to adopt

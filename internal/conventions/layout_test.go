@@ -102,6 +102,11 @@ var may = map[string][]string{
 		"engine/api", "engine/state", "engine/control/loop", "engine/control/rollout", "engine/control/scale",
 	},
 	"engine/schedule": {"engine/api", "engine/spec", "engine/state"},
+	"engine/verdict": {
+		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/control/reconcile",
+		"engine/control/rollout",
+		"engine/control", // whether a sleeping service could wake
+	},
 	"engine/control/status": {
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 	},
@@ -232,7 +237,7 @@ var may = map[string][]string{
 		"engine/security/registry", "engine/security/confine",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants", "engine/control/console",
-		"engine/image/keep", "engine/backup", "engine/volume/drain",
+		"engine/image/keep", "engine/backup", "engine/volume/drain", "engine/verdict",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",
@@ -447,6 +452,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/schedule":              nil,
 	"engine/volume/volumesnapshot": nil,
 	"engine/control/status":        nil,
+	"engine/verdict":               nil,
 	"engine/volume/rename":         nil,
 	"engine/volume/place":          nil,
 	"engine/control/data.go":       nil,

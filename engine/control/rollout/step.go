@@ -72,7 +72,7 @@ func mayAdvance(v state.View, r *api.Rollout, svc *api.Service) bool {
 	if r.Outcome != "" || svc.RolloutId != r.Id {
 		return false
 	}
-	return !v.Stack(svc.Stack).GetStopped() && !awaitsItsTurn(v, r)
+	return !v.Stack(svc.Stack).GetStopped() && !AwaitsItsTurn(v, r)
 }
 
 // beginNextOp completes a Step once no op is open. If the next op can't begin yet, it returns no change at all, so the
@@ -115,8 +115,8 @@ func firstLine(text string) string {
 	return line
 }
 
-// awaitsItsTurn reports whether other services of the release have to come first.
-func awaitsItsTurn(v state.View, r *api.Rollout) bool {
+// AwaitsItsTurn reports whether other services of the release have to come first.
+func AwaitsItsTurn(v state.View, r *api.Rollout) bool {
 	// A rollout that has begun, or returns from a failed rollback, has had its turn.
 	if len(r.Journal) > 0 || hasAbandonedRollback(r) {
 		return false

@@ -23,7 +23,7 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	if r.Outcome != "" || svc == nil {
 		return "", nil, nil
 	}
-	if awaitsItsTurn(v, r) {
+	if AwaitsItsTurn(v, r) {
 		return turnText(v, r), r.CreatedAt, nil
 	}
 	if len(r.Journal) == 0 {

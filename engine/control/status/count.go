@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -103,7 +104,7 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task, isServedByTwin bo
 	case hasCompleted:
 		s.tally.completedSlots++
 	case found.live == 0:
-		s.noteNotRestarted(slot, tasks)
+		s.tally.whyNotRestarted = cmp.Or(s.tally.whyNotRestarted, WhyNotRestarted(s.svc, slot, tasks))
 	case found.live == 1 && found.updated:
 		s.tally.upToDateSlots++ // also if it isn't regular: judge then finds that there are too many
 	case isRegular && state.IsScaledAway(latest): // the count has risen again while the task drains
@@ -178,9 +179,7 @@ func (s *summary) isKnownToRun(t *api.Task) bool {
 	return runs && !hasStaleStatus(t, s.node(t.NodeId))
 }
 
-func (s *summary) isKnownToServe(t *api.Task) bool {
-	return isServing(t) && !hasStaleStatus(t, s.node(t.NodeId))
-}
+func (s *summary) isKnownToServe(t *api.Task) bool { return IsKnownToServe(t, s.node(t.NodeId)) }
 
 // countServingSurge returns how many slots of a surge serve.
 func (s *summary) countServingSurge() (n int32) {

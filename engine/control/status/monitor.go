@@ -50,6 +50,18 @@ func (s *summary) judgeReachability() obstacle {
 	}
 }
 
+// WhyUnreachable returns why no node can serve one of a service's ports or routes, or "".
+func WhyUnreachable(v state.View, svc *api.Service) string {
+	s := &summary{view: v, svc: svc}
+	if why := s.outdatedForRoutes(); why != "" && !s.canAnyNodeServeRoutes() {
+		return why
+	}
+	if closed := findClosed(v, publishedPorts(v, svc.Spec.Ports, svc.Spec.Routes)); closed.everywhere {
+		return closed.text
+	}
+	return ""
+}
+
 // portDeadline returns when the service's ports have to be open. A release can add one without replacing any task.
 func (s *summary) portDeadline(readySince time.Time) time.Time {
 	return span.Later(readySince, s.svc.UpdatedAt.AsTime()).Add(portOpenTimeout)

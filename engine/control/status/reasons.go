@@ -60,7 +60,7 @@ func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 	}
 	isInCrashLoop := t.Failures >= crashLoopFailures && t.Status.GetReadySince() == nil
 	if isInCrashLoop && s.tally.whyFailing == "" {
-		s.tally.whyFailing = withLastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", slot.Id, t.Failures))
+		s.tally.whyFailing = WhyRestarting(t, tasks)
 		s.tally.failingSince = t.FailingSince
 	}
 	// An overdue wait, as for a dependency, replaces the note about a crash loop. failingSince stays, as the service
@@ -108,21 +108,30 @@ func (s *summary) noteOldTask(t *api.Task) {
 	}
 }
 
-// noteNotRestarted records that the restart policy has given up on a slot without live tasks, if it is the first.
-func (s *summary) noteNotRestarted(slot *api.Slot, tasks []*api.Task) {
+// WhyNotRestarted returns that the restart policy has given up on a slot without live tasks, or "" if it hasn't.
+func WhyNotRestarted(svc *api.Service, slot *api.Slot, tasks []*api.Task) string {
 	last := state.Latest(tasks)
 	hasFailed := last.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED
-	if !hasFailed || s.Mode == api.ModeJob || s.tally.whyNotRestarted != "" {
-		return
+	if !hasFailed || svc.Spec.Mode == api.ModeJob {
+		return ""
 	}
 	if last.Version != slot.Version || last.Retried {
-		return // a release has given the slot a fresh start
+		return "" // a release has given the slot a fresh start
 	}
-	policy := s.svc.Spec.Restart
+	policy := svc.Spec.Restart
 	failures := last.Failures + 1 // the field only counts the failures before a task
 	if policy.GetCondition() == api.RestartNone || reconcile.GaveUp(policy, tasks, failures) {
-		s.tally.whyNotRestarted = api.Failure(last, slot.Id+" is not restarted any more")
+		return api.Failure(last, slot.Id+" is not restarted any more")
 	}
+	return ""
+}
+
+// WhyRestarting returns how and how often the tasks before t have failed, given all tasks of its slot.
+func WhyRestarting(t *api.Task, tasks []*api.Task) string {
+	if t.Failures == 1 {
+		return withLastFailure(tasks, t.SlotId+" is restarting")
+	}
+	return withLastFailure(tasks, fmt.Sprintf("%s failed %d times in a row", t.SlotId, t.Failures))
 }
 
 // withLastFailure returns a summary, such as "web.1 failed 5 times in a row", with the message of the newest failed

@@ -80,3 +80,6 @@ func Reason(t *api.Task) string {
 
 // isServing reports whether operators see a task as ready: it is healthy, and has neither drained nor been scaled away.
 func isServing(t *api.Task) bool { return state.ServingLevelOf(t, nil) >= state.ServingUntilDrained }
+
+// IsKnownToServe reports whether a task serves, and its node, which may be nil, can still confirm that.
+func IsKnownToServe(t *api.Task, n *api.Node) bool { return isServing(t) && !hasStaleStatus(t, n) }

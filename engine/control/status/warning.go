@@ -26,7 +26,7 @@ func Symptom(s *api.ServiceStatus) string {
 // OtherWarning returns a service's warning without the parts that have their own fields.
 func OtherWarning(s *api.ServiceStatus) string {
 	rest := s.Warning
-	// Package clusterapi puts the problem of the next start in front of the full warning.
+	// Package verdict puts the problem of the next start in front of the full warning.
 	for _, part := range []string{s.NextStart.GetProblem(), Symptom(s)} {
 		rest = strings.TrimPrefix(strings.TrimPrefix(rest, part), "; ")
 	}

@@ -1,0 +1,202 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/control/reconcile"
+	"orch/engine/control/rollout"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// change returns how the service's last change is going. One that is open comes before one that has failed.
+func (s service) change() *api.ChangeVerdict {
+	stack := s.view.Stack(s.row.Stack)
+	if s.row.Removed || stack.GetStopped() {
+		return s.shutdown()
+	}
+	r := s.view.Rollout(s.row.RolloutId)
+	switch {
+	case r != nil && r.Outcome == "":
+		return s.openRollout(r)
+	case state.Halted(r):
+		return newChange(api.ChangeAwaitingOperator, endOf(r, api.CausePaused))
+	}
+	if open := cmp.Or(s.openStep(), s.openOperation()); open != nil {
+		return open
+	}
+	if failed := s.failure(r, s.view.Release(stack.GetName(), stack.GetRelease())); failed != nil {
+		return failed
+	}
+	return s.changeOfTasks()
+}
+
+func newChange(changeState string, why fact) *api.ChangeVerdict {
+	return &api.ChangeVerdict{State: changeState, Since: why.since, Cause: why.cause}
+}
+
+func noChange() *api.ChangeVerdict { return &api.ChangeVerdict{State: api.ChangeNone} }
+
+// endOf returns why and when a rollout has ended or halted.
+func endOf(r *api.Rollout, code string) fact {
+	return fact{because(code, rollout.Readable(phrase.Reason(r))), r.EndedAt}
+}
+
+// shutdown returns the change of a service that is removed, or whose stack is stopped.
+func (s service) shutdown() *api.ChangeVerdict {
+	tasks := s.view.TasksOf(s.row.Id)
+	if !s.row.Removed && !slices.ContainsFunc(tasks, state.Live) {
+		return noChange()
+	}
+	for _, t := range tasks {
+		if why := s.faultOf(t, nil); why.cause != nil && !state.Wanted(t) { // its node can't confirm the stop
+			why.cause.Text = s.status.Reason
+			return newChange(api.ChangeBlocked, why)
+		}
+	}
+	return newChange(api.ChangeProgressing, fact{because(api.CauseTasks, s.status.Reason), s.status.Health.Since})
+}
+
+func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
+	// While a rollout is open, the status says what it waits for, and since when.
+	waits := fact{because(api.CauseRelease, s.status.Reason), s.status.Since}
+	if rollout.AwaitsItsTurn(s.view, r) {
+		return newChange(api.ChangeQueued, waits)
+	}
+	op := openOp(r)
+	if op.GetKind() == api.OpWaitSignal {
+		waits.cause.Code = api.CauseSignal
+		return newChange(api.ChangeAwaitingOperator, waits)
+	}
+	if why := s.obstacleOfOp(op); why.cause != nil {
+		return newChange(api.ChangeBlocked, fact{why.cause, later(why.since, r.CreatedAt)})
+	}
+	if r.Phase == api.PhaseRollback || rollout.IsRevert(r) {
+		waits.cause.Code = api.CauseRollback
+	}
+	return newChange(api.ChangeProgressing, fact{waits.cause, r.CreatedAt})
+}
+
+// openOp returns the op that a rollout is waiting for, or nil.
+func openOp(r *api.Rollout) *api.Op {
+	if n := len(r.Journal); n > 0 && r.Journal[n-1].EndedAt == nil {
+		return r.Journal[n-1]
+	}
+	return nil
+}
+
+// obstacleOfOp returns the fault that keeps an op, which may be nil, from ending, or the zero value. Faults of the old
+// version don't count, since the rollout may be their repair.
+func (s service) obstacleOfOp(op *api.Op) fact {
+	switch op.GetKind() {
+	case api.OpWaitHealthy:
+		for _, slot := range op.Slots {
+			tasks := s.view.TasksIn(slot)
+			if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
+				return why
+			}
+			if slices.ContainsFunc(tasks, isKeptForAvailability) && hasFault(s.status.Health) {
+				return fact{s.status.Health.Cause, s.status.Health.Since}
+			}
+		}
+		return fact{}
+	case api.OpRun:
+		job := s.view.Service(s.row.Stack + "/" + op.Text)
+		if job == nil {
+			return fact{}
+		}
+		if health := s.healthOf(job); health != nil && hasFault(health) {
+			return fact{dueTo(job, health, s.status.Reason+": "+health.Cause.Text), health.Since}
+		}
+		return fact{}
+	default: // the others end by time or by a result
+		return fact{}
+	}
+}
+
+// isKeptForAvailability reports whether a task serves on although it should make way, as min_available may demand.
+func isKeptForAvailability(t *api.Task) bool { return state.Serving(t) && t.Wait != nil }
+
+// openStep returns the change of a service that the release in progress changes without a rollout, or nil.
+func (s service) openStep() *api.ChangeVerdict {
+	release := s.view.Underway(s.row.Stack)
+	step := state.Step(release, s.row.Name)
+	switch {
+	case step == nil:
+		return nil
+	case step.State == "" && release.Phase == api.PhaseForward:
+		text := fmt.Sprintf("waiting for its turn in release %d%s",
+			release.Number, rollout.DescribePrerequisites(release, s.row.Name))
+		return newChange(api.ChangeQueued, fact{because(api.CauseRelease, text), release.CreatedAt})
+	case step.State == api.StepBegun:
+		return s.unlessBlocked(fact{because(api.CauseRelease, s.status.Reason), release.CreatedAt})
+	case step.State == api.StepRestoring:
+		return s.unlessBlocked(fact{because(api.CauseRollback, s.status.Reason), release.CreatedAt})
+	}
+	return nil
+}
+
+// unlessBlocked returns a change that waits for all tasks of the service. It progresses unless one has a fault.
+func (s service) unlessBlocked(progress fact) *api.ChangeVerdict {
+	why := s.obstacle()
+	if health := s.status.Health; health.Cause.GetCode() == api.CauseUnreachable {
+		why = fact{health.Cause, health.Since}
+	}
+	if why.cause == nil {
+		return newChange(api.ChangeProgressing, progress)
+	}
+	return newChange(api.ChangeBlocked, fact{why.cause, later(why.since, progress.since)})
+}
+
+// openOperation returns the change of a service whose data is being moved or replaced, or nil.
+func (s service) openOperation() *api.ChangeVerdict {
+	isOwn := func(slot string) bool { return strings.HasPrefix(slot, s.row.Id+".") }
+	for _, row := range s.view.BusyVolumes() {
+		if slices.ContainsFunc(row.Operation.Slots, isOwn) {
+			return newChange(api.ChangeProgressing, fact{operationCause(row), row.Operation.StartedAt})
+		}
+	}
+	return nil
+}
+
+// failure returns the change of a service that has failed in the stack's newest release, or nil. After a later release,
+// a failure doesn't matter any more. r is the service's last rollout, and may be nil.
+func (s service) failure(r *api.Rollout, newest *api.Release) *api.ChangeVerdict {
+	if r != nil && r.Release == newest.GetNumber() {
+		switch {
+		case r.Outcome == api.OutcomeRolledBack:
+			return newChange(api.ChangeFailedRestored, endOf(r, api.CauseRelease))
+		case r.Outcome == api.OutcomeFailed:
+			return newChange(api.ChangeFailedMixed, endOf(r, api.CauseRelease))
+		}
+	}
+	// Without a rollout, the service keeps trying. It may get there after all, as when a missing image arrives.
+	step := state.Step(newest, s.row.Name)
+	if step.GetState() == api.StepFailed && !s.status.Converged {
+		return newChange(api.ChangeFailedMixed, fact{because(api.CauseRelease, phrase.Reason(step)), newest.EndedAt})
+	}
+	return nil
+}
+
+// changeOfTasks returns the change of a service that no release is changing. It may still be reloading files, scaling,
+// starting with its stack or leaving a node.
+func (s service) changeOfTasks() *api.ChangeVerdict {
+	if s.status.Converged {
+		return noChange()
+	}
+	reload := reconcile.Reloading(s.view, s.row, s.now)
+	switch {
+	// Reloaded secrets and configs only get the blame if the version is known to work.
+	case reload.Failure != "" && s.row.Version == s.row.StableVersion:
+		return newChange(api.ChangeFailedMixed, fact{cause: because(api.CauseReload, reload.Failure)})
+	case reload.Waits != "":
+		return newChange(api.ChangeProgressing, fact{cause: because(api.CauseReload, reload.Waits)})
+	case hasFault(s.status.Health):
+		return noChange() // tasks that are restarted after a fault are a matter of health
+	}
+	return s.unlessBlocked(fact{because(api.CauseTasks, s.status.Reason), s.status.Since})
+}

@@ -1,0 +1,88 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/spec"
+)
+
+// A known cause comes first. If web depends on api, api depends on db, and the node of db is down, then the causes of
+// web and api both name db and that node.
+
+// detectionLag is how long clients may have been failing before the outage of their dependency is noticed.
+const detectionLag = 2 * time.Minute
+
+// blameFailure returns the dependency whose outage explains a failure of the service's program, or else that failure.
+func (s service) blameFailure(own fact) fact {
+	other, health := s.findDependency(func(health *api.HealthVerdict) bool {
+		return failsClients(health) && !isLongBefore(own.since, health.Since)
+	})
+	if other == nil {
+		return own
+	}
+	name := strings.TrimPrefix(other.Id, s.row.Stack+"/")
+	text := fmt.Sprintf("%s, which it depends on, is %s; %s", name, HealthWords(health.State), own.cause.Text)
+	return fact{dueTo(other, health, text), cmp.Or(own.since, health.Since)}
+}
+
+func failsClients(h *api.HealthVerdict) bool {
+	if h.State == api.HealthStopped {
+		return true
+	}
+	// A program that fails while its database is first starting has a fault of its own, or none.
+	isOut := h.State == api.HealthDown || h.State == api.HealthFailingClients
+	return isOut && h.Cause.GetCode() != api.CauseFirstStart
+}
+
+// isLongBefore reports whether a failure is known to be older than the outage that might explain it.
+func isLongBefore(failure, outage *timestamppb.Timestamp) bool {
+	return failure != nil && outage != nil && outage.AsTime().Sub(failure.AsTime()) > detectionLag
+}
+
+// blameWait returns the dependency whose fault keeps a task waiting, or the zero value.
+func (s service) blameWait(text string, since *timestamppb.Timestamp) fact {
+	other, health := s.findDependency(func(health *api.HealthVerdict) bool {
+		// One that is scaled to 0 holds up no task, unlike one whose stack is stopped.
+		return hasFault(health) || health.Cause.GetCode() == api.CauseStopped
+	})
+	if other == nil {
+		return fact{}
+	}
+	return fact{dueTo(other, health, text), since}
+}
+
+// findDependency returns the first service that this one needs whose health matches, or nil. That includes the service
+// that it runs near.
+func (s service) findDependency(matches func(*api.HealthVerdict) bool) (*api.Service, *api.HealthVerdict) {
+	var names []string
+	for _, d := range s.row.Spec.DependsOn {
+		names = append(names, d.Service)
+	}
+	if anchor := s.row.Spec.GetPlacement().GetNear(); anchor != "" {
+		names = append(names, anchor)
+	}
+	for _, name := range names {
+		other := s.view.Service(spec.ServiceID(s.row.Stack, name))
+		if other == nil {
+			continue
+		}
+		if health := s.healthOf(other); health != nil && matches(health) {
+			return other, health
+		}
+	}
+	return nil, nil
+}
+
+// dueTo returns the cause that lies with another service, or with whatever that one's health names.
+func dueTo(other *api.Service, health *api.HealthVerdict, text string) *api.VerdictCause {
+	return &api.VerdictCause{
+		Code: api.CauseDependency, Text: text,
+		Dependency: cmp.Or(health.Cause.GetDependency(), other.Id), Node: health.Cause.GetNode(),
+	}
+}

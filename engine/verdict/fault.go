@@ -1,0 +1,100 @@
+package verdict
+
+import (
+	"cmp"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// faultOf returns what has gone wrong with a task, given all tasks of its slot. It returns the zero value if the task
+// serves, has ended, or is starting or stopping as usual.
+func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
+	if !state.Live(t) {
+		return fact{}
+	}
+	node := s.view.Node(t.NodeId)
+	if status.IsKnownToServe(t, node) {
+		return fact{}
+	}
+	text := status.Reason(status.TaskAsShown(t, node))
+	hasBeenReady := t.Status.GetReadySince() != nil
+	switch obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase()); {
+	case node.GetStatus() == api.NodeDown:
+		return fact{onNode(api.CauseNodeDown, node.Name, text), node.StatusSince}
+	case t.Status.GetUnobservedSince() != nil:
+		return fact{onNode(api.CauseNodeFaulty, node.GetName(), text), t.Status.UnobservedSince}
+	case !state.Wanted(t):
+		return fact{}
+	case t.Status.GetHostFaultSince() != nil:
+		return fact{onNode(api.CauseNodeFaulty, node.GetName(), text), t.Status.HostFaultSince}
+	case state.IsSlow(t):
+		return s.blameFailure(fact{cause: because(api.CauseTaskSlow, text)})
+	case hasBeenReady:
+		return s.blameFailure(fact{cause: because(api.CauseTaskUnready, text)})
+	case obstacle.Cause != "":
+		return s.explainObstacle(fact{onNode(obstacle.Cause, obstacle.Node, text), t.Wait.Since}, slotTasks)
+	case t.Failures > 0:
+		return s.blameFailure(fact{because(api.CauseTaskFailing, status.WhyRestarting(t, slotTasks)), t.FailingSince})
+	case t.Wait != nil: // an ordinary wait, unless it is for a service that won't come
+		return s.blameWait(text, t.Wait.Since)
+	}
+	return fact{}
+}
+
+// explainObstacle traces the obstacle that a task's wait reports back to a dependency or a node, if it can.
+func (s service) explainObstacle(own fact, slotTasks []*api.Task) fact {
+	switch own.cause.Code {
+	case api.CauseDependency, api.CauseRelease:
+		return cmp.Or(s.blameWait(own.cause.Text, own.since), own)
+	case api.CauseNoNode:
+		// The slot did fit on the node of its previous task, and will again once that is back.
+		if why, isOut := nodeOutage(s.formerNode(slotTasks), own.cause.Text); isOut {
+			return fact{why.cause, own.since}
+		}
+		return own
+	default:
+		return own
+	}
+}
+
+// formerNode returns the node of the newest task of a slot that had one, or nil.
+func (s service) formerNode(slotTasks []*api.Task) *api.Node {
+	id := ""
+	for _, t := range slotTasks {
+		id = cmp.Or(t.NodeId, id)
+	}
+	return s.view.Node(id)
+}
+
+// nodeOutage returns a cause with the given text if a node, which may be nil, is down or is drained with --stop.
+func nodeOutage(n *api.Node, text string) (why fact, isOut bool) {
+	switch {
+	case n.GetStatus() == api.NodeDown:
+		return fact{onNode(api.CauseNodeDown, n.Name, text), n.StatusSince}, true
+	case n.GetDrainStops():
+		return fact{cause: onNode(api.CauseNodeStopped, n.Name, text)}, true
+	}
+	return fact{}, false
+}
+
+func onNode(code, node, text string) *api.VerdictCause {
+	return &api.VerdictCause{Code: code, Text: text, Node: node}
+}
+
+// obstacle returns the first fault among the tasks that the service is waiting for, or the zero value. These are the
+// latest tasks of its slots, also of those whose older tasks still serve.
+func (s service) obstacle() fact {
+	for slot, tasks := range s.view.SlotTasks(s.row.Id) {
+		// Nothing waits for a slot that autoscale has added and that has never had room.
+		if state.SlotRoleOf(slot).IsRemoved() || s.view.IsExcess(s.row, tasks) {
+			continue
+		}
+		if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
+			return why
+		}
+	}
+	return fact{}
+}

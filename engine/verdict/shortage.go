@@ -1,0 +1,126 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/control/status"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// This file finds the slots that don't serve, and why.
+
+// fact is a cause with its start, which is nil if it is unknown. The zero value is none.
+type fact struct {
+	cause *api.VerdictCause
+	since *timestamppb.Timestamp
+}
+
+// slotCounts is what the slots of a service say about its health.
+type slotCounts struct {
+	serving     int32
+	hasSlowTask bool
+	lastReady   *timestamppb.Timestamp // when the last of the serving slots began to serve
+
+	// The rest is about the regular slots that don't serve.
+	worst               fact // the first fault, or else the first ordinary cause
+	firstLoss, lastLoss *timestamppb.Timestamp
+}
+
+func (s service) countSlots() slotCounts {
+	var c slotCounts
+	findNode := s.view.NodeFinder()
+	serves := func(t *api.Task) bool { return status.IsKnownToServe(t, findNode(t.NodeId)) }
+	isSlow := func(t *api.Task) bool { return state.IsSlow(t) && findNode(t.NodeId).GetStatus() == api.NodeUp }
+	for slot, tasks := range s.view.SlotTasks(s.row.Id) {
+		if i := slices.IndexFunc(tasks, serves); i >= 0 {
+			c.serving++
+			c.lastReady = later(c.lastReady, tasks[i].Status.ReadySince)
+			continue
+		}
+		c.hasSlowTask = c.hasSlowTask || slices.ContainsFunc(tasks, isSlow)
+		if state.IsRegular(slot) {
+			c.addLoss(s.whyNotServing(slot, tasks))
+		}
+	}
+	if c.worst.cause == nil { // if it lacks tasks, their slots have yet to be created
+		c.addLoss(s.starting("creating tasks", s.row.UpdatedAt))
+	}
+	return c
+}
+
+func (c *slotCounts) addLoss(why fact) {
+	c.firstLoss = earlier(c.firstLoss, why.since)
+	c.lastLoss = later(c.lastLoss, why.since)
+	isFirstFault := isOrdinary(c.worst.cause) && !isOrdinary(why.cause)
+	if c.worst.cause == nil || isFirstFault {
+		c.worst = why
+	}
+}
+
+// whyNotServing returns why none of a slot's tasks serves. They are in the order of their creation.
+func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
+	// The oldest fault comes first: if a task is lost with its node, it matters less that its successor finds no room.
+	for _, t := range tasks {
+		if why := s.faultOf(t, tasks); why.cause != nil {
+			return why
+		}
+	}
+	if row := s.view.LastOperationRow(slot.Id); row.Busy() {
+		return fact{operationCause(row), cmp.Or(row.Operation.StoppedAt, row.Operation.StartedAt)}
+	}
+	latest := state.Latest(tasks)
+	switch {
+	case state.Wanted(latest):
+		return s.starting(status.Reason(latest), outSince(tasks))
+	case state.Live(latest):
+		return s.starting(fmt.Sprintf("waiting for the old task %s to stop", latest.Id), latest.StopSince)
+	}
+	if why := status.WhyNotRestarted(s.row, slot, tasks); why != "" {
+		return fact{because(api.CauseTaskFailing, why), cmp.Or(latest.FailingSince, latest.Status.StateSince)}
+	}
+	return s.starting("creating tasks", cmp.Or(latest.GetStatus().GetStateSince(), s.row.UpdatedAt))
+}
+
+// outSince returns since when a slot has been waiting for its latest task: that was created, and the others have ended.
+func outSince(tasks []*api.Task) *timestamppb.Timestamp {
+	since := state.Latest(tasks).GetCreatedAt()
+	for _, t := range tasks {
+		since = later(since, t.StopSince)
+	}
+	return since
+}
+
+// starting returns that a slot doesn't serve yet, and that nothing has gone wrong.
+func (s service) starting(text string, since *timestamppb.Timestamp) fact {
+	if s.isNew() {
+		return fact{because(api.CauseFirstStart, text), since}
+	}
+	return fact{because(api.CauseStarting, text), since}
+}
+
+func operationCause(row *api.Volume) *api.VerdictCause {
+	return because(api.CauseOperation, phrase.Text(phrase.AwaitsCommit(row.Operation.Kind, row.Id)))
+}
+
+func earlier(a, b *timestamppb.Timestamp) *timestamppb.Timestamp {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	if b.AsTime().Before(a.AsTime()) {
+		return b
+	}
+	return a
+}
+
+func later(a, b *timestamppb.Timestamp) *timestamppb.Timestamp {
+	if a == nil || b.AsTime().After(a.AsTime()) {
+		return b
+	}
+	return a
+}
