@@ -207,12 +207,11 @@ var may = map[string][]string{
 	},
 	"engine/monitor/problem": {
 		"engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
-		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain",
+		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain", "engine/verdict",
 	},
 	"engine/volume/drain": {"engine/api"},
 	"engine/monitor/metrics": {
-		"engine/api", "engine/state", "engine/control/status", "engine/volume", "engine/backup",
-		"engine/monitor/problem",
+		"engine/api", "engine/state", "engine/verdict", "engine/volume", "engine/backup", "engine/monitor/problem",
 	},
 	"engine/monitor/trace": {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {

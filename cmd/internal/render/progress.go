@@ -14,7 +14,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
-	"orch/engine/control/status"
+	"orch/engine/verdict"
 	"orch/internal/prose"
 )
 
@@ -204,10 +204,10 @@ func why(stack *api.StackStatus, s *api.ServiceStatus) string {
 	if s.Converged && s.State != api.ServiceScheduled {
 		return s.Warning
 	}
-	if s.State == api.OutcomeRolledBack && status.IsHealthy(s) {
+	if s.State == api.OutcomeRolledBack && verdict.OfService(nil, s).IsHealthy() {
 		return "" // the command's error has the reason
 	}
-	return status.OwnReason(stack, s)
+	return verdict.OwnReason(stack, s)
 }
 
 // printFailed prints the event for a release that has not converged. As text, the command's error reports that.

@@ -11,6 +11,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
+	"orch/engine/verdict"
 	"orch/internal/shellwords"
 )
 
@@ -77,7 +78,7 @@ func IsRestored(st *api.StackStatus) bool {
 }
 
 // AftermathLines returns the lines that follow the reason of a failed release: which log to read, and what serves.
-func AftermathLines(a *status.Aftermath) (lines []string) {
+func AftermathLines(a *verdict.Aftermath) (lines []string) {
 	if a.Log != "" {
 		lines = append(lines, "To read its log: orch logs "+shellwords.Quote(a.Log))
 	}

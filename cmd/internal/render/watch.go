@@ -13,7 +13,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/cmd/internal/wait"
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/verdict"
 	"orch/internal/span"
 )
 
@@ -111,7 +111,7 @@ func interrupted(stack string, release uint64, ephemeral bool) error {
 
 // failureText returns why a release failed or doesn't converge. head starts the list of its services' reasons.
 func failureText(s *api.StackStatus, head string) string {
-	lines, a := []string{head}, status.AftermathOf(s)
+	lines, a := []string{head}, verdict.AftermathOf(s)
 	switch why := ResultText(s.Reason); {
 	case a != nil && s.Outcome == api.OutcomeRolledBack:
 		lines[0] = fmt.Sprintf("orch: release %d of stack %s was rolled back: %s",
@@ -137,7 +137,7 @@ func failureText(s *api.StackStatus, head string) string {
 				state += " for " + cli.Ago(svc.Since)
 			}
 			line := fmt.Sprintf("  %s: %s, %d of %d ready", svc.Name, state, svc.Ready, svc.Want)
-			lines = append(lines, withReason(line, status.OwnReason(s, svc)))
+			lines = append(lines, withReason(line, verdict.OwnReason(s, svc)))
 		case svc.Ready < svc.Want:
 			lines = append(lines, fmt.Sprintf("  %s: %d of %d ready", svc.Name, svc.Ready, svc.Want))
 		}

@@ -8,8 +8,8 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // How many stacks the overview shows at first, and how many services and URLs of each.
@@ -53,7 +53,7 @@ func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
 	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: s.stackBadge(st)}
 	c.Release = servingRelease(st)
 	_, c.Why = render.StackState(st)
-	if a := status.AftermathOf(st); a != nil {
+	if a := verdict.AftermathOf(st); a != nil {
 		c.Why = asSentence(a.Failure) // a notice has the reason
 	}
 	for _, svc := range st.Services {

@@ -17,8 +17,8 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/monitor/problem"
+	"orch/engine/verdict"
 )
 
 // overviewBrowser returns a browser that has logged in to the page of a cluster.
@@ -190,7 +190,7 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	p.cs.stacks[0], p.cs.nodes, p.cs.info.Leader = st, &api.ListNodesResponse{}, "n"
 	p.client = &stackCluster{cluster: c.cluster, releases: []*api.Release{{Number: 3, Reason: why}}}
 	overview := p.cs.stackCards(false).Render() + p.cs.problems([]problem.Finding{{
-		About: "stack shop", Summary: status.AftermathOf(st).Summary(), Problem: why,
+		About: "stack shop", Summary: verdict.AftermathOf(st).Summary(), Problem: why,
 		Subject: problem.Subject{Kind: problem.KindStack, ID: "shop"},
 	}})[0].element("n").Render()
 	pages := []string{overview, p.open("/stack/shop")(), p.openWith(newServiceCluster(2), "/service/shop/web")()}

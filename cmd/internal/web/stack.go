@@ -15,6 +15,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // stack is the view of a stack: its services and what they depend on, its routes, volumes and releases.
@@ -90,7 +91,7 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
-		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: status.Why(svc, status.OwnReason(st, svc))}
+		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: status.Why(svc, verdict.OwnReason(st, svc))}
 		if svc.Reason == "" {
 			state.Note = cmp.Or(state.Note, svc.LastFailure)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/verdict"
 )
 
 // stackFailure says what serves after a failed release, why that failed, and where its log is. It returns the zero
@@ -15,7 +15,7 @@ import (
 func stackFailure(st *api.StackStatus) notice {
 	text, why := render.StackState(st)
 	n := notice{Tone: toneOf(text), Text: []string{why}}
-	switch a := status.AftermathOf(st); {
+	switch a := verdict.AftermathOf(st); {
 	case a != nil && (st.Failed || st.Outcome == api.OutcomeRolledBack):
 		n.Tone, n.Title.Text = toneOf(st.Outcome), capitalized(a.Summary())
 		n.Text, n.Buttons = []string{cmp.Or(a.Reason, why)}, failedLogButton(st)
@@ -51,5 +51,5 @@ func servingRelease(st *api.StackStatus) uint64 {
 
 // hasRecovered reports whether a service is ready again after a rollback.
 func hasRecovered(svc *api.ServiceStatus) bool {
-	return svc.State == api.OutcomeRolledBack && status.IsHealthy(svc)
+	return svc.State == api.OutcomeRolledBack && verdict.OfService(nil, svc).IsHealthy()
 }

@@ -8,6 +8,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // The badges of stacks, services and tasks. All views use these, so that a state looks the same everywhere.
@@ -41,7 +42,7 @@ func ownStackState(st *api.StackStatus) string {
 	}
 	// A release that was undone stays the newest until the next deployment. The stack shouldn't look broken for all
 	// that time if its stable release is healthy.
-	if a := status.AftermathOf(st); a != nil && a.Healthy && render.IsRestored(st) {
+	if a := verdict.AftermathOf(st); a != nil && a.Healthy && render.IsRestored(st) {
 		text = api.ServiceRunning
 	}
 	if text == api.ServiceRunning && isStackAsleep(st) {

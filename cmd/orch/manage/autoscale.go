@@ -12,7 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/verdict"
 )
 
 // How lists show autoscale. They look as they would without it, unless one of their services has it.
@@ -36,7 +36,7 @@ func autoscaleCell(s *api.ServiceStatus) string {
 // stackWhy returns the state of a stack with its reason or, if it has none, with the services that are asleep.
 func stackWhy(stack *api.StackStatus) (state, why string) {
 	state, why = render.StackState(stack)
-	if a := status.AftermathOf(stack); a != nil && a.Serving != "" {
+	if a := verdict.AftermathOf(stack); a != nil && a.Serving != "" {
 		why = a.Summary() + ": " + why
 	}
 	var names []string

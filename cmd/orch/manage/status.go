@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/engine/verdict"
 )
 
 func statusCommand() *cobra.Command {
@@ -113,7 +114,7 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 	for _, s := range stacks {
 		healthy := 0
 		for _, svc := range s.Services {
-			if status.IsHealthy(svc) {
+			if verdict.OfService(nil, svc).IsHealthy() {
 				healthy++
 			}
 		}
@@ -126,7 +127,7 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 // printStackStatus prints the state of a stack, and a line for each of its services.
 func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackStatus) error {
 	state, _ := render.StackState(s)
-	if a := status.AftermathOf(s); a != nil {
+	if a := verdict.AftermathOf(s); a != nil {
 		state = strings.Join(slices.Insert(render.AftermathLines(a), 0, state+": "+term.Line(a.Reason)), "\n")
 	} else if s.Reason != "" {
 		state += ": " + render.ResultText(s.Reason)
@@ -148,7 +149,7 @@ func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackSt
 		if autoscale {
 			row = append(row, autoscaleCell(svc))
 		}
-		why := status.Why(svc, status.OwnReason(s, svc))
+		why := status.Why(svc, verdict.OwnReason(s, svc))
 		for _, p := range svc.Problems {
 			why = cmp.Or(why, p.Text)
 		}

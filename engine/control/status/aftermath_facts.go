@@ -9,7 +9,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// addAftermath adds what AftermathOf needs to the status of a stack whose release r has failed: the last release that
+// addAftermath adds what clients need to the status of a stack whose release r has failed: the last release that
 // has succeeded, and the services that are ahead of it, as db is if release 3 has updated it and then paused at web.
 func addAftermath(v state.View, r *api.Release, out *api.StackStatus) {
 	out.FailedLog = failedLog(v, r)
@@ -78,4 +78,12 @@ func logOfLastFailure(v state.View, svc *api.Service, r *api.Release, exceptVers
 		return ""
 	}
 	return newest.Id
+}
+
+// HasAftermath reports whether the release of a running stack was rolled back, has failed or is paused.
+func HasAftermath(s *api.StackStatus) bool {
+	if s.Stopped || s.Removed {
+		return false
+	}
+	return s.Outcome == api.OutcomeRolledBack || s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomePaused
 }

@@ -40,7 +40,7 @@ func Stack(v state.View, name string, now time.Time) *api.StackStatus {
 		out.Converged = allConverged
 		out.Failed = true
 	}
-	if hasAftermath(out) {
+	if HasAftermath(out) {
 		addAftermath(v, release, out)
 	}
 	return out

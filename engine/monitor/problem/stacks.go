@@ -8,6 +8,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 	"orch/internal/shellwords"
 )
 
@@ -63,7 +64,7 @@ func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
 		f.Code = CodeReleaseHalted
 	}
 	// The aftermath says what serves now, and which log shows the failure.
-	if aftermath := status.AftermathOf(s); aftermath != nil {
+	if aftermath := verdict.AftermathOf(s); aftermath != nil {
 		f.Summary = aftermath.Summary()
 		f.Problem = cmp.Or(aftermath.Reason, f.Problem)
 		f.Advice = "deploy the version that should run" // an operator may have aborted a good one

@@ -1,4 +1,4 @@
-package status_test
+package verdict_test
 
 import (
 	"testing"
@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/simulate/simtest"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 )
 
 func TestAftermathOfARelease(t *testing.T) {
@@ -23,24 +23,24 @@ func TestAftermathOfARelease(t *testing.T) {
 		deploy := func(images ...string) *api.StackStatus {
 			stack := &api.StackSpec{Name: "app", OnFailure: onFailure}
 			for i, name := range []string{"cache", "db", "web"} {
-				svc := web(1)
-				svc.Name, svc.Task.Image, svc.Ports = name, images[i], nil
+				svc := &api.ServiceSpec{Name: name, Mode: api.ModeReplicated, Replicas: 1}
+				svc.Task = &api.TaskSpec{Runtime: api.RuntimeDocker, Image: images[i]}
 				svc.Update = &api.RolloutPolicy{OnFailure: api.OnFailureRollback}
 				stack.Services = append(stack.Services, svc)
 			}
 			_, err := w.Apply(stack, "run")
 			require.NoError(t, err)
 			require.NoError(t, w.Advance(time.Minute))
-			return status.Stack(w.State.View(), "app", w.Now)
+			return verdict.NewJudge(w.State.View(), w.Now).Stack("app")
 		}
-		require.Nil(t, status.AftermathOf(deploy("v1", "v1", "v1")))
+		require.Nil(t, verdict.AftermathOf(deploy("v1", "v1", "v1")))
 		s := deploy("v1", "v2", "bad")
-		a := status.AftermathOf(s)
+		a := verdict.AftermathOf(s)
 		require.Equal(t, want, a.Summary())
 		require.Contains(t, a.Reason, "it broke")
 		require.Equal(t, "app/web.1#2", a.Log)
 		for _, svc := range s.Services {
-			require.Empty(t, status.OwnReason(s, svc), svc.Name)
+			require.Empty(t, verdict.OwnReason(s, svc), svc.Name)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestAftermathClaimsOnlyWhatHolds(t *testing.T) {
 			Services: []*api.ServiceStatus{{Name: "web", State: api.OutcomeRolledBack, Want: 2, Ready: 2}},
 		}
 		change(s)
-		a := status.AftermathOf(s)
+		a := verdict.AftermathOf(s)
 		require.Equal(t, want, a.Serving)
 		require.Equal(t, "it broke", a.Reason)
 	}

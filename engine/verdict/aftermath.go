@@ -1,4 +1,4 @@
-package status
+package verdict
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/control/status"
 	"orch/engine/state/phrase"
 )
 
@@ -24,8 +25,11 @@ type Aftermath struct {
 // AftermathOf returns the aftermath of a stack's release, or nil unless that was rolled back, has failed or is paused.
 // It needs only the status, so that all clients say the same.
 func AftermathOf(s *api.StackStatus) *Aftermath {
-	if !hasAftermath(s) {
+	if !status.HasAftermath(s) {
 		return nil
+	}
+	if v := OfStack(s); !v.HasFailed() && v.Change.State != api.ChangeAwaitingOperator {
+		return nil // the stack has recovered, as when a missing image has arrived
 	}
 	a := &Aftermath{
 		Failure: fmt.Sprintf("release %d %s", s.Release, phrase.Outcome(s.Outcome)),
@@ -36,7 +40,7 @@ func AftermathOf(s *api.StackStatus) *Aftermath {
 	}
 	var unhealthy []string
 	for _, svc := range s.Services {
-		if !IsHealthy(svc) {
+		if !OfService(s, svc).IsHealthy() {
 			unhealthy = append(unhealthy, svc.Name)
 		}
 	}
@@ -84,14 +88,10 @@ func describeAhead(s *api.StackStatus) string {
 // Summary returns what serves and what failed, without the reason.
 func (a *Aftermath) Summary() string { return strings.TrimPrefix(a.Serving+"; "+a.Failure, "; ") }
 
-// IsHealthy reports whether a service has converged, or is ready again after a rollback.
-func IsHealthy(s *api.ServiceStatus) bool {
-	return s.Converged || (s.State == api.OutcomeRolledBack && s.Ready >= s.Want)
-}
-
 // OwnReason returns the reason of a service, or "" if the reason of the stack's release covers it.
 func OwnReason(stack *api.StackStatus, s *api.ServiceStatus) string {
-	if stack.Phase == api.PhaseRollback && s.State == api.OutcomeRolledBack && IsHealthy(s) {
+	v := OfService(stack, s)
+	if stack.Phase == api.PhaseRollback && v.Change.State == api.ChangeFailedRestored && v.IsHealthy() {
 		return "" // it has merely gone back with its release
 	}
 	quoted := phrase.Quote(s.Reason)
@@ -115,11 +115,4 @@ func namesAre(names []string) string {
 		return names[0] + " and " + names[1] + " are"
 	}
 	return fmt.Sprintf("%s and %d other services are", names[0], len(names)-1)
-}
-
-func hasAftermath(s *api.StackStatus) bool {
-	if s.Stopped || s.Removed {
-		return false
-	}
-	return s.Outcome == api.OutcomeRolledBack || s.Outcome == api.OutcomeFailed || s.Outcome == api.OutcomePaused
 }
