@@ -211,7 +211,8 @@ var may = map[string][]string{
 	},
 	"engine/volume/drain": {"engine/api"},
 	"engine/monitor/metrics": {
-		"engine/api", "engine/state", "engine/verdict", "engine/volume", "engine/backup", "engine/monitor/problem",
+		"engine/api", "engine/spec", "engine/state", "engine/verdict", "engine/volume", "engine/backup",
+		"engine/monitor/problem",
 	},
 	"engine/monitor/trace": {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/monitor/problem"
+	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 var (
@@ -54,8 +55,13 @@ func (c *Cluster) collect(out samples, now time.Time) {
 	if root, err := x509.ParseCertificate(c.View.Cluster().GetTrust().GetCurrent().GetCertificate()); err == nil {
 		out.add(expiry, float64(root.NotAfter.Unix()), "ca", c.View.Cluster().Name)
 	}
-	for _, svc := range c.View.Services() {
-		c.service(out, svc, now)
+	judge := verdict.NewJudge(c.View, now)
+	for _, row := range c.View.Stacks() {
+		stack := judge.Stack(row.Name)
+		out.verdicts(stack)
+		for _, s := range stack.Services {
+			c.service(out, c.View.Service(spec.ServiceID(row.Name, s.Name)), s)
+		}
 	}
 	c.problems(out)
 	c.volumes(out)
@@ -78,9 +84,8 @@ func (c *Cluster) problems(out samples) {
 	}
 }
 
-func (c *Cluster) service(out samples, svc *api.Service, now time.Time) {
+func (c *Cluster) service(out samples, svc *api.Service, s *api.ServiceStatus) {
 	if svc.Spec.Mode != api.ModeJob && !svc.Removed && !c.View.Stack(svc.Stack).GetStopped() {
-		s := status.Service(c.View, svc, now)
 		out.add(wanted, float64(s.Want), svc.Stack, svc.Name)
 		out.add(ready, float64(s.Ready), svc.Stack, svc.Name)
 		if svc.Spec.Autoscale != nil {
