@@ -121,6 +121,9 @@ func (v Verdict) Entry() Entry {
 	return Entry{Badge: "unknown", Tone: Warn, State: "unknown"}
 }
 
+// IsAboutBadHealth reports whether the entry's words say that it doesn't serve as it should.
+func (e Entry) IsAboutBadHealth() bool { return e.Health != "" && (e.Tone == Bad || e.Tone == Warn) }
+
 func (e Entry) matches(v Verdict) bool {
 	if cmp.Or(e.Health, v.Health.State) != v.Health.State || cmp.Or(e.Change, v.Change.State) != v.Change.State {
 		return false
@@ -136,8 +139,7 @@ func (e Entry) matches(v Verdict) bool {
 // what it is doing, such as "updating" or "scheduled", which is more exact than the table's.
 func ServiceState(stack *api.StackStatus, s *api.ServiceStatus) string {
 	e := OfService(stack, s).Entry()
-	isAboutBadHealth := e.Health != "" && (e.Tone == Bad || e.Tone == Warn)
-	if isAboutBadHealth && s.Mode != api.ModeJob {
+	if e.IsAboutBadHealth() && s.Mode != api.ModeJob {
 		return e.State
 	}
 	return s.GetState()

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,58 +8,9 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
-	"orch/engine/control/rollout"
-	"orch/engine/control/status"
 	"orch/engine/verdict"
 	"orch/internal/shellwords"
 )
-
-// StackState returns the state of a stack and the reason for it.
-func StackState(s *api.StackStatus) (state, why string) {
-	why = firstServiceReason(s)
-	switch {
-	case s.Removed:
-		return "removing", why
-	case s.Stopped && s.Converged:
-		return "stopped", ""
-	case s.Stopped:
-		return "stopping", why
-	case s.Outcome == api.OutcomeRolledBack:
-		return "rolled back", rollout.Readable(s.Reason)
-	case s.Phase == api.PhaseRollback && s.Outcome == "":
-		return "rolling back", rollout.Readable(s.Reason)
-	case s.Failed:
-		return "failed", rollout.Readable(cmp.Or(s.Reason, why))
-	case s.Converged:
-		return "running", cmp.Or(s.Reason, firstSymptom(s))
-	}
-	return "converging", why
-}
-
-// firstServiceReason returns why the first service that has not converged waits, or else the first warning, or "".
-func firstServiceReason(s *api.StackStatus) string {
-	for _, svc := range s.Services {
-		if !svc.Converged && svc.Reason != "" {
-			return svc.Name + ": " + status.Why(svc, svc.Reason)
-		}
-	}
-	for _, svc := range s.Services {
-		if svc.Warning != "" {
-			return svc.Name + ": " + svc.Warning
-		}
-	}
-	return ""
-}
-
-// firstSymptom returns the first failure that the clients of a service see, or "".
-func firstSymptom(s *api.StackStatus) string {
-	for _, svc := range s.Services {
-		if text := status.Symptom(svc); text != "" {
-			return svc.Name + ": " + text
-		}
-	}
-	return ""
-}
 
 // IsRestored reports whether the newest release of a stack was undone, so that its services run the stable one.
 func IsRestored(st *api.StackStatus) bool {
