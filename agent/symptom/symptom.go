@@ -92,21 +92,40 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 	})
 	for _, r := range w.runs {
 		if r.isConfirmed {
-			all = append(all, proto.CloneOf(r.symptom))
+			all = append(all, r.symptom)
 		}
 	}
 	slices.SortFunc(all, compare)
 	if slices.CompareFunc(all, w.reported, compare) != 0 || now.Sub(w.refreshedAt) >= refreshInterval {
-		w.reported = all
+		w.reported = w.dated(all, now)
 		w.refreshedAt = now
 	}
 	return w.reported
 }
 
+// dated returns copies of symptoms with their start. A symptom keeps its start for as long as it is reported, so that
+// the time alone never changes the node's facts.
+func (w *Watch) dated(all []*api.Symptom, now time.Time) (copies []*api.Symptom) {
+	for _, s := range all {
+		s = proto.CloneOf(s)
+		s.Since = timestamppb.New(now)
+		if i, isKnown := slices.BinarySearchFunc(w.reported, s, compareIdentity); isKnown {
+			s.Since = w.reported[i].Since
+		}
+		copies = append(copies, s)
+	}
+	return copies
+}
+
 // compare orders symptoms, without regard to their counts.
 func compare(a, b *api.Symptom) int {
+	return cmp.Or(compareIdentity(a, b), slices.Compare(a.Listening, b.Listening))
+}
+
+// compareIdentity orders symptoms by the fields that stay the same while one lasts.
+func compareIdentity(a, b *api.Symptom) int {
 	return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Task, b.Task),
-		cmp.Compare(a.Version, b.Version), cmp.Compare(a.Port, b.Port), slices.Compare(a.Listening, b.Listening))
+		cmp.Compare(a.Version, b.Version), cmp.Compare(a.Port, b.Port))
 }
 
 // OfTask returns a symptom of a task, given by id.

@@ -110,3 +110,17 @@ func TestAPauseHasToLast(t *testing.T) {
 	require.Empty(t, n.sample())
 	require.Equal(t, "task_paused 0", n.sample())
 }
+
+func TestASymptomKeepsItsStartWhileItLasts(t *testing.T) {
+	var w Watch
+	since := func(now int64, listening ...string) int64 {
+		closed := OfTask(api.SymptomNotListening, "s/web.1#1")
+		closed.Listening = listening
+		return w.Next(Sample{Current: []*api.Symptom{closed}}, time.Unix(now, 0))[0].Since.GetSeconds()
+	}
+	require.EqualValues(t, 100, since(100))
+	require.EqualValues(t, 100, since(200))
+	require.EqualValues(t, 100, since(300, "127.0.0.1:80"))
+	require.Empty(t, w.Next(Sample{}, time.Unix(400, 0)))
+	require.EqualValues(t, 500, since(500))
+}

@@ -66,6 +66,10 @@ func (a *actor) completeStatus(s *api.TaskStatus) {
 	}
 	if s.Ready && !a.status.Ready {
 		s.ReadySince = timestamppb.Now()
+		s.UnreadySince = nil
+	}
+	if !s.Ready && a.status.Ready {
+		s.UnreadySince = timestamppb.Now()
 	}
 }
 

@@ -71,3 +71,20 @@ func TestASlowTaskOutlastsAHungRuntimeWhileItsProcessDoes(t *testing.T) {
 		assert.False(t, o.known["a"].Slow)
 	})
 }
+
+func TestATaskSaysSinceWhenItHasBeenUnready(t *testing.T) {
+	bubble(t, func(r *rig) {
+		after := func(h worker.Health) *api.TaskStatus {
+			r.settle(time.Minute)
+			r.health["ready"] <- h
+			r.settle(0)
+			return r.known["a"]
+		}
+		r.assign(true, as("a", func(a *api.Assignment) { a.Spec.Health = &api.HealthCheck{Type: "ready"} }))
+		assert.Nil(t, after(worker.Health{Healthy: true}).UnreadySince)
+		since := after(timesOut).UnreadySince.AsTime()
+		assert.True(t, since.After(r.known["a"].ReadySince.AsTime()))
+		assert.Equal(t, since, after(worker.Health{Reason: "500", GivenUp: true}).UnreadySince.AsTime())
+		assert.Nil(t, after(worker.Health{Healthy: true}).UnreadySince)
+	})
+}

@@ -92,7 +92,7 @@ func (w *World) SetReady(task string, ready bool) bool {
 		if ready {
 			return w.withState(st, api.TaskState_TASK_STATE_RUNNING, "")
 		}
-		return notReady(st, "GET / answered 503")
+		return w.notReady(st, "GET / answered 503")
 	})
 }
 
@@ -103,7 +103,7 @@ func (w *World) SetSlow(task string) (isRunning bool) {
 		if !isRunning {
 			return st
 		}
-		st = notReady(st, "health check failed: GET /: no answer in time")
+		st = w.notReady(st, "health check failed: GET /: no answer in time")
 		st.Slow = true
 		return st
 	})

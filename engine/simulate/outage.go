@@ -63,12 +63,12 @@ func (a *agent) withoutDocker(w *World, t *api.Task) *api.TaskStatus {
 	// The agent sees the process of a running container, but can't stop it.
 	if hasStarted && !state.Ended(actual.State) {
 		if w.isDueToStop(t) {
-			a.actual[t.Id] = ensureNotReady(actual, "cannot stop it: "+noDockerMessage)
+			a.actual[t.Id] = w.ensureNotReady(actual, "cannot stop it: "+noDockerMessage)
 		}
 		return a.actual[t.Id]
 	}
 	// There is no process, and only Docker could say why. The agent repeats the state that the engine knows.
-	st := notReady(t.Status, "its state is unknown: "+noDockerMessage)
+	st := w.notReady(t.Status, "its state is unknown: "+noDockerMessage)
 	if st.UnobservedSince == nil {
 		st.UnobservedSince = timestamppb.New(w.Now)
 	}

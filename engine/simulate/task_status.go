@@ -126,7 +126,7 @@ func (s taskStep) afterStarting() *api.TaskStatus {
 	case fate.Crash != nil && fate.CrashesBeforeReady:
 		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
 	case fate.NeverReady || isStillStarting:
-		return ensureNotReady(s.current, startingMessage)
+		return w.ensureNotReady(s.current, startingMessage)
 	case s.task.Console != nil:
 		return s.current // a console is never ready
 	case w.isHeldByTest(s.task.Id, api.TaskState_TASK_STATE_RUNNING):
@@ -147,7 +147,7 @@ func (s taskStep) afterRunning() *api.TaskStatus {
 	case fate.Crash != nil && w.hasElapsed(*fate.Crash, s.current.ReadySince):
 		return w.withState(s.current, api.TaskState_TASK_STATE_FAILED, crashedMessage)
 	case fate.UnhealthyAfter != nil && w.hasElapsed(*fate.UnhealthyAfter, s.current.ReadySince):
-		return ensureNotReady(s.current, unhealthyMessage)
+		return w.ensureNotReady(s.current, unhealthyMessage)
 	case isJob && w.JobsEnd:
 		return w.withState(s.current, api.TaskState_TASK_STATE_COMPLETE, "exited with code 0")
 	case broken.failsLater() && w.hasElapsed(broken.readyFor, s.current.ReadySince):
@@ -179,16 +179,15 @@ func (w *World) hasElapsed(d time.Duration, since *timestamppb.Timestamp) bool {
 
 // withState returns a copy of st in another state since now.
 func (w *World) withState(st *api.TaskStatus, s api.TaskState, message string) *api.TaskStatus {
-	st = proto.CloneOf(st)
+	st = w.notReady(st, message)
 	now := timestamppb.New(w.Now)
 	st.State, st.StateSince = s, now
-	st.Message = message
-	st.Ready, st.Slow = false, false
 	switch s {
 	case api.TaskState_TASK_STATE_STARTING:
 		st.StartedAt = now
 	case api.TaskState_TASK_STATE_RUNNING:
 		st.Ready, st.ReadySince = true, now
+		st.UnreadySince = nil
 	case api.TaskState_TASK_STATE_FAILED:
 		st.ExitCode = 1
 	}
@@ -199,19 +198,22 @@ func (w *World) withState(st *api.TaskStatus, s api.TaskState, message string) *
 }
 
 // notReady returns a copy of st that isn't ready, for the reason in message.
-func notReady(st *api.TaskStatus, message string) *api.TaskStatus {
+func (w *World) notReady(st *api.TaskStatus, message string) *api.TaskStatus {
 	st = proto.CloneOf(st)
+	if st.Ready {
+		st.UnreadySince = timestamppb.New(w.Now)
+	}
 	st.Ready, st.Slow = false, false
 	st.Message = message
 	return st
 }
 
 // ensureNotReady is like notReady, but returns st itself if it says so already.
-func ensureNotReady(st *api.TaskStatus, message string) *api.TaskStatus {
+func (w *World) ensureNotReady(st *api.TaskStatus, message string) *api.TaskStatus {
 	if st.Message == message && !st.Ready {
 		return st
 	}
-	return notReady(st, message)
+	return w.notReady(st, message)
 }
 
 // hasProcess reports whether a task in this state has been started, and hasn't ended.

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -31,10 +32,11 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 		return
 	}
 	failures := 0
-	var last *api.Task
+	var first, last *api.Task
 	for _, t := range tasks {
 		if t.Version == slot.Version && s.hasFailedAfterServing(t) {
 			failures++
+			first = cmp.Or(first, t)
 			last = t
 		}
 	}
@@ -45,7 +47,7 @@ func (s *summary) noteRestarts(slot *api.Slot, tasks []*api.Task) {
 	// in the service's warning.
 	isOutage := s.Want == 1 && s.now.Sub(last.Status.StateSince.AsTime()) < recentRestart
 	s.tally.frequentRestarts = &api.ServiceProblem{
-		Service: s.svc.Name, Slot: slot.Id, Code: CodeRestarting, Note: !isOutage,
+		Service: s.svc.Name, Slot: slot.Id, Code: CodeRestarting, Note: !isOutage, Since: first.Status.StateSince,
 		Advice: "read `orch logs " + slot.Id + "`",
 		Text: fmt.Sprintf("%s has failed at least %d times in %s, most recently with: %s",
 			rollout.Short(slot.Id), failures, span.Format(restartWindow), api.Failure(phrase.Worded(last))),

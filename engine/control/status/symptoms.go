@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
@@ -79,11 +81,24 @@ func (s *summary) requestsProblem(symptoms []*api.Symptom, nodes []string) *api.
 	failed := sum(symptoms, (*api.Symptom).GetCount)
 	requests := sum(symptoms, (*api.Symptom).GetRequests)
 	return &api.ServiceProblem{
-		Service: s.svc.Name, Code: api.SymptomRequestsFailing,
+		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: earliestStart(symptoms),
 		Text: fmt.Sprintf("%d of the last %d requests through %s have failed: %s",
 			failed, requests, prose.FirstFew(nodes), symptoms[0].LastFailure),
 		Advice: FailureAdvice(s.view, s.svc, s.now),
 	}
+}
+
+// earliestStart returns when the first of some symptoms began, or nil if their agents are too old to say.
+func earliestStart(all []*api.Symptom) (earliest *timestamppb.Timestamp) {
+	for _, symptom := range all {
+		if symptom.Since == nil {
+			continue
+		}
+		if earliest == nil || symptom.Since.AsTime().Before(earliest.AsTime()) {
+			earliest = symptom.Since
+		}
+	}
+	return earliest
 }
 
 func sum(all []*api.Symptom, of func(*api.Symptom) uint64) (n uint64) {
@@ -139,7 +154,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	tasks := prose.FirstFew(slotsWithSame(first, all))
 	count := sum(all, (*api.Symptom).GetCount)
 	limits := svc.Spec.GetTask().GetResources()
-	p := &api.ServiceProblem{Service: svc.Name, Code: first.Kind, Note: true}
+	p := &api.ServiceProblem{Service: svc.Name, Code: first.Kind, Note: true, Since: earliestStart(all)}
 	switch first.Kind {
 	case api.SymptomNotListening:
 		p.Text = fmt.Sprintf("port %d is closed in %s, so connections to it are refused; the program listens on %s",

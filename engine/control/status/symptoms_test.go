@@ -117,3 +117,12 @@ func TestOnlyARecentDeploymentIsWorthARollback(t *testing.T) {
 	require.NoError(t, w.Advance(25*time.Hour))
 	require.False(t, advises(), "an old release")
 }
+
+func TestAProblemBeginsWithItsFirstSymptom(t *testing.T) {
+	ofOldAgent := &api.Symptom{Kind: api.SymptomPaused}
+	at := func(second int64) *api.Symptom {
+		return &api.Symptom{Kind: api.SymptomPaused, Since: &timestamppb.Timestamp{Seconds: second}}
+	}
+	require.Nil(t, status.TaskProblem(&api.Service{}, ofOldAgent).Since)
+	require.EqualValues(t, 5, status.TaskProblem(&api.Service{}, at(7), at(5), ofOldAgent, at(9)).Since.GetSeconds())
+}
