@@ -124,6 +124,10 @@ type Observed struct {
 	EndedAt      time.Time
 	ExitCode     int    // -1: unknown
 	Error        string // more than the exit code: "killed: out of memory (limit 64 MiB)"
+	StopSignal   string // of a container, which may have it from its image; empty: as in the task's spec
+	// OutlastedGrace is set if the runtime knows that a stop had to kill processes. The exit code may not show that,
+	// because a start script exits at the signal even if the program behind it doesn't.
+	OutlastedGrace bool
 	// What the image of a container declares: its health check, or nil; and the paths where it keeps data and nothing
 	// is mounted, so that the data is deleted with the container.
 	Health    *api.HealthCheck

@@ -23,7 +23,26 @@ func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Obser
 		a.failWithOutput(ctx, message, seen)
 		return
 	}
+	if state == api.TaskState_TASK_STATE_STOPPED {
+		a.reportStopped(seen)
+		return
+	}
 	a.finish(state, message, seen)
+}
+
+// reportStopped reports the end of a task that the engine wanted to stop, and whether it had to be killed.
+func (a *actor) reportStopped(seen task.Observed) {
+	a.update(func(s *api.TaskStatus) {
+		whyKilled := ""
+		if s.State == api.TaskState_TASK_STATE_STOPPING { // otherwise it has ended before it got the signal
+			whyKilled = task.ExplainKill(a.t.Spec, s.StateSince.AsTime(), seen)
+		}
+		s.State = api.TaskState_TASK_STATE_STOPPED
+		s.Ready = false
+		s.Message = whyKilled
+		s.IgnoredStopSignal = whyKilled != ""
+		s.ExitCode = seen.Code()
+	})
 }
 
 // finalState returns the final state of an ended task, and its message. A server exits with code 0 when Docker or the

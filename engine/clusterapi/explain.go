@@ -109,7 +109,8 @@ type problemSlot struct {
 	isReady bool
 }
 
-// findProblemSlots returns the slots of a service that aren't ready, have a note, or were rolled back, in their order.
+// findProblemSlots returns the slots of a service that aren't ready, have a note, were rolled back, or had to kill
+// their previous task, in their order.
 func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus, notes volumeNotes) []problemSlot {
 	tasksBySlot := map[string][]*api.Task{}
 	for slot, tasks := range v.SlotTasks(svc.Id) {
@@ -131,9 +132,18 @@ func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus
 		s := problemSlot{slot: slot, problem: problemOf(v, shown, notes), isReady: state.Ready(shown)}
 		if !s.isReady || s.problem != "" || wasRolledBack {
 			found = append(found, s)
+		} else if wasLastStopAKill(tasks) {
+			s.problem = "killed"
+			found = append(found, s)
 		}
 	}
 	return found
+}
+
+// wasLastStopAKill reports whether the newest of a slot's ended tasks has ignored its stop signal.
+func wasLastStopAKill(tasks []*api.Task) bool {
+	ended := slices.DeleteFunc(slices.Clone(tasks), state.Live)
+	return state.Latest(ended).GetStatus().GetIgnoredStopSignal()
 }
 
 // problemOf returns why a slot's task isn't ready, or else a note on its volumes or its runtime, or "".

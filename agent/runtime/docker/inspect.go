@@ -55,6 +55,7 @@ func observe(c container.InspectResponse) task.Observed {
 	o := task.Observed{
 		RuntimeID: c.ID, ImageID: shortID(c.Image), TaskID: c.Config.Labels[labelTask],
 		Version: c.Config.Labels[labelVersion], Error: c.State.Error, Unmounted: unmounted(c),
+		StopSignal: c.Config.StopSignal,
 	}
 	o.StartedAt, _ = time.Parse(time.RFC3339Nano, c.State.StartedAt)
 	o.EndedAt, _ = time.Parse(time.RFC3339Nano, c.State.FinishedAt)

@@ -48,10 +48,7 @@ func (r *Runtime) Wait(ctx context.Context, id string) (task.Observed, error) {
 // Stop makes Docker send the container's stop signal and, after the grace period
 // (rounded up to whole seconds), SIGKILL.
 func (r *Runtime) Stop(ctx context.Context, t *task.Task) error {
-	grace := 10 // seconds, as in `docker stop`
-	if d := t.Spec.GetStopGrace(); d != nil {
-		grace = seconds(d.AsDuration())
-	}
+	grace := seconds(task.StopGrace(t.Spec))
 	err := r.docker().ContainerStop(ctx, containerName(r.cfg.Cluster, t.ID), container.StopOptions{Timeout: &grace})
 	if err != nil && !isNotFound(err) {
 		return fmt.Errorf("cannot stop task %q: %w", t.ID, r.plain(err))

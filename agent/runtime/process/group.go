@@ -10,7 +10,7 @@ import (
 
 // stopGroup sends the stop signal to the command's process group, and waits until that has ended or the grace period is
 // over. The command alone says nothing, because the shell of a start script exits at once.
-func (l *launch) stopGroup(ctx context.Context, command int) {
+func (l *launch) stopGroup(ctx context.Context, command int) (isStillRunning bool) {
 	sig := unix.Signal(l.StopSignal)
 	_ = unix.Kill(-command, sig)
 	ctx, cancel := context.WithTimeout(ctx, l.Grace)
@@ -31,4 +31,5 @@ func (l *launch) stopGroup(ctx context.Context, command int) {
 		// Waiting for one process at a time saves scanning /proc over and over. It fails after the grace period.
 		return processOf(pid).await(ctx) != nil
 	})
+	return ctx.Err() != nil && proctree.Find(isStopping) != 0
 }

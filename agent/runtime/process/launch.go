@@ -96,6 +96,8 @@ type ending struct {
 	Code  int // -1: unknown
 	Error string
 	At    time.Time
+
+	OutlastedGrace bool // as in task.Observed
 }
 
 const (

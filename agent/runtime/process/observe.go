@@ -59,6 +59,7 @@ func withEnding(o task.Observed, e ending) task.Observed {
 	o.ExitCode = e.Code
 	o.Error = e.Error
 	o.EndedAt = e.At
+	o.OutlastedGrace = e.OutlastedGrace
 	return o
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -113,15 +112,12 @@ func (r *Runtime) plan(t *task.Task, dir string) (*launch, error) {
 	return l, nil
 }
 
-// defaultGrace is how long a task may take to stop, unless its spec says otherwise. It is the same as Docker's.
-const defaultGrace = 10 * time.Second
-
 // newLaunch returns the settings that follow from a task alone, without a look at this host.
 func (r *Runtime) newLaunch(t *task.Task) (*launch, error) {
 	s := t.Spec
 	l := &launch{
 		TaskID: t.ID, Version: t.Version, Argv: slices.Concat(s.Entrypoint, s.Command),
-		Dir: s.Workdir, Grace: defaultGrace, StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
+		Dir: s.Workdir, Grace: task.StopGrace(s), StopSignal: int(unix.SIGTERM), Stdin: s.Stdin,
 		Cgroup: limits{Name: taskfiles.FolderName(r.cfg.Cluster + " " + t.ID)},
 	}
 	if t.Console {
@@ -132,9 +128,6 @@ func (r *Runtime) newLaunch(t *task.Task) (*launch, error) {
 		l.Cgroup.CPU = res.CpusLimitMilli
 		l.Cgroup.Memory = res.MemoryLimit
 		l.Cgroup.Pids = res.Pids
-	}
-	if s.StopGrace != nil {
-		l.Grace = s.StopGrace.AsDuration()
 	}
 	if s.StopSignal != "" {
 		sig, err := parseSignal(s.StopSignal)

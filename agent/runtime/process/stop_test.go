@@ -42,6 +42,9 @@ func stopScript(t *testing.T, script, program, signal string, grace time.Duratio
 	behind := proctree.Descendants(o.Processes.PID)
 	require.NoError(t, rt.Stop(t.Context(), tk))
 	require.Empty(t, alive(behind...))
+	o, err = rt.Inspect(t.Context(), tk.ID)
+	require.NoError(t, err)
+	require.Equal(t, hasShim && grace < time.Hour, o.OutlastedGrace)
 	return dir
 }
 

@@ -25,6 +25,8 @@ type supervisor struct {
 	cgroup  bool // the task's cgroup exists
 	child   int
 	copied  chan struct{} // closed when all output has been logged
+
+	outlastedGrace bool // as in task.Observed
 }
 
 // createCgroup creates the task's cgroup and reports whether it did. Only a task with limits needs one.
@@ -110,7 +112,7 @@ func (s *supervisor) procs() []int {
 // supervise reaps processes until the command has ended, and returns its status. On
 // SIGTERM it stops the command, and also waits for its process group.
 func (s *supervisor) supervise() (status syscall.WaitStatus) {
-	var stopped chan struct{} // not nil during a stop
+	var stopped chan bool // not nil during a stop
 	hasEnded := false
 	for {
 		if w, ended := s.reap(); ended {
@@ -122,13 +124,10 @@ func (s *supervisor) supervise() (status syscall.WaitStatus) {
 		select {
 		case sig := <-s.signals:
 			if sig == unix.SIGTERM && stopped == nil {
-				stopped = make(chan struct{})
-				go func() {
-					s.launch.stopGroup(context.Background(), s.child)
-					close(stopped)
-				}()
+				stopped = make(chan bool)
+				go func() { stopped <- s.launch.stopGroup(context.Background(), s.child) }()
 			}
-		case <-stopped: // the group has ended, or its grace period is over
+		case s.outlastedGrace = <-stopped: // the group has ended, or its grace period is over
 			stopped = nil
 			_ = proctree.Kill(context.Background(), s.procs)
 		}
@@ -163,7 +162,7 @@ func (s *supervisor) end(status syscall.WaitStatus) error {
 	case <-s.copied:
 	case <-time.After(2 * time.Second): // a process outside the task has the pipes open
 	}
-	e := ending{Code: status.ExitStatus(), At: time.Now()}
+	e := ending{Code: status.ExitStatus(), At: time.Now(), OutlastedGrace: s.outlastedGrace}
 	if status.Signaled() {
 		e.Code = signalExitBase + int(status.Signal())
 		if oom && status.Signal() == unix.SIGKILL {

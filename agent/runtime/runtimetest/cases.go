@@ -94,8 +94,24 @@ func kills(s *suite) {
 	if took := time.Since(start); took < 900*time.Millisecond || took > 8*time.Second {
 		s.Errorf("stop took %v", took)
 	}
-	if o := s.wait(t.ID); o.ExitCode != 137 {
-		s.Errorf("stopped %+v", o)
+	o := s.wait(t.ID)
+	why := task.ExplainKill(t.Spec, start, o)
+	if o.ExitCode != 137 || !strings.HasPrefix(why, "killed after 1s because it ignored SIGTERM") {
+		s.Errorf("stopped %+v: %q", o, why)
+	}
+}
+
+// exitsLikeAKill stops a program that responds to its signal with the exit code of a kill.
+func exitsLikeAKill(s *suite) {
+	t := s.task("term", "exit=137")
+	t.Spec.StopGrace = durationpb.New(time.Minute)
+	s.start(t)
+	s.ready(t.ID, "ready")
+	start := time.Now()
+	s.check(s.rt.Stop(s.Context(), t))
+	o := s.wait(t.ID)
+	if why := task.ExplainKill(t.Spec, start, o); o.ExitCode != 137 || why != "" {
+		s.Errorf("stopped %+v: %q", o, why)
 	}
 }
 

@@ -66,6 +66,7 @@ func Run(t *testing.T, f Fixture) {
 		{"exit codes and output", exits}, {"environment and folder", environment},
 		{"secrets in arguments", secretArguments},
 		{"stop is graceful", graceful}, {"stop kills after the grace", kills},
+		{"stop tells exit code 137 from a kill", exitsLikeAKill},
 		{"no process is left", daemons}, {"start and remove twice", twice},
 		{"a new agent finds its tasks", adopts}, {"exec", execs},
 		{"a cancelled command leaves no process", execTree}, {"exec with a terminal", terminal},

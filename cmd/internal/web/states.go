@@ -124,6 +124,8 @@ func attemptBadge(t *api.Task) badge {
 	switch s := t.Status.GetState(); {
 	case s == api.TaskState_TASK_STATE_COMPLETE:
 		return badge{"completed", good}
+	case t.Status.GetIgnoredStopSignal():
+		return badge{"killed", warn}
 	case s == api.TaskState_TASK_STATE_STOPPED:
 		return badge{"stopped", idle}
 	case state.Ended(s):

@@ -116,6 +116,11 @@ func main() {
 			signal.Notify(c, syscall.SIGHUP)
 			fmt.Println("ready")
 			<-c
+		case "term": // waits for it, and goes on
+			c := make(chan os.Signal, 1)
+			signal.Notify(c, syscall.SIGTERM)
+			fmt.Println("ready")
+			<-c
 		case "deaf":
 			signal.Ignore(syscall.SIGTERM, syscall.SIGINT)
 		case "count":
