@@ -78,6 +78,9 @@ func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	var worst problem
 	st.State, worst = t.diagnose(v, lateAt, now)
 	worst.writeTo(st)
+	if st.Last.IsEmpty() { // this is no problem, because a new site may have no uploads yet
+		st.Note = "the volume had no files at its last backup; if it should have, check the path at which it is mounted"
+	}
 	return st
 }
 

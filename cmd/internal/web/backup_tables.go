@@ -119,7 +119,7 @@ func backupName(s *api.BackupStatus) cell {
 
 // stateCell returns the state of a subject, with its run in progress, or else with what has gone wrong.
 func (b *backupRuns) stateCell(ctx context.Context, s *api.BackupStatus) cell {
-	c := cell{State: badgeOf(s.State), Note: s.Problem}
+	c := cell{State: backupBadge(s), Note: s.Problem}
 	i := slices.IndexFunc(s.Runs, (*api.BackupRun).Open)
 	if i < 0 {
 		if c.Note == "" && s.WaitsFor != "" {
@@ -130,6 +130,7 @@ func (b *backupRuns) stateCell(ctx context.Context, s *api.BackupStatus) cell {
 				c.Note = render.BackupActivity(run) + " failed: " + run.Reason
 			}
 		}
+		c.Note = cmp.Or(c.Note, s.Note)
 		return c
 	}
 	run := s.Runs[i]

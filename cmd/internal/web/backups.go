@@ -10,6 +10,7 @@ import (
 
 	"orch/builtins"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/internal/restic"
@@ -82,11 +83,12 @@ func backupsOf(c clients.Cluster, subject string) func(context.Context) (*api.Li
 func backupFacts(all []*api.BackupStatus) (facts []fact) {
 	counts := map[string]int{}
 	for _, s := range all {
-		counts[s.State]++
+		counts[render.BackupState(s)]++
 	}
 	for _, f := range []struct{ state, label string }{
 		{api.BackupOK, "Up to date"}, {api.BackupRefuted, "Failed verification"}, {api.BackupFailing, "Failing"},
 		{api.BackupLate, "Late"}, {api.BackupPending, "Pending"}, {api.BackupOff, "Turned off"},
+		{render.BackupBlocked, "Blocked"}, {render.BackupEmpty, "Empty"},
 	} {
 		if n := counts[f.state]; n > 0 {
 			facts = append(facts, fact{f.label, cell{Text: fmt.Sprintf("%d of %d", n, len(all))}})
@@ -101,12 +103,24 @@ func backupProblems(all []*api.BackupStatus) (notices []*tree.Element) {
 	all = filtered(all, hasBackupProblem)
 	for _, s := range all[:min(len(all), few)] {
 		name := backupName(s)
+		shown := backupBadge(s)
 		notices = append(notices, notice{
-			Tone: toneOf(s.State), Title: link{Text: name.Text + ": " + badgeOf(s.State).Text},
+			Tone: shown.Tone, Title: link{Text: name.Text + ": " + shown.Text},
 			Text: []string{asSentence(s.Problem), asSentence(s.Advice)},
 		}.element("problem:"+backupID(s)))
 	}
 	return notices
+}
+
+func backupBadge(s *api.BackupStatus) badge {
+	switch shown := render.BackupState(s); shown {
+	case render.BackupBlocked:
+		return badge{shown, warn}
+	case render.BackupEmpty:
+		return badge{shown, idle}
+	default:
+		return badgeOf(shown)
+	}
 }
 
 func hasBackupProblem(s *api.BackupStatus) bool { return s.Problem != "" && s.State != api.BackupOff }

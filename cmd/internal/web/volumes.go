@@ -105,5 +105,5 @@ func lastBackupCell(backups *api.ListBackupsResponse, c *api.VolumeStatus) cell 
 	if i < 0 {
 		return cell{Note: "not backed up"}
 	}
-	return cell{State: badgeOf(own[i].State), Text: ageOf(own[i].Last.GetTakenAt())}
+	return cell{State: backupBadge(own[i]), Text: ageOf(own[i].Last.GetTakenAt())}
 }

@@ -107,14 +107,15 @@ func backupStatusTable(all []*api.BackupStatus) *cli.Table {
 		if s.NextAt != nil {
 			next = s.NextAt.AsTime().Local().Format(toTheMinute)
 		}
-		t.Add(render.BackupSubject(s.Subject, s.Copy), s.Target, s.State, cmp.Or(cli.Ago(s.Last.GetTakenAt()), "never"),
+		t.Add(render.BackupSubject(s.Subject, s.Copy), s.Target, render.BackupState(s),
+			cmp.Or(cli.Ago(s.Last.GetTakenAt()), "never"),
 			size, cmp.Or(cli.Ago(s.Verified.GetTakenAt()), "never"), render.Elapsed(check.GetTook()), why,
 			s.Node, fmt.Sprint(s.Count), next, strings.Join(s.After, ","))
 	}
 	return t
 }
 
-// backupWhy returns the column WHY: a problem, or else what the backup waits for, or else what it is doing.
+// backupWhy returns the column WHY: the first there is of a problem, what the backup waits for or is doing, and a note.
 func backupWhy(s *api.BackupStatus) string {
 	why := strings.TrimSuffix(s.Problem+"; "+s.Advice, "; ")
 	if why == "" && s.WaitsFor != "" {
@@ -125,7 +126,7 @@ func backupWhy(s *api.BackupStatus) string {
 			why = render.BackupActivity(run)
 		}
 	}
-	return why
+	return cmp.Or(why, s.Note)
 }
 
 func backupTable(all []*api.Backup) *cli.Table {
