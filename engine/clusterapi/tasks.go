@@ -40,7 +40,9 @@ func (s *Server) ListTasks(
 
 // listTasks returns the tasks that a request selects, whole or as summaries, with notes on their problems.
 func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTasksResponse {
-	out := &api.ListTasksResponse{NodeNames: map[string]string{}, Images: map[string]string{}}
+	out := &api.ListTasksResponse{
+		NodeNames: map[string]string{}, Images: map[string]string{}, Marks: map[string]string{},
+	}
 	nodeOf := v.NodeFinder()
 	versions := versionCache{}
 	notes := volumeNotesOf(v, selectedVolumes(v, r, nodeID))
@@ -52,13 +54,18 @@ func listTasks(v state.View, r *api.ListTasksRequest, nodeID string) *api.ListTa
 		t = status.TaskAsShown(t, n)
 		note := cmp.Or(notes.of(t), runtimeNote(v, t, n), symptoms.of(t, n)) // only the first is shown
 		t = wordedWithNote(t, note)
+		mark := status.TaskMark(v, version.service, version.rollout, t)
 		if r.Summaries {
 			summary := api.Summarize(t, n.GetName(), spec.ShortImage(version.image))
 			summary.HasRoles = version.hasRoles
+			summary.Mark = mark
 			out.Summaries = append(out.Summaries, summary)
 			continue
 		}
 		out.Tasks = append(out.Tasks, t)
+		if mark != "" {
+			out.Marks[t.Id] = mark
+		}
 		if version.image != "" {
 			out.Images[t.Id] = version.image
 		}
@@ -91,6 +98,8 @@ type versionKey struct{ service, version string }
 type listedVersion struct {
 	image    string
 	hasRoles bool
+	service  *api.Service
+	rollout  *api.Rollout // the newest of the service, or nil
 }
 
 func (c versionCache) lookUp(v state.View, t *api.Task) listedVersion {
@@ -98,7 +107,9 @@ func (c versionCache) lookUp(v state.View, t *api.Task) listedVersion {
 	version, isCached := c[key]
 	if !isCached {
 		version.image = v.Version(t.ServiceId, t.Version).GetTask().GetImage()
-		version.hasRoles = len(state.ServedRoles(v.Service(t.ServiceId))) > 0
+		version.service = v.Service(t.ServiceId)
+		version.rollout = v.Rollout(version.service.GetRolloutId())
+		version.hasRoles = len(state.ServedRoles(version.service)) > 0
 		c[key] = version
 	}
 	return version

@@ -37,25 +37,35 @@ func taskTable(r *api.ListTasksResponse, output string) *cli.Table {
 	t := &cli.Table{Wide: 7, Header: []string{
 		"TASK", "STATE", "READY", "NODE", "IMAGE", "FOR", "WHY", "UNTIL", "VERSION", "ADDRESS", "RUNTIME ID",
 	}}
-	// ROLE is the last column that is shown, so that the others keep their positions.
-	withRole := func(_ string, cells ...string) []string { return cells }
-	if slices.ContainsFunc(all, (*api.TaskSummary).GetHasRoles) {
-		at := len(t.Header)
-		if output != "wide" {
-			at, t.Wide = t.Wide, t.Wide+1
-		}
-		withRole = func(role string, cells ...string) []string { return slices.Insert(cells, at, role) }
+	// ROLE and MARK only appear if a task needs them. They are shown last, so that the others keep their positions.
+	hasRoles := slices.ContainsFunc(all, (*api.TaskSummary).GetHasRoles)
+	hasMarks := slices.ContainsFunc(all, func(s *api.TaskSummary) bool { return s.Mark != "" })
+	fixed := len(t.Header)
+	end := t.Wide
+	if output == "wide" {
+		end = fixed
 	}
-	t.Header = withRole("ROLE", t.Header...)
+	row := func(role, mark string, cells ...string) []string {
+		var optional []string
+		if hasRoles {
+			optional = append(optional, role)
+		}
+		if hasMarks {
+			optional = append(optional, mark)
+		}
+		return slices.Insert(cells, end, optional...)
+	}
+	t.Header = row("ROLE", "MARK", t.Header...)
+	t.Wide += len(t.Header) - fixed
 	for _, s := range all {
 		until := ""
 		if s.Deadline != nil {
 			until = s.Deadline.AsTime().Local().Format("15:04:05")
 		}
-		t.Add(withRole(strings.Join(s.Roles, ","), s.Id, s.State, yesNo(s.Ready), s.Node, s.Image, cli.Ago(s.Since),
-			s.Reason, until, s.Version, s.Address, s.RuntimeId)...)
+		t.Add(row(strings.Join(s.Roles, ","), s.Mark, s.Id, s.State, yesNo(s.Ready), s.Node, s.Image,
+			cli.Ago(s.Since), s.Reason, until, s.Version, s.Address, s.RuntimeId)...)
 		for _, side := range s.Sidecars {
-			t.Add(withRole("", "  "+side.Name, api.StateName(side.State), yesNo(side.Ready), "", "",
+			t.Add(row("", "", "  "+side.Name, api.StateName(side.State), yesNo(side.Ready), "", "",
 				cli.Ago(side.StateSince), sidecarReason(side), "", "", "", cli.ShortID(side.RuntimeId))...)
 		}
 	}

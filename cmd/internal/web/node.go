@@ -144,8 +144,8 @@ func (s *clusterState) nodeTasks(tasks []*api.Task, showAll bool, address string
 	}
 	var rows []row
 	for _, t := range shown {
-		state := cell{State: taskBadge(t), Note: api.TaskReason(t)}
-		if s.isNew(t) {
+		state := cell{State: taskBadge(t), Text: s.tasks.Marks[t.Id], Note: api.TaskReason(t)}
+		if state.Text == "" && s.isNew(t) {
 			state.Text = "new version"
 		}
 		var cpu, memory cell

@@ -60,7 +60,8 @@ func taskList(
 		items[i] = element("task:"+t.Id, "service-entry", listEntry{
 			Name: link{taskName(t.SlotId), pathOf("task", t.Id)}, State: attemptBadge(t), IsNew: cs.isNew(t),
 			Details: []string{
-				rolesText(t), cs.tasks.NodeNames[t.NodeId], spec.ShortImage(cs.tasks.Images[t.Id]), memory[t.Id],
+				cs.tasks.Marks[t.Id], rolesText(t), cs.tasks.NodeNames[t.NodeId],
+				spec.ShortImage(cs.tasks.Images[t.Id]), memory[t.Id],
 			},
 			Reason: api.TaskReason(t),
 		})
