@@ -105,12 +105,12 @@ func explainProblemSlots(
 // problemSlot is a slot that is worth explaining.
 type problemSlot struct {
 	slot    *api.Slot
-	problem string // "" if it is fine again after a rollback
+	problem string // "" if it is fine again after a rollback or a kill
 	isReady bool
 }
 
-// findProblemSlots returns the slots of a service that aren't ready, have a note, were rolled back, or had to kill
-// their previous task, in their order.
+// findProblemSlots returns the slots of a service that aren't ready, have a note, or were rolled back, in their order.
+// They are followed by the slots that are fine, but whose previous task had to be killed.
 func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus, notes volumeNotes) []problemSlot {
 	tasksBySlot := map[string][]*api.Task{}
 	for slot, tasks := range v.SlotTasks(svc.Id) {
@@ -118,7 +118,7 @@ func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus
 	}
 	slots := v.SlotsOf(svc.Id)
 	state.SortSlots(slots)
-	var found []problemSlot
+	var found, killed []problemSlot
 	for _, slot := range slots {
 		tasks := tasksBySlot[slot.Id]
 		representative := representativeTask(slot, tasks)
@@ -133,11 +133,10 @@ func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus
 		if !s.isReady || s.problem != "" || wasRolledBack {
 			found = append(found, s)
 		} else if wasLastStopAKill(tasks) {
-			s.problem = "killed"
-			found = append(found, s)
+			killed = append(killed, s)
 		}
 	}
-	return found
+	return append(found, killed...)
 }
 
 // wasLastStopAKill reports whether the newest of a slot's ended tasks has ignored its stop signal.
