@@ -54,7 +54,7 @@ func SituationOf(v state.View, svc *api.Service, now time.Time) Situation {
 		if isReadyReplica(v, slot, tasks) {
 			sit.Ready++
 		}
-		sit.IsFailing = sit.IsFailing || slices.ContainsFunc(tasks, isFailing)
+		sit.IsFailing = sit.IsFailing || hasFailingTask(v, svc, tasks)
 		if slices.ContainsFunc(tasks, waitsForRoom) {
 			sit.WhyNotUp = "tasks are waiting for a node with room"
 		}
@@ -92,11 +92,33 @@ func hasLiveDependent(v state.View, service string, seen map[string]bool) bool {
 	return false
 }
 
-func isFailing(t *api.Task) bool {
-	if !state.Wanted(t) || state.Ready(t) {
-		return false
+// hasFailingTask reports whether one of a slot's tasks keeps failing or has no node, so that the service might not wake
+// from a sleep.
+func hasFailingTask(v state.View, svc *api.Service, tasks []*api.Task) bool {
+	for _, t := range tasks {
+		if !state.Wanted(t) || state.Ready(t) {
+			continue
+		}
+		if t.Failures > 0 {
+			return true
+		}
+		if t.NodeId == "" && !servesOnDrainedNode(v, svc, tasks) {
+			return true
+		}
 	}
-	return t.Failures > 0 || t.NodeId == ""
+	return false
+}
+
+// servesOnDrainedNode reports whether a slot's task only has a successor because its node is drained. The service would
+// wake on that node again (engine/control/sleep.go), so it may sleep although the successor has nowhere to go.
+func servesOnDrainedNode(v state.View, svc *api.Service, tasks []*api.Task) bool {
+	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
+		if !state.IsServingReachable(t) || t.Version != svc.Version {
+			return false
+		}
+		n := v.Node(t.NodeId)
+		return n.GetAvailability() == api.NodeDrain && !n.DrainStops && spec.Fits(svc.Spec, n)
+	})
 }
 
 // ServingTasks returns the ids of the tasks in which the probes of a service's policy may run.
