@@ -19,7 +19,9 @@ func psCommand() *cobra.Command {
 		Use: "ps [STACK | STACK/SERVICE]", Short: "List tasks and their status", Args: cli.UpTo(1),
 		Long: `List the tasks of all stacks, of one stack or of one service. For a task that
 isn't ready, WHY shows what it is waiting for and FOR shows how long it has
-waited; -o wide adds the deadline and the task's address.`,
+waited; -o wide adds the deadline and the task's address. During a rollout,
+MARK shows which tasks are old, canaries, other surge tasks, or withdrawn by a
+rollback.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &api.ListTasksRequest{Stack: strings.Join(args, ""), Node: node, All: all}
 			if strings.Contains(request.Stack, "/") {
