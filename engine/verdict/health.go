@@ -91,6 +91,7 @@ func (s service) healthOfRunning(slots slotCounts) *api.HealthVerdict {
 		return newHealth(api.HealthDown, fact{cause: because(api.CauseUnreachable, why)})
 	}
 	if symptom := s.symptom(); symptom.cause != nil {
+		symptom.cause.Node = cmp.Or(symptom.cause.Node, slots.worst.cause.Node) // it may also have lost tasks there
 		return newHealth(api.HealthFailingClients, symptom)
 	}
 	lacksTasks := s.status.Ready < s.status.Want || s.status.OnlySurgeServes
@@ -137,7 +138,7 @@ func vacantRole(s *api.ServiceStatus) (vacant *api.RoleStatus) {
 
 func (s service) whyVacant(role *api.RoleStatus, slots slotCounts) fact {
 	text := phrase.Text(phrase.RoleVacant(role.Name))
-	return fact{because(api.CauseRoleVacant, text), slots.lastLoss}
+	return fact{onNode(api.CauseRoleVacant, slots.worst.cause.Node, text), slots.lastLoss}
 }
 
 // jobHealth returns the health of a job. A job serves nobody, so it is never worse than degraded.
@@ -166,7 +167,8 @@ func (s service) hasFailedRun(run *api.JobRun) bool {
 	case run.GetVersion() != s.row.Version:
 		return false // its new version has yet to run
 	case job.GetSchedule() != "":
-		return run.Outcome == api.OutcomeFailed // after a cancelled run, it simply runs again
+		// After a cancelled run, it simply runs again. An operator may also have made up for a failed one.
+		return run.Outcome == api.OutcomeFailed && s.row.Run.GetOutcome() != api.OutcomeSucceeded
 	case s.row.Tolerated:
 		return false // an operator's rollback has gone on without it
 	}

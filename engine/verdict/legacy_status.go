@@ -41,7 +41,7 @@ func inferHealth(stack *api.StackStatus, s *api.ServiceStatus) (string, *api.Ver
 	case stack.GetStopped() || stack.GetRemoved() || isShuttingDown:
 		return api.HealthStopped, because(api.CauseStopped, "")
 	case s.Mode == api.ModeJob:
-		return inferJobHealth(s)
+		return inferJobHealth(stack, s)
 	case s.NextStart.GetProblem() != "":
 		return api.HealthDown, onNode(api.CauseNoNode, s.NextStart.Node, s.NextStart.Problem)
 	case s.State == api.ServiceAsleep || isWaking:
@@ -60,12 +60,14 @@ func inferHealth(stack *api.StackStatus, s *api.ServiceStatus) (string, *api.Ver
 	return api.HealthOK, nil
 }
 
-func inferJobHealth(s *api.ServiceStatus) (string, *api.VerdictCause) {
+func inferJobHealth(stack *api.StackStatus, s *api.ServiceStatus) (string, *api.VerdictCause) {
 	switch {
 	case s.NextStart.GetProblem() != "":
 		return api.HealthDegraded, onNode(api.CauseNoNode, s.NextStart.Node, s.NextStart.Problem)
 	case s.Failed:
 		return api.HealthDegraded, because(api.CauseRunFailed, "its run failed: "+s.Reason)
+	case s.State == api.ServiceWaiting && s.Reason != "" && stack.GetOutcome() != "": // not for its turn in a release
+		return api.HealthDegraded, because(api.CauseUnknown, s.Reason)
 	}
 	return api.HealthOK, nil
 }

@@ -58,16 +58,30 @@ func (c *slotCounts) addLoss(why fact) {
 	c.firstLoss = earlier(c.firstLoss, why.since)
 	c.lastLoss = later(c.lastLoss, why.since)
 	isFirstFault := isOrdinary(c.worst.cause) && !isOrdinary(why.cause)
-	if c.worst.cause == nil || isFirstFault {
+	// A failed node or dependency must not hide a fault that will still be there once it is back.
+	isFirstOwnFault := isOwnFault(why.cause) && !isOwnFault(c.worst.cause)
+	if c.worst.cause == nil || isFirstFault || isFirstOwnFault {
 		c.worst = why
 	}
 }
 
+// isOwnFault reports whether a cause, which may be nil, lies with the service's own program.
+func isOwnFault(cause *api.VerdictCause) bool {
+	return slices.Contains([]string{api.CauseTaskFailing, api.CauseTaskUnready, api.CauseTaskSlow}, cause.GetCode())
+}
+
 // whyNotServing returns why none of a slot's tasks serves. They are in the order of their creation.
 func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
-	// The oldest fault comes first: if a task is lost with its node, it matters less that its successor finds no room.
+	if why := s.faultOf(state.Latest(tasks), tasks); isOwnFault(why.cause) {
+		return why
+	}
+	// The oldest fault comes next: if a task is lost with its node, it matters less that its successor finds no room.
 	for _, t := range tasks {
 		if why := s.faultOf(t, tasks); why.cause != nil {
+			keepsFailing := t.Failures > 0 && t.Status.GetReadySince() == nil
+			if keepsFailing && why.cause.Code == api.CauseNodeDown {
+				why.cause.Node = "" // it was failing before its node did, so the node's return won't be enough
+			}
 			return why
 		}
 	}

@@ -99,7 +99,7 @@ var Table = []Entry{
 	{Health: api.HealthDegraded, Badge: "degraded", Tone: Warn, State: "degraded"},
 
 	{Change: api.ChangeFailedRestored, Badge: "rolled back", Tone: Warn, State: "rolled back"},
-	{Change: api.ChangeAwaitingOperator, Badge: "waiting", Tone: Warn, State: converging, NoteFor: 24 * time.Hour},
+	{Change: api.ChangeAwaitingOperator, Badge: "waiting", Tone: Warn, State: converging, NoteFor: Forever},
 	{Change: api.ChangeProgressing, Causes: []string{api.CauseRollback},
 		Badge: "rolling back", Tone: Warn, State: "rolling back", NoteFor: Forever},
 	{Change: api.ChangeQueued, Badge: "queued", Tone: Busy, State: converging, NoteFor: Forever},

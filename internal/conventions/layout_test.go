@@ -199,10 +199,10 @@ var may = map[string][]string{
 	"engine/monitor/alert": {"engine/api", "engine/control/loop", "engine/control/rollout", "engine/state"},
 	"engine/monitor/event": {
 		"engine/api", "engine/certs", "engine/control/rollout", "engine/spec", "engine/state", "engine/volume",
-		"engine/backup", "engine/control", "engine/control/status", "engine/volume/drain",
+		"engine/backup", "engine/verdict", "engine/volume/drain",
 	},
 	"engine/monitor/examiner": {
-		"engine/api", "engine/control/loop", "engine/control/status", "engine/monitor/problem", "engine/spec",
+		"engine/api", "engine/control/loop", "engine/monitor/problem",
 		"engine/state", "engine/volume/drain", "engine/monitor/event",
 	},
 	"engine/monitor/problem": {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,7 +53,7 @@ func (e *examiner) run(ctx context.Context, news *wake.Signal) {
 		defer e.mu.Unlock()
 		e.last = diagnosis{at: time.Now(), err: err}
 		if err == nil {
-			e.last.findings = append(report.Findings, report.Notes...)
+			e.last.findings = append(report.Findings, slices.DeleteFunc(report.Notes, problem.Finding.IsRoutine)...)
 		}
 		close(e.ended)
 		e.ended = nil

@@ -74,7 +74,9 @@ func printReport(w io.Writer, report *doctor.Report) {
 	printInherited(w, report)
 	nothing := "Nothing"
 	for _, f := range report.Notes {
-		nothing = "Nothing else"
+		if f.Code != problem.CodeStackIdle {
+			nothing = "Nothing else"
+		}
 		f.About = "Note on " + f.About
 		printFinding(w, f, "")
 	}

@@ -77,6 +77,13 @@ func (s *summary) alertWarning() string {
 	return strings.Join(all, "; ")
 }
 
+const scheduledRunWarning = "its last scheduled run failed: "
+
+// WarnsOfScheduledRun reports whether the warning of a job is that its last scheduled run has failed.
+func WarnsOfScheduledRun(s *api.ServiceStatus) bool {
+	return strings.HasPrefix(OtherWarning(s), scheduledRunWarning)
+}
+
 // failedOnSchedule returns a warning if the newest run of a job was a scheduled one that failed, or "". No release
 // waits for such a run, so nothing else would report it.
 func (s *summary) failedOnSchedule() string {
@@ -84,7 +91,7 @@ func (s *summary) failedOnSchedule() string {
 		return ""
 	}
 	if r := s.svc.Run; r.GetTrigger() != api.TriggerOperator && r.GetOutcome() == api.OutcomeFailed {
-		return "its last scheduled run failed: " + s.Reason
+		return scheduledRunWarning + s.Reason
 	}
 	return ""
 }

@@ -1,13 +1,13 @@
 package event
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/control"
-	"orch/engine/control/status"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // wakeNotice is how long a service is watched after it was woken. Only the leader's memory says that a wake has
@@ -31,7 +31,7 @@ func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
 			w.judgedWakes[svc.Id] = wokenAt
 			continue
 		}
-		if why := whyWakeFailed(v, svc, wokenAt, now); why != "" {
+		if why := whyWakeFailed(v, svc, now); why != "" {
 			w.judgedWakes[svc.Id] = wokenAt
 			all = append(all, &api.Event{
 				Scope: api.ScopeService, Type: "service.wake_failed", Stack: svc.Stack, Service: svc.Name, Message: why,
@@ -44,16 +44,10 @@ func (w *Warnings) failedWakes(v state.View, now time.Time) (all []*api.Event) {
 func hasBeenReady(t *api.Task) bool { return t.Status.GetReadySince() != nil }
 
 // whyWakeFailed returns why a service that was woken doesn't come up, or "" if it may still be starting.
-func whyWakeFailed(v state.View, svc *api.Service, wokenAt, now time.Time) string {
-	if problem := control.NextStart(v, svc, now).GetProblem(); problem != "" {
-		return problem
-	}
-	progress := status.Progress(v, svc, now)
-	if progress.Ready > 0 {
+func whyWakeFailed(v state.View, svc *api.Service, now time.Time) string {
+	s := verdict.NewJudge(v, now).Service(svc)
+	if s.Health.State != api.HealthDown || s.Health.Serving > 0 {
 		return ""
 	}
-	if progress.Failed || progress.LastFailure != "" || now.Sub(wokenAt) >= status.RiseTimeout {
-		return "it has no ready task: " + progress.Reason
-	}
-	return ""
+	return cmp.Or(s.NextStart.GetProblem(), "it has no ready task: "+s.Health.Cause.GetText())
 }

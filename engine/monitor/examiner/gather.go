@@ -4,7 +4,6 @@ package examiner
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -12,10 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/monitor/problem"
-	"orch/engine/spec"
-	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume/drain"
 )
@@ -95,12 +91,10 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 	if err := calls.Wait(); err != nil {
 		return ev, err
 	}
-	// Only a leader lists volumes, and that call's error would hide the finding that there is no leader. Tasks only
-	// refine other findings, and each call for them would wait for a leader again.
+	// Only a leader lists volumes, and that call's error would hide the finding that there is no leader.
 	if !ev.IsLed() {
 		return ev, nil
 	}
-	gatherTasks(ctx, c, ev)
 	return ev, gatherVolumes(ctx, c, ev)
 }
 
@@ -129,42 +123,6 @@ func gatherStacks(ctx context.Context, c Cluster, ev *problem.Evidence) error {
 		}
 	}
 	return nil
-}
-
-// gatherTasks gets the tasks of the services that have an outage. It ignores errors, because the outage is reported in
-// any case. The tasks only show whether a failed node is to blame, or whether the service is merely starting.
-func gatherTasks(ctx context.Context, c Cluster, ev *problem.Evidence) {
-	var mu sync.Mutex
-	var calls errgroup.Group
-	calls.SetLimit(8)
-	ev.Tasks = map[string][]*api.Task{}
-	for _, s := range ev.Stacks {
-		for _, svc := range s.Services {
-			if status.Outage(s, svc, ev.Now) == "" {
-				continue
-			}
-			calls.Go(func() error {
-				id := spec.ServiceID(s.Stack, svc.Name)
-				if tasks, err := wantedTasks(ctx, c, id); err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					ev.Tasks[id] = tasks
-				}
-				return nil
-			})
-		}
-	}
-	_ = calls.Wait() // none fails
-}
-
-func wantedTasks(ctx context.Context, c Cluster, service string) (wanted []*api.Task, err error) {
-	r, err := call(ctx, c.ListTasks, &api.ListTasksRequest{Service: service, NoNodeNames: true})
-	for _, t := range r.Tasks {
-		if state.Wanted(t) {
-			wanted = append(wanted, t)
-		}
-	}
-	return wanted, err
 }
 
 // gatherVolumes gets the volumes, and the tasks of the drained nodes that have some.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -108,7 +109,7 @@ func (l *Loop) examine(ctx context.Context, checks nodeChecks) (time.Time, error
 		return time.Time{}, err
 	}
 	evidence.Network, evidence.Images = checks.network, checks.images
-	found := evidence.Examine()
+	found := slices.DeleteFunc(evidence.Examine(), problem.Finding.IsRoutine)
 	l.findings.Store(&found)
 	return evidence.Now, nil
 }

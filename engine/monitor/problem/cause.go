@@ -5,34 +5,70 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/state"
 )
 
-// fold moves each finding that has a cause into the consequences of the finding about that cause. The checks only
-// name a cause that explains the whole finding, so a fault that would outlast it remains a finding of its own.
+// fold moves each finding that has a cause into the consequences of the finding at the end of its chain of causes. The
+// checks only name a cause that explains the whole finding, so a fault that would outlast it remains one of its own.
 //
-// If node a is down, the findings about its services and volumes name it as their cause, and only the node's finding is
-// left in the result. A finding whose cause has no finding stays where it is.
+// If node a is down, the finding about its database names the node as its cause, and those about the database's clients
+// name the database. Only the node's finding is left. A finding whose cause has no finding stays where it is.
 func fold(all []Finding) (folded []Finding) {
-	causeIndex := map[Subject]int{}
+	causeIndex := indexCauses(all)
+	roots := make([]int, len(all))
+	consequences := map[int][]Finding{} // by the index of their root
 	for i, f := range all {
-		if f.mayExplainOthers() {
-			causeIndex[f.Subject] = i // of several findings about one subject, the last one wins
+		roots[i] = rootOf(i, all, causeIndex)
+		if roots[i] == i {
+			continue
 		}
-	}
-	consequences := map[int][]Finding{} // by the index of their cause
-	for _, f := range all {
-		if i, isExplained := causeIndex[f.cause]; isExplained {
-			consequences[i] = append(consequences[i], f)
+		// Every webhook that would hear of it also hears of a service of the same stack.
+		if f.cause.Stack != "" && f.cause.Stack == f.Subject.Stack && !f.outlastsCause() {
+			f.hasNoEvent = true
 		}
+		consequences[roots[i]] = append(consequences[roots[i]], f)
 	}
 	for i, f := range all {
-		if _, isExplained := causeIndex[f.cause]; !isExplained {
+		if roots[i] == i {
 			folded = append(folded, f.withConsequences(consequences[i]))
 		}
 	}
 	return folded
 }
+
+// indexCauses returns the index of the worst finding about each subject that may explain others.
+func indexCauses(all []Finding) map[Subject]int {
+	index := map[Subject]int{}
+	for i, f := range all {
+		other, exists := index[f.Subject]
+		if f.isCause && (!exists || f.Severity > all[other].Severity) {
+			index[f.Subject] = i
+		}
+	}
+	return index
+}
+
+// rootOf returns the index of the finding at the end of a finding's chain of causes, which may be its own.
+func rootOf(start int, all []Finding, causeIndex map[Subject]int) int {
+	root := start
+	for steps := range len(all) {
+		next, isExplained := causeIndex[all[root].cause]
+		if !isExplained {
+			return root
+		}
+		if all[start].outlastsCause() && (steps > 0 || !all[next].isOutage()) {
+			return start // a release is only listed under the outage that keeps it failed, and not under a node
+		}
+		root = next
+	}
+	return start // services of several stacks blame each other
+}
+
+// outlastsCause reports whether a finding may still need an operator once its cause is gone.
+func (f Finding) outlastsCause() bool {
+	return f.Code == CodeReleaseFailed || f.Code == CodeReleaseHalted
+}
+
+func (f Finding) isOutage() bool { return f.Code == CodeServiceUnready || f.Code == CodeServiceFailing }
 
 // withConsequences attaches the findings that f explains, the worst first, and makes it at least as severe as they are.
 func (f Finding) withConsequences(all []Finding) Finding {
@@ -49,53 +85,41 @@ func (f Finding) withConsequences(all []Finding) Finding {
 	return f
 }
 
-// mayExplainOthers reports whether a finding takes in the findings that name its subject as their cause.
-func (f Finding) mayExplainOthers() bool {
-	if f.cause != (Subject{}) {
-		return false // consequences have no consequences of their own
+// blame returns a finding with the dependency or the node that the cause of a verdict names. cause may be nil.
+func (ev *Evidence) blame(f Finding, cause *api.VerdictCause) Finding {
+	switch {
+	case cause.GetDependency() != "":
+		// A dependency that an operator has stopped has no problem of its own, whose advice would say what to do.
+		if command := ev.startCommands()[cause.Dependency]; command != "" {
+			f.Fix = Fix{Advice: "run `" + command + "`"}
+		}
+		return f.causedBy(subject(KindService, cause.Dependency))
+	case cause.GetNode() != "" && !ev.isUnrelatedMisfit(cause):
+		return f.causedBy(subject(KindNode, cause.Node))
 	}
-	// The outage of a service explains the failure of its release.
-	return f.isCause || f.Code == CodeServiceUnready || f.Code == CodeServiceFailing
+	return f
 }
 
-// outageCause returns a node that is down or has lost its Docker, if all tasks that a service lacks are on such nodes
-// and none has a fault of its own. It needs the tasks, as the service's reason only describes the first unready one.
-func (ev *Evidence) outageCause(svc *api.ServiceStatus, tasks []*api.Task) Subject {
-	// After a rollout that has failed, the service's state is that rollout's outcome.
-	if svc.Failed && svc.State != api.OutcomeRolledBack {
-		return Subject{} // it would stay failed once the node is back, whereas a rolled-back service would serve
-	}
-	explained := map[string]bool{} // the slots that are ready, or whose node has failed
-	var failedNodes []*api.Node
-	for _, t := range tasks {
-		switch {
-		case state.Ready(t):
-			explained[t.SlotId] = true
-		// This comes before hasOwnFault, which would take the agent's message about Docker for the task's own.
-		case ev.hasLostRuntime(t):
-			explained[t.SlotId] = true
-			failedNodes = append(failedNodes, ev.nodeByID(t.NodeId))
-		case hasOwnFault(t):
-			return Subject{}
-		case t.Unreachable && ev.nodeByID(t.NodeId).GetStatus() == api.NodeDown:
-			explained[t.SlotId] = true
-			failedNodes = append(failedNodes, ev.nodeByID(t.NodeId))
+// isUnrelatedMisfit reports whether a task doesn't fit on a node that is up, as for lack of memory. No other problem of
+// that node explains this.
+func (ev *Evidence) isUnrelatedMisfit(cause *api.VerdictCause) bool {
+	return cause.Code == api.CauseNoNode && ev.nodeNamed(cause.Node).GetStatus() == api.NodeUp
+}
+
+// stoppedNodes returns a finding for each node that is drained with --stop, if only that explains some other findings.
+func (ev *Evidence) stoppedNodes(others []Finding) (all []Finding) {
+	causeIndex := indexCauses(others)
+	for _, n := range ev.Nodes {
+		node := subject(KindNode, n.Name)
+		if _, hasOtherCause := causeIndex[node]; hasOtherCause || !n.DrainStops {
+			continue
+		}
+		if slices.ContainsFunc(others, func(f Finding) bool { return f.cause == node }) {
+			f := node.finding(CodeNodeStopped, "it is drained with --stop, so the tasks that need it can't run",
+				"when you are done with it, run `orch node activate "+n.Name+"`")
+			f.Severity = Note // it becomes as severe as its consequences
+			all = append(all, f.withRemedy(RemedyActivateNode).asCause().planned())
 		}
 	}
-	if len(failedNodes) == 0 || len(explained) < int(svc.Want) {
-		return Subject{} // no node has failed, or some slot is unready for another reason
-	}
-	return subject(KindNode, failedNodes[0].Name) // a finding has only one cause
-}
-
-// hasLostRuntime reports whether a task's node is up, but can't see the task, as when Docker doesn't respond.
-func (ev *Evidence) hasLostRuntime(t *api.Task) bool {
-	return t.Status.GetUnobservedSince() != nil && ev.nodeByID(t.NodeId).GetStatus() == api.NodeUp
-}
-
-// hasOwnFault reports whether a task that isn't ready was already in trouble before its node failed, if that did. A
-// node that is down reports nothing, so a message such as a failed health check is from before.
-func hasOwnFault(t *api.Task) bool {
-	keepsFailing := t.Failures > 0 && t.Status.GetReadySince() == nil
-	return keepsFailing || t.Status.GetMessage() != ""
+	return all
 }

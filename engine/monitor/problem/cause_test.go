@@ -9,10 +9,9 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
-	"orch/engine/control/status"
 	"orch/engine/simulate"
-	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 	"orch/engine/volume"
 )
 
@@ -50,7 +49,8 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 
 	v := w.State.View()
 	p.Now, p.Nodes, p.Info.Engines[2].State = w.Now, v.Nodes(), api.EngineUnreachable
-	p.Stacks, p.Backups = []*api.StackStatus{status.Stack(v, "shop", w.Now)}, backup.Statuses(v, w.Now, "shop")
+	p.Stacks = []*api.StackStatus{phrase.Worded(verdict.NewJudge(v, w.Now).Stack("shop"))}
+	p.Backups = backup.Statuses(v, w.Now, "shop")
 	p.Network = []*api.Finding{{Node: "c", What: api.CheckNode}, {Node: "a", Peer: "c", What: api.CheckMesh}}
 	row := v.Volumes()[0]
 	d := volume.Diagnose(v, row)
@@ -58,13 +58,6 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem},
 	}
 	d.SetAdvice(v, p.Volumes[0], true)
-	p.Tasks = map[string][]*api.Task{}
-	for _, task := range v.Tasks() {
-		if state.Wanted(task) {
-			known := phrase.Worded(status.TaskAsShown(task, v.Node(task.NodeId)))
-			p.Tasks[task.ServiceId] = append(p.Tasks[task.ServiceId], known)
-		}
-	}
 	return p
 }
 
@@ -103,8 +96,10 @@ func TestADeadNodeHidesNoOtherFault(t *testing.T) {
 			w.Break("db", "no config", -1, -1)
 			w.EndTask("shop/db.1#1", "no config")
 		}},
-		{about: "service shop/web", after: func(p *Evidence) { // the replacement can't start
-			p.Tasks["shop/web"] = append(p.Tasks["shop/web"], &api.Task{NodeId: "a", Failures: 1})
+		{about: "service shop/web", before: func(w *simulate.World) {
+			for _, task := range w.State.View().TasksOf("shop/web") {
+				w.SetReady(task.Id, task.NodeId == "c")
+			}
 		}},
 		{about: "service shop/db", after: func(p *Evidence) { p.Stacks[0].Services[0].Warning = "an alert" }},
 		{about: "volume shop/data", after: func(p *Evidence) { p.Volumes[0].Row = &api.Volume{Missing: true} }},
@@ -115,6 +110,7 @@ func TestADeadNodeHidesNoOtherFault(t *testing.T) {
 		}},
 		{about: "stack shop", after: func(p *Evidence) {
 			failRelease(p, &api.ReleaseStep{Service: "db", State: api.StepFailed})
+			p.Stacks[0].Change = &api.ChangeVerdict{State: api.ChangeFailedMixed}
 		}},
 	} {
 		p := withDeadNode(t, c.before)
@@ -144,15 +140,6 @@ func TestAFindingIsAsSevereAsItsConsequence(t *testing.T) {
 	require.Equal(t, []string{"service shop/web"}, abouts(all))
 	require.Equal(t, []string{"stack shop"}, abouts(all[0].Consequences))
 	require.Equal(t, Critical, all[0].Severity)
-}
-
-func TestAStartingServiceIsTransientUnlessItIsUnplaced(t *testing.T) {
-	for node, want := range map[string]Severity{"a": Transient, "": Critical} {
-		p := healthy()
-		p.Stacks[0].Services[0] = &api.ServiceStatus{Name: "web", Want: 1}
-		p.Tasks = map[string][]*api.Task{"shop/web": {{NodeId: node}}}
-		require.Equal(t, want, p.Examine()[0].Severity)
-	}
 }
 
 func TestASlowServiceIsSaidToGetTraffic(t *testing.T) {

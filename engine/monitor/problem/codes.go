@@ -22,6 +22,7 @@ const (
 	CodeEngineDamaged         Code = "engine_damaged"
 	CodeEngineUnfit           Code = "engine_unfit"
 	CodeNodeDown              Code = "node_down"
+	CodeNodeStopped           Code = "node_stopped"
 	CodeNodeOutdated          Code = "node_outdated"
 	CodeAddressLost           Code = "address_lost"
 	CodeRuntimeUnusable       Code = "runtime_unusable"
@@ -31,6 +32,9 @@ const (
 	CodeCertificateNotRenewed Code = "certificate_not_renewed" // of a node or a route
 	CodeDrainBlocked          Code = "drain_blocked"
 
+	CodeStackIdle        Code = "stack_idle"
+	CodeStackChanging    Code = "stack_changing"
+	CodeChangeBlocked    Code = "change_blocked"
 	CodeReleaseFailed    Code = "release_failed"
 	CodeReleaseHalted    Code = "release_halted"  // it is paused, or needs an operator
 	CodeServiceUnready   Code = "service_unready" // it lacks ready tasks, or a job's run fails
@@ -67,7 +71,7 @@ type Severity int
 
 // The severities. All but Note make `orch doctor` exit with 1.
 const (
-	Note      Severity = iota - 2 // something has gone wrong, but there is no sign that clients fail
+	Note      Severity = iota - 2 // it is worth knowing, but there is no sign that clients fail
 	Transient                     // it needs no operator, like a service that a release is still starting
 	Warning                       // something is at risk; this is the zero value
 	Critical                      // something doesn't work

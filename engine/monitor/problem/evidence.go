@@ -31,8 +31,6 @@ type Evidence struct {
 	FailedReleases map[string]*api.Release
 	// HasSucceeded tells which of those stacks have an earlier release that succeeded.
 	HasSucceeded map[string]bool
-	// Tasks has the wanted tasks of the services that have an outage, by service id.
-	Tasks map[string][]*api.Task
 	// Undrained has the tasks of the drained nodes that have volumes.
 	Undrained []*api.Task
 	// Orphans has the copies that nodes have come back with after their volumes were recovered.
@@ -51,9 +49,9 @@ func (ev *Evidence) downNode(matches func(*api.Node) bool) Subject {
 	return Subject{}
 }
 
-// nodeByID returns a node, or nil.
-func (ev *Evidence) nodeByID(id string) *api.Node {
-	if i := slices.IndexFunc(ev.Nodes, func(n *api.Node) bool { return n.Id == id }); i >= 0 {
+// nodeNamed returns a node, or nil.
+func (ev *Evidence) nodeNamed(name string) *api.Node {
+	if i := slices.IndexFunc(ev.Nodes, func(n *api.Node) bool { return n.Name == name }); i >= 0 {
 		return ev.Nodes[i]
 	}
 	return nil

@@ -21,6 +21,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	for _, n := range ev.Nodes {
 		ev.examineNode(n, add)
 	}
+	endOfNodes := len(all)
 	ev.examineNetworks(add)
 	ev.examineVersions(add)
 	ev.examineVolumes(add)
@@ -32,6 +33,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	ev.examineForwardAuth(add)
 	ev.examineCertificates(add)
 	ev.examineWebhooks(add)
+	all = slices.Insert(all, endOfNodes, ev.stoppedNodes(all)...)
 	return fold(all)
 }
 

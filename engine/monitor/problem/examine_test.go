@@ -37,7 +37,7 @@ func healthy() *Evidence {
 			node("d", api.RoleAgent)},
 		Unfit: map[string]string{},
 		Stacks: []*api.StackStatus{{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{
-			{Name: "web", Runtime: api.RuntimeDocker, Converged: true},
+			{Name: "web", Runtime: api.RuntimeDocker, Converged: true, Want: 1, Ready: 1},
 		}}},
 		Routes: []*api.RouteStatus{
 			{Host: "shop.test", Certificate: &api.CertificateStatus{State: api.CertificateValid}},
@@ -120,6 +120,7 @@ func TestDoctor(t *testing.T) {
 		},
 		"service shop/web: all of its 6 tasks run on node b": func(p *Evidence) {
 			p.Stacks[0].Services[0].Want, p.Stacks[0].Services[0].OnlyNode = 6, "b"
+			p.Stacks[0].Services[0].Ready = 6
 		},
 		"route shop.test: its certificate can't be renewed: rate limit": func(p *Evidence) {
 			p.Routes[0].Certificate = &api.CertificateStatus{State: api.CertificateFailing, Reason: "rate limit"}

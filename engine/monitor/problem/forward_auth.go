@@ -5,10 +5,11 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // examineForwardAuth adds the routes whose authentication service an operator has stopped. A service that was stopped
-// on purpose gets no finding of its own.
+// on purpose only gets a note.
 func (ev *Evidence) examineForwardAuth(add func(Finding)) {
 	startCommands := ev.startCommands()
 	isStopped := func(service string) bool { return startCommands[service] != "" }
@@ -61,21 +62,14 @@ func (ev *Evidence) startCommands() map[string]string {
 	all := map[string]string{}
 	for _, s := range ev.Stacks {
 		for _, svc := range s.Services {
+			hasNoReplicas := verdict.OfService(s, svc).Health.Cause.GetCode() == api.CauseNoReplicas
 			switch id := spec.ServiceID(s.Stack, svc.Name); {
 			case s.Stopped:
 				all[id] = "orch stack start " + s.Stack
-			case isScaledToZero(svc):
+			case hasNoReplicas && svc.Mode == api.ModeReplicated:
 				all[id] = "orch service scale " + id + "=1"
 			}
 		}
 	}
 	return all
-}
-
-// isScaledToZero reports whether a service stays without tasks until an operator scales it.
-func isScaledToZero(svc *api.ServiceStatus) bool {
-	if svc.Autoscale != nil && !svc.Pinned {
-		return false // it only sleeps, and a request wakes it
-	}
-	return svc.Mode == api.ModeReplicated && svc.Converged && svc.Want == 0
 }

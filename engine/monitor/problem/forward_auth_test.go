@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +34,7 @@ func TestDoctorReportsAStoppedAuthenticationService(t *testing.T) {
 			{Service: c.site, Spec: &api.RouteSpec{ForwardAuth: &api.ForwardAuth{Service: c.service, Url: c.url}}},
 		}
 		got := ""
-		for _, f := range p.Examine() {
+		for _, f := range slices.DeleteFunc(p.Examine(), Finding.IsRoutine) {
 			got += f.Advice
 		}
 		require.Regexp(t, c.want, got, c)

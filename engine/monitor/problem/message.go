@@ -58,7 +58,7 @@ func bundleForCluster(rows []*api.Problem, eventType string) {
 	var others []*api.Problem
 	for _, row := range rows {
 		switch {
-		case row.Caused: // a node's problem explains it, and the message about that is enough
+		case row.Caused: // the problem of a node or of another stack explains it, and the message about that is enough
 			hide(row)
 		case lead != nil:
 			hide(row)

@@ -8,6 +8,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 	"orch/internal/span"
 )
 
@@ -47,7 +48,7 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 		return
 	}
 	// The data is in its new place, so only the tasks were in trouble. They may have recovered since.
-	if stack := v.Row.Stack(); !ev.hasConverged(stack) {
+	if stack := v.Row.Stack(); !ev.isHealthy(stack) {
 		f.Advice = "run `orch ps " + stack + "`"
 		add(f.withLink(subject(KindStack, stack)))
 	}
@@ -71,6 +72,8 @@ func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	return kind.Retry.Fill(volumeop.Argument(v.Row), v.Node, ""), ""
 }
 
-func (ev *Evidence) hasConverged(stack string) bool {
-	return slices.ContainsFunc(ev.Stacks, func(s *api.StackStatus) bool { return s.Stack == stack && s.Converged })
+func (ev *Evidence) isHealthy(stack string) bool {
+	return slices.ContainsFunc(ev.Stacks, func(s *api.StackStatus) bool {
+		return s.Stack == stack && verdict.OfStack(s).IsHealthy()
+	})
 }

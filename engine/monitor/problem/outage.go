@@ -1,46 +1,67 @@
 package problem
 
 import (
-	"slices"
+	"cmp"
+	"fmt"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
-// examineOutage adds a finding if a service doesn't do what is declared, or won't at its next start.
+// examineOutage adds a finding if a service is down or degraded, or if its own change has failed. While a lack of tasks
+// is only worth a note, the note on its stack's change covers it.
 func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
-	id := spec.ServiceID(s.Stack, svc.Name)
-	service := subject(KindService, id)
-	// A sleeping service or a scheduled job lacks no task now, but something would prevent its next start.
-	if next := svc.NextStart; next.GetProblem() != "" {
-		cause := ev.downNode(func(n *api.Node) bool { return n.Name == next.Node })
-		f := service.finding(CodeServiceUnready, next.Problem, next.Advice)
-		add(f.criticalIf(svc.Mode != api.ModeJob).causedBy(cause))
-		return
+	v, isProblem := verdict.Shortage(s, svc, ev.Now)
+	hasOwnFailure := v.NeedsOperator() && !ev.hasReleaseFinding(s)
+	switch {
+	case isProblem && svc.NextStart.GetProblem() != "": // a sleeping service or a scheduled job lacks no task yet
+		service := subject(KindService, spec.ServiceID(s.Stack, svc.Name))
+		f := service.finding(CodeServiceUnready, svc.NextStart.Problem, svc.NextStart.Advice).asCause()
+		add(ev.blame(f.criticalIf(v.Health.State == api.HealthDown), v.Health.Cause))
+	case status.WarnsOfScheduledRun(svc):
+		return // the finding about its warning says that the run has failed
+	case isProblem:
+		f := ev.outageFinding(s, svc, v)
+		if hasOwnFailure && v.Change.State != api.ChangeFailedRestored {
+			f.cause = Subject{} // it would stay failed once that is repaired
+		}
+		add(f)
+	case hasOwnFailure:
+		f := ev.serviceFinding(s, svc, v, v.Change.Cause.GetText())
+		add(f.criticalIf(verdict.KeepsFailing(svc)))
 	}
-	outage := status.Outage(s, svc, ev.Now)
-	if outage == "" {
-		return
-	}
-	if svc.Failed && svc.Ready >= svc.Want && ev.hasReleaseFinding(s) {
-		return // all its tasks are ready, and the release's finding says that its rollout has failed
-	}
-
-	add(ev.outageFinding(s, svc, outage))
 }
 
-// outageFinding returns the finding about a service's outage, which is given as text.
-func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, outage string) Finding {
-	id := spec.ServiceID(s.Stack, svc.Name)
-	service := subject(KindService, id)
-	tasks := ev.Tasks[id]
-	f := service.finding(outageCode(svc), outage, "run `orch explain "+id+"`").withLink(service)
-	f.Severity = ev.outageSeverity(s, svc)
-	if svc.Ready == 0 && slices.ContainsFunc(tasks, state.IsSlow) { // they were ready, and now their checks time out
+// outageFinding returns the finding about a service that is down or degraded.
+func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict) Finding {
+	cause := v.Health.Cause
+	f := ev.serviceFinding(s, svc, v, describeOutage(svc, v.Health))
+	f.Severity = outageSeverity(s, svc, v)
+	if cause.GetCode() == api.CauseTaskSlow && v.Health.Serving == 0 {
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
 		f.Advice += "; if it is overloaded, give it more resources, or its health check a longer timeout"
+	}
+	// A rollout keeps enough tasks serving, and has an event of its own if it fails.
+	f.Planned = f.Severity == Warning && hasOpenRollout(svc) && len(svc.Roles) == 0
+	// A service that has never served has no clients to lose. Missing data has the event of its volume.
+	isFirstStart := cause.GetCode() == api.CauseFirstStart && isReleasing(s)
+	f.hasNoEvent = isFirstStart || ev.lacksData(f.Subject.ID)
+	f = ev.blame(f, cause)
+	return f.causedBy(cmp.Or(f.cause, ev.nodeInReason(svc)))
+}
+
+// serviceFinding returns a warning that a service is unready or failing.
+func (ev *Evidence) serviceFinding(
+	s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict, problem string,
+) Finding {
+	id := spec.ServiceID(s.Stack, svc.Name)
+	service := subject(KindService, id)
+	f := service.finding(CodeServiceUnready, problem, "run `orch explain "+id+"`").withLink(service).asCause()
+	if v.Health.Serving > 0 && (v.NeedsOperator() || verdict.KeepsFailing(svc)) {
+		f.Code = CodeServiceFailing
 	}
 	// The reason of a halted or failed rollout dates from when it ended. Even if that cause is gone by now, the rollout
 	// needs an operator to go on.
@@ -48,29 +69,46 @@ func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, ou
 		f.Advice += "; once the cause is gone, " + step
 		f.See = Subject{} // a link can't replace this advice
 	}
-	f.hasNoEvent = ev.lacksData(id) // the volume's finding causes the event, so this one needn't
-	return f.causedBy(ev.outageCause(svc, tasks))
+	return f
 }
 
-func outageCode(svc *api.ServiceStatus) Code {
-	if svc.Failed && svc.Ready > 0 && svc.Mode != api.ModeJob {
-		return CodeServiceFailing // it can't converge without an operator, but some tasks still serve
-	}
-	return CodeServiceUnready
-}
-
-func (ev *Evidence) outageSeverity(s *api.StackStatus, svc *api.ServiceStatus) Severity {
-	tasks, knowsTasks := ev.Tasks[spec.ServiceID(s.Stack, svc.Name)] // without a leader, they are unknown
-	isReleasing := s.Outcome == ""
-	hasNoReadyTask := svc.Want > 0 && svc.Ready == 0
+func describeOutage(svc *api.ServiceStatus, health *api.HealthVerdict) string {
+	why := health.Cause.GetText()
 	switch {
-	case knowsTasks && isReleasing && isOnlyStarting(svc, tasks):
-		return Transient
-	case hasFailureState(svc) || hasNoReadyTask:
-		return Critical
-	default:
-		return Warning
+	case svc.Mode == api.ModeJob && !verdict.KeepsFailing(svc):
+		return "its run can't proceed: " + why
+	case svc.Mode == api.ModeJob, health.Cause.GetCode() == api.CauseUnreachable:
+		return why
+	case svc.OnlySurgeServes:
+		return "only the new tasks of its rollout are ready: " + why
+	case health.Serving == 0:
+		return "it has no ready task: " + why
 	}
+	return fmt.Sprintf("only %d of its %d tasks are ready: %s", svc.Ready, svc.Want, why)
+}
+
+func outageSeverity(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict) Severity {
+	// Tasks whose checks only time out leave a service degraded, although none of them is known to serve.
+	servesNothing := v.Health.State == api.HealthDown || v.Health.Serving == 0
+	isRollingBack := hasOpenRollout(svc) && svc.Rollout.Phase == api.PhaseRollback
+	isOnlyStarting := isReleasing(s) && !v.HasFault() && !v.NeedsOperator()
+	switch {
+	case servesNothing && isOnlyStarting && !isRollingBack:
+		return Transient
+	case servesNothing || verdict.KeepsFailing(svc):
+		return Critical
+	case !isOnlyStarting:
+		return Warning
+	case len(svc.Roles) > 0 && hasOpenRollout(svc) && svc.Want-v.Health.Serving > 1:
+		return Warning // an update should only take one of its tasks at a time
+	case len(svc.Roles) > 0 || hasOpenRollout(svc):
+		return Transient
+	}
+	return Warning // a release has waited long for a task that it adds, and no deadline ends that
+}
+
+func hasOpenRollout(svc *api.ServiceStatus) bool {
+	return svc.Rollout != nil && svc.Rollout.Outcome == ""
 }
 
 // continuationAdvice says how to continue a service's rollout that won't do so by itself, or returns "".
@@ -105,17 +143,4 @@ func mayHaveRefusedOp(r *api.Rollout) bool {
 	}
 	op := r.Journal[n-2]
 	return !op.Ok && op.Kind != api.OpWaitHealthy && op.Kind != api.OpRun
-}
-
-// isOnlyStarting reports whether a service has no ready task only because its tasks are still starting.
-func isOnlyStarting(svc *api.ServiceStatus, tasks []*api.Task) bool {
-	if svc.Mode == api.ModeJob || svc.Ready > 0 {
-		return false
-	}
-	if svc.Failed || svc.State == api.ServiceRollingBack {
-		return false
-	}
-	// Failures counts the consecutive failed attempts before a task, so it shows a crash loop.
-	isInTrouble := func(t *api.Task) bool { return t.Unreachable || t.Failures > 0 || t.NodeId == "" }
-	return !slices.ContainsFunc(tasks, isInTrouble)
 }

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,6 +30,7 @@ func TestRoles(t *testing.T) {
 		}, []found{{CodeServiceUnready, Warning}}},
 		"unready tasks during an update": {func(stack *api.StackStatus, s *api.ServiceStatus) {
 			stack.Outcome, s.Converged, s.State, s.Ready = "", false, api.ServiceUpdating, 1
+			s.Rollout = &api.Rollout{}
 		}, []found{{CodeServiceUnready, Warning}}},
 		"an update replaces one": {func(stack *api.StackStatus, s *api.ServiceStatus) {
 			stack.Outcome, s.Converged, s.State, s.Ready = "", false, api.ServiceUpdating, 2
@@ -49,7 +51,7 @@ func TestRoles(t *testing.T) {
 		}
 		c.spoil(stack, s)
 		var got []found
-		for _, f := range p.Examine() {
+		for _, f := range slices.DeleteFunc(p.Examine(), Finding.IsRoutine) {
 			got = append(got, found{f.Code, f.Severity})
 		}
 		require.Equal(t, c.want, got, name)

@@ -8,6 +8,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // examineService adds what is wrong with a service now.
@@ -29,8 +30,14 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 		add(service.finding(CodeServiceOnOneNode, problem, "run `orch rebalance "+s.Stack+"`").
 			withRemedy(RemedyRebalance).planned())
 	}
+	cause := verdict.OfService(s, svc).Health.Cause
 	for _, symptom := range svc.Problems {
-		add(symptomFinding(service, symptom))
+		f := symptomFinding(service, symptom)
+		// The other symptoms, such as a lack of memory, name their own cause.
+		if cause.GetDependency() != "" && (f.Code == CodeRequestsFailing || f.Code == CodeTaskRestarting) {
+			f = ev.blame(f, cause)
+		}
+		add(f)
 	}
 	if svc.Maintenance != "" {
 		add(service.finding(CodeInMaintenance, svc.Maintenance, "end the maintenance when you are done"))
@@ -42,12 +49,12 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 		} else if svc.Mode == api.ModeJob {
 			advice = "run `orch job history " + id + "`"
 		}
-		add(service.finding(CodeServiceWarning, warning, advice).withLink(service).criticalIf(hasFailureState(svc)))
+		f := service.finding(CodeServiceWarning, warning, advice).withLink(service)
+		if status.WarnsOfScheduledRun(svc) {
+			f = ev.blame(f, cause)
+		}
+		add(f.criticalIf(verdict.KeepsFailing(svc)))
 	}
-}
-
-func hasFailureState(svc *api.ServiceStatus) bool {
-	return svc.State == api.ServiceFailing || svc.State == api.ServiceFailed
 }
 
 // symptomFinding returns the finding for a problem that an engine has already worded.
@@ -60,7 +67,7 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 		f.Severity = Note
 		f.Planned = f.Code == CodeNotListening // its program may be slow to start
 	default:
-		f.Severity = Critical
+		f = f.critical().asCause()
 	}
 	return f
 }

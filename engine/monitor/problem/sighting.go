@@ -14,7 +14,7 @@ import (
 // sighting is how a problem shows in one examination.
 type sighting struct {
 	Finding
-	isCausedByNode bool
+	hasOutsideCause bool // a node or a service of another stack explains it
 }
 
 // outageCodes are all one problem for the clients of a service, however that shows at the moment. They share a row.
@@ -45,14 +45,15 @@ func sightingsOf(found []Finding) sightings {
 	for _, f := range found {           // findings about nodes come first
 		// Requests probably fail because the service needs another one of its stack, whose node has failed.
 		isSideEffect := f.Code == CodeRequestsFailing && affectedStacks[f.Subject.Stack]
-		all.add(sighting{Finding: f, isCausedByNode: isSideEffect})
+		all.add(sighting{Finding: f, hasOutsideCause: isSideEffect})
 
 		isOfNode := f.Subject.Kind == KindNode
 		for _, consequence := range f.Consequences {
 			if f.Planned { // while a node reboots, its services get as much time as it does
 				consequence.Planned = true
 			}
-			all.add(sighting{Finding: consequence, isCausedByNode: isOfNode})
+			isOfOtherStack := f.Subject.Stack != consequence.Subject.Stack
+			all.add(sighting{Finding: consequence, hasOutsideCause: isOfNode || isOfOtherStack})
 			if isOfNode && consequence.Subject.Kind == KindService {
 				affectedStacks[consequence.Subject.Stack] = true
 			}
@@ -63,7 +64,7 @@ func sightingsOf(found []Finding) sightings {
 
 // add keeps the worse of two sightings for the same row, or merges an outage with its reason.
 func (all sightings) add(s sighting) {
-	if s.Code == CodeInMaintenance {
+	if s.Code == CodeInMaintenance || s.IsRoutine() {
 		return // an operator has asked for it, so it never becomes an event
 	}
 	if s.Severity == Transient {
@@ -72,7 +73,7 @@ func (all sightings) add(s sighting) {
 	id := s.id()
 	old, exists := all[id]
 	// Examine lists a service's outage before its symptoms, so the reason always comes second.
-	isUnexplainedOutage := old.Code == CodeServiceUnready && !old.isCausedByNode
+	isUnexplainedOutage := old.Code == CodeServiceUnready && !old.hasOutsideCause
 	if isUnexplainedOutage && slices.Contains(unreadyReasons, s.Code) {
 		all[id] = explainOutage(old, s)
 	} else if !exists || s.Severity > old.Severity {

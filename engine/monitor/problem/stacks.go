@@ -5,9 +5,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
-	"orch/engine/spec"
-	"orch/engine/state"
 	"orch/engine/verdict"
 	"orch/internal/shellwords"
 )
@@ -17,13 +14,18 @@ func (ev *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
 	if ev.awaitsReboot(s) { // this covers all services of the stack, as they may need the one that is stopped
 		add = addAsPlanned(add)
 	}
+	v := ev.stackVerdict(s)
 	if ev.hasReleaseFinding(s) {
-		add(ev.releaseFinding(s))
+		add(ev.releaseFinding(s, v))
 	}
 	for _, svc := range s.Services {
 		ev.examineService(s, svc, add)
-		ev.examineRoles(s, svc, add)
+		examineRoles(s, svc, add)
 	}
+	if v.Change.State == api.ChangeBlocked {
+		add(ev.blockedFinding(s, v))
+	}
+	ev.examineRoutine(s, v, add)
 }
 
 // addAsPlanned returns a function that marks findings as planned before it adds them.
@@ -37,30 +39,19 @@ func addAsPlanned(add func(Finding)) func(Finding) {
 	}
 }
 
+// hasReleaseFinding reports whether a stack's newest release has failed or halted, and not just one of its services.
 func (ev *Evidence) hasReleaseFinding(s *api.StackStatus) bool {
-	return isHalted(s) || ev.hasUnresolvedFailure(s)
-}
-
-// isHalted reports whether a stack's newest release waits for an operator.
-func isHalted(s *api.StackStatus) bool {
-	return s.Outcome == api.OutcomePaused || s.Outcome == api.OutcomeNeedsOperator
-}
-
-// hasUnresolvedFailure reports whether a stack's newest release has failed, and the stack hasn't recovered since.
-func (ev *Evidence) hasUnresolvedFailure(s *api.StackStatus) bool {
-	if !s.Failed || s.Outcome == "" || s.Outcome == api.OutcomeSucceeded {
-		return false
-	}
-	return !status.HasRecovered(s, ev.FailedReleases[s.Stack])
+	v := ev.stackVerdict(s)
+	return v.NeedsOperator() && v.Change.Cause.GetService() == ""
 }
 
 // releaseFinding returns the finding about a release that has failed or halted.
-func (ev *Evidence) releaseFinding(s *api.StackStatus) Finding {
+func (ev *Evidence) releaseFinding(s *api.StackStatus, v verdict.Verdict) Finding {
 	stack := subject(KindStack, s.Stack)
 	// After a rollback, the earlier release runs again, so that is only a warning.
 	f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
 		"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
-	if isHalted(s) {
+	if v.Change.State == api.ChangeAwaitingOperator {
 		f.Code = CodeReleaseHalted
 	}
 	// The aftermath says what serves now, and which log shows the failure.
@@ -91,21 +82,8 @@ func releaseCause(stack string, r *api.Release) Subject {
 
 // awaitsReboot reports whether a stack lacks a task because an operator has drained its node to stop it.
 func (ev *Evidence) awaitsReboot(s *api.StackStatus) bool {
-	for _, svc := range s.Services {
-		for _, t := range ev.Tasks[spec.ServiceID(s.Stack, svc.Name)] {
-			if !state.Ready(t) && ev.mayAwaitStoppedNode(t) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// mayAwaitStoppedNode reports whether a task is on a node that is drained with --stop. A task that has no node may be
-// waiting for any such node.
-func (ev *Evidence) mayAwaitStoppedNode(t *api.Task) bool {
-	if t.NodeId == "" {
-		return slices.ContainsFunc(ev.Nodes, (*api.Node).GetDrainStops)
-	}
-	return ev.nodeByID(t.NodeId).GetDrainStops()
+	return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
+		node := verdict.OfService(s, svc).Health.Cause.GetNode()
+		return node != "" && ev.nodeNamed(node).GetDrainStops()
+	})
 }

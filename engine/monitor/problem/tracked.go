@@ -71,7 +71,7 @@ func (s sighting) isWorseThan(row *api.Problem) bool {
 	if row == nil || s.Severity > severityOf(row) {
 		return true
 	}
-	return row.Caused && !s.isCausedByNode // its node has recovered and it hasn't, so it needs an alarm of its own
+	return row.Caused && !s.hasOutsideCause // its cause has recovered and it hasn't, so it needs an alarm of its own
 }
 
 // countsTowardNotice reports whether the time for which a problem shows like this brings it closer to being raised.

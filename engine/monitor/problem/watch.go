@@ -114,12 +114,12 @@ func (t *trackedProblem) raisedRow(previous *api.Problem, events eventIndex) *ap
 	row := &api.Problem{
 		Id: t.id(), Code: string(t.Code), Level: t.Severity.String(), SubjectKind: string(t.Subject.Kind),
 		Subject: t.Subject.ID, Stack: t.Subject.Stack, Text: strings.ReplaceAll(text, "\n", "; "),
-		Fix: t.Advice, BeganAt: cmp.Or(previous.GetBeganAt(), timestamppb.New(t.firstSeen)), Caused: t.isCausedByNode,
+		Fix: t.Advice, BeganAt: cmp.Or(previous.GetBeganAt(), timestamppb.New(t.firstSeen)), Caused: t.hasOutsideCause,
 	}
 	if previous != nil {
 		// Caused keeps a row from the webhooks that hear about its node instead. Once they have had an alarm for the
 		// row itself, it stays unset, so that they also hear of its end.
-		row.Caused = t.isCausedByNode && previous.Caused
+		row.Caused = t.hasOutsideCause && previous.Caused
 		return row
 	}
 	// If an event such as node.down has told the news, the webhooks that got it skip the event of this row.
