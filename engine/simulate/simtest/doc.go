@@ -221,7 +221,7 @@
 //	    backup_schedule backup_copies backup_failures backup_checks backup_retention backup_stop_and_dump
 //	    backup_during_a_release
 //	the volumes of a stack are backed up, restored and recovered as a set:
-//	    backup_sets volume_restore_stack
+//	    backup_sets volume_restore_stack volume_undelete_common_stop
 //	data goes back with a release, by itself only if nothing has served on it:
 //	    snapshot_goes_back snapshot_before_jobs snapshot_of_a_job snapshot_fails snapshot_kept
 //	    snapshot_beside_a_rollback TestSnapshotsSurviveAnyFault TestNoVersionRunsOnTheOthersData

@@ -71,3 +71,6 @@ var (
 	Orphaned          = with0("orphaned_by_recovery", "orphaned: recovered from a backup while its node was lost")
 	Unfinished        = with1[string]("unfinished_copy", "left over from an unfinished %s")
 )
+
+// AwaitsCommonStop is the wait of a task whose data was replaced together with the data of another one.
+var AwaitsCommonStop = with1[string]("awaits_common_stop", "waiting until %s has stopped using the replaced data")
