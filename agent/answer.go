@@ -92,6 +92,12 @@ func (a *Agent) answer(ctx context.Context, ask *api.Ask) *api.Answer {
 			return &api.Answer{Error: err.Error()}
 		}
 		return &api.Answer{Folder: preview}
+	case *api.Ask_Cleanup:
+		left, err := a.worker.Cleanup(k.Cleanup)
+		if err != nil {
+			return &api.Answer{Error: err.Error()}
+		}
+		return &api.Answer{Cleanup: left}
 	case *api.Ask_Tunnel:
 		if err := a.tunnels.Join(ctx, k.Tunnel); err != nil {
 			return &api.Answer{Error: err.Error()}

@@ -70,10 +70,15 @@ func readOwner(path string) (o Owner, isRecorded bool) {
 	return o, true
 }
 
+// EndProxy ends the proxy of a data folder, in which no agent may be running. The next agent starts a new one.
+func EndProxy(ctx context.Context, dir string) error {
+	return (&proxy.Proxy{Dir: filepath.Join(dir, proxy.Folder)}).End(ctx)
+}
+
 // Remove ends this node's proxy and mesh, and removes its devices, firewall rules, keys and tables. No agent may be
 // running in the data folder. Tasks and their bridges stay.
 func (o Owner) Remove(ctx context.Context, dir string) error {
-	err := (&proxy.Proxy{Dir: filepath.Join(dir, proxy.Folder)}).End(ctx)
+	err := EndProxy(ctx, dir)
 	if os.Geteuid() == 0 { // others create no devices and no rules
 		bridges, failed := o.disconnect()
 		err = errors.Join(err, failed, removeDevice(ctx, o.device(), bridges...), removeDevices(ctx, dir, o.device()))

@@ -219,8 +219,7 @@ func (w *Worker) All() []*api.TaskStatus {
 func (w *Worker) IsEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isCleanedUp := len(w.listed) > 0 && w.pruning == 0
-	return len(w.actors) == 0 && len(w.keptStacks) == 0 && isCleanedUp
+	return len(w.actors) == 0 && len(w.keptStacks) == 0 && w.hasPruned()
 }
 
 // Facts returns the facts of all runtimes. The tasks of one that is unusable are reported without it, until a later

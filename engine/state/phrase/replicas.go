@@ -35,6 +35,11 @@ func IsAboutStop(p *api.Phrase) bool {
 	return slices.ContainsFunc(p.GetParts(), IsAboutStop)
 }
 
+// IsNeverSpared reports whether a wait says that a drain can't stop a task until an operator changes its service.
+func IsNeverSpared(p *api.Phrase) bool {
+	return p.GetCode() == NeverSpared("", 0, "").Code || slices.ContainsFunc(p.GetParts(), IsNeverSpared)
+}
+
 // TooFewReady returns that a service would have fewer than least ready slots without one more. out has the ids of
 // those that aren't ready.
 func TooFewReady(service string, least int, out []string) *api.Phrase {
