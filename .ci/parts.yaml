@@ -40,12 +40,13 @@
   containing: '(?m)^\s*go [a-zA-Z]|\.Go\(|sync\.(RW)?Mutex|\.R?Lock\(\)'
 
 - target: test-hosts
-  run: [NetworkOnHosts, PublishedOnHosts, Sleep, OnThreeHosts, LostTask, Firewalls]
+  run: [NetworkOnHosts, PublishedOnHosts, Sleep, OnThreeHosts, LostTask, Firewalls, CleanupOnAHost]
   time: 10m
   paths:
     - agent/dataplane
     - engine/dispatch
     - engine/control/scale
+    - cmd/e2e/hosts/cleanup_test.go
     - cmd/e2e/hosts/firewall_test.go
     - cmd/e2e/hosts/leader_test.go
     - cmd/e2e/hosts/lost_test.go

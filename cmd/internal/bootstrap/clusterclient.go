@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 )
 
@@ -76,18 +78,12 @@ const pollInterval = 300 * time.Millisecond
 
 // poll calls try until it returns true or an error, or ctx ends.
 func poll(ctx context.Context, try func() (bool, error)) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		if done, err := try(); done || err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
+	var failure error
+	err := wait.For(ctx, 0, pollInterval, func(context.Context) (isDone bool) {
+		isDone, failure = try()
+		return isDone || failure != nil
+	})
+	return cmp.Or(failure, err)
 }
 
 // socket connects to the socket of a host's daemon. The connection ends with

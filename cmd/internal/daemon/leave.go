@@ -43,6 +43,13 @@ func Forget(f *datadir.Folder, log *slog.Logger) error {
 	return f.Leave()
 }
 
+// EndProxy ends the proxy of a stopped host. The lock on its folder keeps a daemon from starting meanwhile.
+func EndProxy(f *datadir.Folder) error {
+	ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
+	defer cancel()
+	return dataplane.EndProxy(ctx, f.Dir)
+}
+
 // claim removes what an earlier node of this data folder has left running.
 func (d *Daemon) claim(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)

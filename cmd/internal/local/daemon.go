@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/systemd"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -142,9 +142,8 @@ func StopDaemon(ctx context.Context, pid int) error {
 
 // WaitDaemonExit waits until the daemon of a data folder has exited.
 func WaitDaemonExit(ctx context.Context, dir string) error {
-	limited, cancel := context.WithTimeout(ctx, stopTimeout)
-	defer cancel()
-	if cli.WaitUntil(limited, 20*time.Millisecond, func() bool { return !clients.IsDaemonRunning(dir) }) != nil {
+	hasExited := func(context.Context) bool { return !clients.IsDaemonRunning(dir) }
+	if wait.For(ctx, stopTimeout, 20*time.Millisecond, hasExited) != nil {
 		return cmp.Or(ctx.Err(), fmt.Errorf("the cluster's process has not exited after %s. If it is waiting for "+
 			"Docker, it exits once its tasks are removed; its log is %s", stopTimeout, clients.DaemonLog(dir)))
 	}

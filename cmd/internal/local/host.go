@@ -17,9 +17,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
 	"orch/cmd/internal/socket"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
 )
@@ -172,7 +173,7 @@ func (h *Host) StopAll(cmd *cobra.Command) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), stopTimeout)
 	defer cancel()
 	fmt.Fprintln(cmd.ErrOrStderr(), "Stopping all tasks …")
-	if err := clients.StopStacks(ctx, h.Client); err != nil {
+	if err := render.StopStacks(ctx, h.Client, 0, cmd.ErrOrStderr()); err != nil {
 		return err
 	}
 	err := h.awaitCleanup(ctx)
@@ -194,7 +195,8 @@ func (h *Host) CleanUp(ctx context.Context) {
 // awaitCleanup waits until no task has left anything on this host. Then `orch down` has nothing to stop, so the socket
 // goes.
 func (h *Host) awaitCleanup(ctx context.Context) error {
-	if err := cli.WaitUntil(ctx, 20*time.Millisecond, h.HasNoTasks); err != nil {
+	isClean := func(context.Context) bool { return h.HasNoTasks() }
+	if err := wait.For(ctx, 0, 20*time.Millisecond, isClean); err != nil {
 		return err
 	}
 	return socket.Remove(h.Folder().Dir)

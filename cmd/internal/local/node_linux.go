@@ -85,6 +85,9 @@ func Recover(f *datadir.Folder, log *slog.Logger) error {
 // Forget removes a stopped host from its cluster, without telling the cluster.
 func Forget(f *datadir.Folder, log *slog.Logger) error { return daemon.Forget(f, log) }
 
+// EndProxy ends the proxy of a stopped host.
+func EndProxy(f *datadir.Folder) error { return daemon.EndProxy(f) }
+
 // Advertise saves the address at which others reach a stopped host, and returns it with its port. "" guesses it.
 func Advertise(f *datadir.Folder, host string) (string, error) { return daemon.Advertise(f, host) }
 

@@ -26,6 +26,9 @@ func Recover(*datadir.Folder, *slog.Logger) error { return clients.ErrNeedsLinux
 // Forget fails: it needs Linux.
 func Forget(*datadir.Folder, *slog.Logger) error { return clients.ErrNeedsLinux }
 
+// EndProxy fails: it needs Linux.
+func EndProxy(*datadir.Folder) error { return clients.ErrNeedsLinux }
+
 // Advertise fails: it needs Linux.
 func Advertise(*datadir.Folder, string) (string, error) { return "", clients.ErrNeedsLinux }
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/systemd"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 )
 
@@ -21,12 +21,10 @@ func StartAgent(ctx context.Context, dir string) (*api.HostStatus, error) {
 	if err := systemd.Start(ctx); err != nil {
 		return nil, err
 	}
-	starting, cancel := context.WithTimeout(ctx, clients.StartTimeout)
-	defer cancel()
 	var status *api.HostStatus
 	var err error
 	// A daemon that fails is restarted, so its absence means nothing until the time is up.
-	_ = cli.WaitUntil(starting, 20*time.Millisecond, func() bool {
+	_ = wait.For(ctx, clients.StartTimeout, 20*time.Millisecond, func(context.Context) bool {
 		status, err = clients.WaitForDaemon(ctx, dir, isStarted)
 		return !errors.Is(err, clients.ErrNoCluster)
 	})

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -20,32 +22,58 @@ import (
 const serveTimeout = 10 * time.Minute
 
 // AwaitRestoredTasks returns nil once the tasks that use the volumes of a restore serve, and an error if they won't.
-func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.VolumeRestore) error {
+func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.VolumeRestore, progress io.Writer) error {
+	stack := r.Move.Volumes[0].Row.Stack()
+	// A volume that no task has had yet has no slots. Its first task only gets it after the restore.
 	if len(r.Move.Slots) == 0 {
+		if isUnused(ctx, client, r.Move.Volumes[0].Row) {
+			return nil
+		}
+		return AwaitServices(ctx, client, []string{stack}, 0, progress)
+	}
+	last, err := wait.Until(ctx, wait.Config[restoredTasks]{
+		Source:  pollRestoredTasks(client, stack, r.Move.Slots),
+		Goal:    func(t restoredTasks) bool { return t.problem == "" || t.isFinal },
+		Timeout: serveTimeout,
+		Refresh: wait.Lines(progress, func(t restoredTasks) string { return "Waiting while " + t.problem }),
+	})
+	if err == nil && last.problem == "" {
 		return nil
 	}
-	stack, problem := r.Move.Volumes[0].Row.Stack(), ""
-	waiting, cancel := context.WithTimeout(ctx, serveTimeout)
-	defer cancel()
+	problem := cmp.Or(last.problem, "its tasks were not checked")
+	return cli.Exit(1, fmt.Sprintf("orch: the data is restored, but %s\n`orch ps %s` shows the tasks.", problem, stack))
+}
+
+// isUnused reports whether no service is known to use a copy, as after a restore under another name.
+func isUnused(ctx context.Context, client clients.Cluster, row *api.Volume) bool {
+	r, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Stack: row.Stack()})
+	isUsed := func(v *api.VolumeStatus) bool { return v.Id == row.Id && !v.Unused }
+	return err != nil || !slices.ContainsFunc(r.Volumes, isUsed)
+}
+
+// restoredTasks is the state of the tasks that use restored volumes.
+type restoredTasks struct {
+	problem string // "": they serve
+	isFinal bool   // waiting won't help
+}
+
+func pollRestoredTasks(client clients.Cluster, stack string, slots []string) wait.Source[restoredTasks] {
 	var earlier []*api.Task
-	_ = cli.WaitUntil(waiting, 500*time.Millisecond, func() bool { // problem says why it has ended
-		tasks, err := clients.Call(waiting, client.ListTasks, &api.ListTasksRequest{Stack: stack, All: true})
+	return wait.Poll(500*time.Millisecond, func(ctx context.Context) restoredTasks {
+		tasks, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{Stack: stack, All: true})
 		if err != nil {
-			problem = cmp.Or(problem, "its tasks can't be listed: "+clients.Explain(err))
-			return false
+			return restoredTasks{problem: "its tasks can't be listed: " + clients.Explain(err)}
 		}
 		// The first list is the baseline for hasNewFailure.
 		if earlier == nil {
 			earlier = tasks.Tasks
 		}
-		var fails bool
-		problem, fails = notServing(tasks.Tasks, earlier, r.Move.Slots)
-		return problem == "" || fails || lacksData(waiting, client, stack, r.Move.Slots)
+		problem, fails := notServing(tasks.Tasks, earlier, slots)
+		if problem == "" {
+			return restoredTasks{}
+		}
+		return restoredTasks{problem: problem, isFinal: fails || lacksData(ctx, client, stack, slots)}
 	})
-	if problem == "" {
-		return nil
-	}
-	return cli.Exit(1, fmt.Sprintf("orch: the data is restored, but %s\n`orch ps %s` shows the tasks.", problem, stack))
 }
 
 // notServing describes one of some slots that should serve and doesn't. It reports whether a task of that slot has

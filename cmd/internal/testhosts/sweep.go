@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"orch/cmd/internal/cli"
+	"orch/cmd/internal/wait"
 )
 
 // prefix starts the names of folders and cgroups; the id of the process that
@@ -82,7 +82,10 @@ func removeCgroups(name string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseWithin)
 	defer cancel()
 	for _, top := range append(tops, "/sys/fs/cgroup/"+name) {
-		_ = cli.WaitUntil(ctx, 20*time.Millisecond, func() bool { err = removeTree(top); return err == nil })
+		_ = wait.For(ctx, 0, 20*time.Millisecond, func(context.Context) bool {
+			err = removeTree(top)
+			return err == nil
+		})
 		if err != nil {
 			return err
 		}

@@ -95,6 +95,22 @@ func For(ctx context.Context, timeout, interval time.Duration, isMet func(contex
 	return err
 }
 
+// Remaining returns what is left of a timeout (0: none) that several waits share since a time.
+func Remaining(timeout time.Duration, since time.Time) time.Duration {
+	if timeout <= 0 {
+		return 0
+	}
+	return max(timeout-time.Since(since), Once)
+}
+
+// AtMost returns the shorter of a timeout (0: none) and a limit.
+func AtMost(timeout, limit time.Duration) time.Duration {
+	if timeout <= 0 {
+		return limit
+	}
+	return min(timeout, limit)
+}
+
 func (c *Config[T]) setDefaults() {
 	if c.Judge == nil {
 		c.Judge = func(observed T, _ time.Time) T { return observed }

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"fmt"
+	"context"
 	"time"
 
 	"connectrpc.com/connect"
@@ -9,6 +9,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 )
 
@@ -33,20 +34,29 @@ themselves. Join tokens are revoked; contexts renew themselves.`,
 		if detach {
 			return cli.Report(cmd, nil, "Rotating the CA: `orch cluster info` shows the progress.")
 		}
-		last := ""
-		err := cli.WaitUntil(cmd.Context(), 100*time.Millisecond, func() bool {
-			r, err := client.Info(cmd.Context(), connect.NewRequest(&api.InfoRequest{}))
-			if err != nil || r.Header().Get(api.StaleHeader) != "" { // a stale response may predate the rotation
-				return false
-			}
-			if r.Msg.Trust != last && r.Msg.Trust != api.TrustStable {
-				last = r.Msg.Trust
-				fmt.Fprintln(cmd.OutOrStdout(), last)
-			}
-			return r.Msg.Trust == api.TrustStable
-		})
-		return cli.Report(cmd, err, "Rotated the CA.")
+		return cli.Report(cmd, awaitStableTrust(cmd, client), "Rotated the CA.")
 	})
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "don't wait; orch cluster info shows the progress")
 	return cmd
+}
+
+// awaitStableTrust prints the steps of the CA's rotation until it has ended.
+func awaitStableTrust(cmd *cobra.Command, client clients.Cluster) error {
+	_, err := wait.Until(cmd.Context(), wait.Config[string]{
+		Source: wait.Poll(100*time.Millisecond, func(ctx context.Context) string {
+			r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
+			if err != nil || r.Header().Get(api.StaleHeader) != "" { // a stale response may predate the rotation
+				return ""
+			}
+			return r.Msg.Trust
+		}),
+		Goal: func(trust string) bool { return trust == api.TrustStable },
+		Show: wait.Lines(cmd.OutOrStdout(), func(trust string) string {
+			if trust == api.TrustStable {
+				return ""
+			}
+			return trust
+		}),
+	})
+	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 )
@@ -46,10 +47,8 @@ const roleTimeout = 60 * time.Second
 
 // waitForRole waits until a node's engine votes, or until the node has no engine any more.
 func waitForRole(ctx context.Context, client clients.Cluster, n *api.Node, role string) error {
-	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
-	defer cancel()
 	why, state := "", ""
-	err := cli.WaitUntil(ctx, 50*time.Millisecond, func() bool {
+	err := wait.For(ctx, roleTimeout, 50*time.Millisecond, func(ctx context.Context) bool {
 		r, err := client.Info(ctx, connect.NewRequest(&api.InfoRequest{}))
 		if err != nil {
 			why = clients.Explain(err)

@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/socket"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 )
@@ -110,9 +111,7 @@ const engineStopTimeout = 15 * time.Second
 func removeDemoted(ctx context.Context, client clients.Cluster, request *api.DeleteNodeRequest) error {
 	var err error
 	// The request may still go through the demoted engine, which refuses it while it stops.
-	settling, cancel := context.WithTimeout(ctx, engineStopTimeout)
-	defer cancel()
-	_ = cli.WaitUntil(settling, 200*time.Millisecond, func() bool {
+	_ = wait.For(ctx, engineStopTimeout, 200*time.Millisecond, func(context.Context) bool {
 		_, err = clients.Call(ctx, client.DeleteNode, request)
 		if connect.CodeOf(err) == connect.CodeNotFound { // an earlier attempt has lost only its response
 			err = nil

@@ -14,8 +14,10 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/engine/verdict"
 )
 
 // convergeTimeout is how long a restore waits for stacks whose data is back.
@@ -109,10 +111,8 @@ func (r *recovery) refresh(ctx context.Context) error {
 
 // await refreshes until isDone returns true or the time is up, which is no error: the summary says what is missing.
 func (r *recovery) await(ctx context.Context, timeout time.Duration, isDone func() bool) error {
-	wait, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	var err error
-	_ = cli.WaitUntil(wait, 300*time.Millisecond, func() bool {
+	_ = wait.For(ctx, timeout, 300*time.Millisecond, func(context.Context) bool {
 		err = r.refresh(ctx)
 		return err == nil && isDone()
 	})
@@ -293,10 +293,10 @@ func (r *recovery) awaitStacks(ctx context.Context) error {
 		done := true
 		for _, s := range r.stacks {
 			svc := lateService(s)
-			if svc == nil || svc.Failed || r.lacksData(s.Stack) {
+			if svc == nil || needsOperator(s, svc) || r.lacksData(s.Stack) {
 				continue
 			}
-			if text := fmt.Sprintf("Waiting for %s/%s: %s", s.Stack, svc.Name, whyLate(svc)); !said[text] {
+			if text := fmt.Sprintf("Waiting for %s/%s: %s", s.Stack, svc.Name, whyLate(s, svc)); !said[text] {
 				said[text] = true
 				r.say("%s", text)
 			}
@@ -312,11 +312,29 @@ func lateService(s *api.StackStatus) (found *api.ServiceStatus) {
 		return nil
 	}
 	for _, svc := range s.Services {
-		if !svc.Converged && (found == nil || found.Failed) {
+		if !isBack(s, svc) && (found == nil || needsOperator(s, found)) {
 			found = svc
 		}
 	}
 	return found
+}
+
+// isBack reports whether a service has all the tasks that it should have now.
+func isBack(stack *api.StackStatus, svc *api.ServiceStatus) bool {
+	v := verdict.OfService(stack, svc)
+	if v.Change.State != api.ChangeNone {
+		return false
+	}
+	// The last run of a job may have failed before the backup, and a sleeping service has no task to wait for.
+	if svc.Mode == api.ModeJob || svc.NextStart != nil {
+		return true
+	}
+	return v.IsHealthy() || v.Health.State == api.HealthFailingClients
+}
+
+func needsOperator(stack *api.StackStatus, svc *api.ServiceStatus) bool {
+	v := verdict.OfService(stack, svc)
+	return v.HasFailed() || v.Change.State == api.ChangeAwaitingOperator
 }
 
 func (r *recovery) lacksData(stack string) bool {

@@ -15,6 +15,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/membership/datadir"
+	"orch/engine/verdict"
 	"orch/internal/shellwords"
 )
 
@@ -81,7 +82,7 @@ func (r *recovery) summarize(cluster string) restoreSummary {
 	for _, stack := range r.stacks {
 		if svc := lateService(stack); svc != nil {
 			s.Problems = append(s.Problems,
-				fmt.Sprintf("Service %s/%s is not back: %s", stack.Stack, svc.Name, whyLate(svc)))
+				fmt.Sprintf("Service %s/%s is not back: %s", stack.Stack, svc.Name, whyLate(stack, svc)))
 		} else if !stack.Stopped && !stack.Removed {
 			s.Stacks = append(s.Stacks, stack.Stack)
 		}
@@ -202,7 +203,10 @@ func (r *recovery) print(s restoreSummary) {
 	r.say("This run took %s.", time.Duration(s.Seconds)*time.Second)
 }
 
-func whyLate(svc *api.ServiceStatus) string { return cmp.Or(svc.Reason, svc.State) }
+func whyLate(stack *api.StackStatus, svc *api.ServiceStatus) string {
+	v := verdict.OfService(stack, svc)
+	return cmp.Or(v.Why(), verdict.HealthWords(v.Health.State))
+}
 
 // age returns a time with its age: "2006-01-02 15:04:05 (3h old)".
 func age(t time.Time) string {

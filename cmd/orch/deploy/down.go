@@ -7,17 +7,21 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
+	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/membership/datadir"
 )
 
 func downCommand() *cobra.Command {
 	var yes bool
+	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "down",
 		Short: "Stop all tasks on this machine and its cluster",
@@ -27,16 +31,21 @@ them. If the cluster was killed, it is restarted once to stop the tasks it left
 behind. If no cluster runs, the command does nothing and succeeds. Asks for
 confirmation on a terminal, unless the cluster was killed.
 
+The command returns once the containers and networks are removed and the proxy
+has ended. If the tasks don't stop in time, the cluster keeps running.
+
 To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack stop`" + `.`,
 		Args: cli.Exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error { return down(cmd, yes) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return down(cmd, yes, timeout) },
 	}
 	cli.YesFlag(cmd, &yes)
+	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute,
+		"give up if tasks still run after this `time`; 0 waits forever")
 	return cmd
 }
 
 // down stops all stacks of this machine's cluster, and then its daemon.
-func down(cmd *cobra.Command, yes bool) error {
+func down(cmd *cobra.Command, yes bool, timeout time.Duration) error {
 	ctx := cmd.Context()
 	name, err := clients.CurrentContext()
 	if err != nil {
@@ -68,8 +77,13 @@ func down(cmd *cobra.Command, yes bool) error {
 	if err := cli.ConfirmInteractive(cmd, yes, question); err != nil {
 		return err
 	}
-	if err := clients.StopStacks(ctx, client); err != nil {
+	if err := render.StopStacks(ctx, client, timeout, cmd.ErrOrStderr()); err != nil {
 		return err
+	}
+	for _, n := range nodes.Nodes {
+		if err := render.AwaitCleanup(ctx, client, n, 0, cmd.ErrOrStderr()); err != nil {
+			return err
+		}
 	}
 	if err := local.StopDaemon(ctx, int(host.Pid)); err != nil {
 		return err
@@ -77,7 +91,28 @@ func down(cmd *cobra.Command, yes bool) error {
 	if _, _, err := clients.ConnectLocal(ctx); errors.Is(err, clients.ErrDaemonDied) {
 		return downKilled(cmd) // it has exited before its tasks were cleaned up
 	}
-	return cli.Report(cmd, nil, stoppedText)
+	return cli.Report(cmd, endProxy(), stoppedText)
+}
+
+// endProxy ends the proxy of this machine. The daemon of a cluster that other hosts can join leaves it running, because
+// it may serve their tasks.
+func endProxy() error {
+	dir, err := clients.DataDir()
+	if err != nil {
+		return err
+	}
+	f, err := datadir.Open(dir)
+	if err != nil && clients.IsDaemonRunning(dir) {
+		return nil // a supervisor has started another daemon, which needs the proxy
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := local.EndProxy(f); err != nil {
+		return fmt.Errorf("the cluster is stopped, but its proxy is still running: %w", err)
+	}
+	return nil
 }
 
 const stoppedText = "The cluster on this machine is stopped; its releases, secrets and volumes are kept."

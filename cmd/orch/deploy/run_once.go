@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/local"
 	"orch/cmd/internal/render"
+	"orch/cmd/internal/wait"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
 	"orch/engine/security/grants"
@@ -152,8 +154,8 @@ func removedEarly(stack string, ttl, elapsed time.Duration) error {
 // followFirst waits until the first run of a job has started, and follows it.
 func followFirst(cmd *cobra.Command, client clients.Cluster, job string) (*api.JobRun, error) {
 	var removedErr error
-	err := cli.WaitUntil(cmd.Context(), 50*time.Millisecond, func() bool {
-		r, err := clients.Call(cmd.Context(), client.ListJobs, &api.ListJobsRequest{Job: job})
+	err := wait.For(cmd.Context(), 0, 50*time.Millisecond, func(ctx context.Context) bool {
+		r, err := clients.Call(ctx, client.ListJobs, &api.ListJobsRequest{Job: job})
 		if isRemoved(err) {
 			removedErr = err
 			return true
@@ -185,7 +187,7 @@ func removeStack(ctx context.Context, client clients.Cluster, stack string) erro
 	request := &api.SetStackRequest{Name: stack, Action: api.StackRemove}
 	_, err := clients.Call(ctx, client.SetStack, request)
 	if err == nil {
-		err = clients.WaitStackStopped(ctx, client, stack)
+		err = render.AwaitStopped(ctx, client, stack, 0, io.Discard)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot remove stack %s: %w; `orch stack rm %s` does", stack, err, stack)

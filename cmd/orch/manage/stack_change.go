@@ -186,7 +186,7 @@ func endStack(cmd *cobra.Command, client clients.Cluster, request *api.SetStackR
 	if _, err := clients.Call(cmd.Context(), client.SetStack, request); err != nil {
 		return err
 	}
-	return clients.WaitStackStopped(cmd.Context(), client, request.Name)
+	return render.AwaitStopped(cmd.Context(), client, request.Name, 0, cmd.ErrOrStderr())
 }
 
 // timeoutFlag adds --timeout to a command that waits for a release.

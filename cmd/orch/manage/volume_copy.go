@@ -33,6 +33,8 @@ type copyChange struct {
 	hasOnly bool
 	// hasForce adds the flag --force.
 	hasForce bool
+	// waits makes the command wait for the tasks that it restarts.
+	waits bool
 }
 
 // command completes a command that makes the change, after a dry run and a question.
@@ -71,6 +73,9 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 		}
 		if r.Msg.Warning != shownWarning {
 			fmt.Fprint(cmd.ErrOrStderr(), warningLine(r.Msg.Warning))
+		}
+		if c.waits {
+			return awaitRestart(cmd, client, r.Msg.Volumes)
 		}
 		return nil
 	})

@@ -27,6 +27,31 @@ type nodeRecovery struct {
 	problems []string             // why other volumes don't come back
 }
 
+// errRecovered means that an earlier command has brought back all that a node has lost.
+var errRecovered = errors.New("its volumes are recovered already")
+
+// wasRecovered reports whether a recovery has replaced a copy on a node, and no service needs another one that is out
+// of reach there. This tells a repeated command from one that names the wrong node.
+func wasRecovered(ctx context.Context, client clients.Cluster, live []*api.VolumeStatus, node string) bool {
+	isRecovery := map[string]bool{} // by the ids of operations
+	for _, v := range live {
+		if isLostOn(v, node) && !v.Unused && !v.Unpinned {
+			return false
+		}
+		if op := v.Row.GetOperation(); op.GetKind() == api.OperationRecover {
+			isRecovery[op.Id] = true
+		}
+	}
+	trash, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true})
+	return err == nil && slices.ContainsFunc(trash.Volumes, func(v *api.VolumeStatus) bool {
+		if v.Node != node && v.Row.GetNodeId() != node {
+			return false
+		}
+		isRefilled := v.Replica && v.Row.GetTrash().GetOperation() == "" // from its peers, which takes no operation
+		return isRefilled || isRecovery[v.Row.GetTrash().GetOperation()]
+	})
+}
+
 // planNode works out how each lost volume of the node comes back.
 func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (n nodeRecovery, err error) {
 	list, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{})
@@ -45,6 +70,9 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 		case v.Problem != "":
 			lost = append(lost, v)
 		}
+	}
+	if len(lost) == 0 && wasRecovered(ctx, client, list.Volumes, o.from) {
+		return n, errRecovered
 	}
 	if len(lost) == 0 {
 		return n, fmt.Errorf("node %q has no lost volume that a service needs; `orch volume ls` shows the volumes",
@@ -87,6 +115,10 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster) error {
 	ctx, out := cmd.Context(), o.planOutput(cmd)
 	n, err := o.planNode(ctx, client)
+	if errors.Is(err, errRecovered) {
+		fmt.Fprintf(out, "Nothing to recover: the lost volumes of %s that services need are already back.\n", o.from)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

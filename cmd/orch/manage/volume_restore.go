@@ -206,7 +206,7 @@ func (o *restoreOptions) follow(cmd *cobra.Command, client clients.Cluster, rest
 	if isText {
 		o.printResult(out, restore)
 	}
-	return render.AwaitRestoredTasks(cmd.Context(), client, restore)
+	return render.AwaitRestoredTasks(cmd.Context(), client, restore, cmd.ErrOrStderr())
 }
 
 // printResult prints the warnings of a finished recovery, or how to undo a finished restore.

@@ -82,6 +82,7 @@ func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.Remove
 func volumeUndelete() *cobra.Command {
 	cmd := copyChange{
 		method: clients.Cluster.UndeleteVolume,
+		waits:  true,
 		question: func(rows []*api.Volume, describe func(*api.Volume) string) string {
 			if len(rows) == 1 {
 				return ""
@@ -104,7 +105,8 @@ those operations, and running it again reverses that.
 
 If the volume has other data by now, that goes to the trash instead, and its
 tasks restart on the restored copy. In that case orch asks for confirmation;
-without a terminal, it needs --yes.`,
+without a terminal, it needs --yes. It then waits up to two minutes for the new
+tasks, and warns if they aren't ready.`,
 		Example: "  orch volume undelete shop\n  orch volume undelete shop/data --node n1 --generation 2",
 	})
 	cmd.Args = orStack(volumeArg)
