@@ -75,14 +75,21 @@ func describeStable(s *api.StackStatus, unhealthy []string) string {
 
 // describeAhead names the services that have their version from a release after the stable one.
 func describeAhead(s *api.StackStatus) string {
+	var newest uint64
 	for _, svc := range s.Services {
+		if !slices.Contains(s.Ahead, svc.Name) {
+			continue
+		}
 		// If that release was an operator's rollback (Plain) which wasn't given up (Kept), the version is an older one.
-		wentBack := svc.Rollout.GetPlain() && !svc.Rollout.Kept
-		if wentBack && slices.Contains(s.Ahead, svc.Name) {
+		if svc.Rollout.GetPlain() && !svc.Rollout.Kept {
 			return namesAre(s.Ahead) + " rolled back to an earlier version"
 		}
+		newest = max(newest, svc.Release)
 	}
-	return namesAre(s.Ahead) + " on a newer version"
+	if len(s.Ahead) > 1 { // they may have them from different releases
+		return fmt.Sprintf("%s on newer versions (up to release %d)", namesAre(s.Ahead), newest)
+	}
+	return fmt.Sprintf("%s on a newer version (from release %d)", namesAre(s.Ahead), newest)
 }
 
 // Summary returns what serves and what failed, without the reason.

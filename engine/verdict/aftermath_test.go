@@ -15,7 +15,8 @@ import (
 func TestAftermathOfARelease(t *testing.T) {
 	for onFailure, want := range map[string]string{
 		api.OnFailureRollback: "release 1 is serving and healthy; release 2 was rolled back",
-		api.OnFailureContinue: "release 1 is serving and healthy, but db is on a newer version; release 2 failed",
+		api.OnFailureContinue: "release 1 is serving and healthy, but db is on a newer version (from release 2); " +
+			"release 2 failed",
 	} {
 		w := simtest.New()
 		require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
@@ -42,6 +43,9 @@ func TestAftermathOfARelease(t *testing.T) {
 		for _, svc := range s.Services {
 			require.Empty(t, verdict.OwnReason(s, svc), svc.Name)
 		}
+		if onFailure == api.OnFailureContinue { // db returns to the version of a release that has failed
+			require.Contains(t, verdict.AftermathOf(deploy("v1", "bad", "v1")).Serving, "(from release 2)")
+		}
 	}
 }
 
@@ -52,7 +56,10 @@ func TestAftermathClaimsOnlyWhatHolds(t *testing.T) {
 		"release 2 is the last that succeeded, but web is not healthy": func(s *api.StackStatus) {
 			s.Services[0].Ready = 1
 		},
-		"release 2 is the last that succeeded, but web is on a newer version": func(s *api.StackStatus) {
+		"release 2 is the last that succeeded, but web is on a newer version (from release 3)": func(
+			s *api.StackStatus,
+		) {
+			s.Services[0].Release = 3
 			s.Ahead = []string{"web"}
 		},
 		"release 2 is the last that succeeded, but web is rolled back to an earlier version": func(s *api.StackStatus) {

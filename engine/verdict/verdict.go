@@ -58,6 +58,9 @@ func (v Verdict) HasFailed() bool {
 	return v.Change.State == api.ChangeFailedRestored || v.Change.State == api.ChangeFailedMixed
 }
 
+// IsSettled reports whether it is healthy, and no change is open or has failed.
+func (v Verdict) IsSettled() bool { return v.IsHealthy() && v.Change.State == api.ChangeNone }
+
 // Why returns the cause of the answer that decides its Entry, or else of the other answer. It may be "".
 func (v Verdict) Why() string {
 	if v.Entry().Health != "" {
