@@ -15,6 +15,7 @@ import (
 	"orch/cmd/bench/simulated"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/engine/verdict"
 	"orch/internal/wake"
 	"orch/playbooks/eval"
 )
@@ -128,7 +129,7 @@ func (b *bench) rollouts(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if s.Converged {
+		if verdict.OfStack(s).IsSettled() {
 			break
 		}
 	}
@@ -185,11 +186,12 @@ func settled(ctx context.Context, client apiconnect.ClusterServiceClient, name s
 		if err != nil {
 			return err
 		}
-		if s.Converged {
+		v := verdict.OfStack(s)
+		if v.IsSettled() {
 			return nil
 		}
-		if s.Failed {
-			return fmt.Errorf("stack %q: %s", name, s.Reason)
+		if v.HasFailed() || v.Change.State == api.ChangeAwaitingOperator {
+			return fmt.Errorf("stack %q: %s", name, v.Why())
 		}
 		wake.Sleep(ctx, 2*time.Millisecond) // changes take a few milliseconds
 	}

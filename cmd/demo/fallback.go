@@ -10,6 +10,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 // NotReadyError means that orch failed, or time ran out, before the dashboard had points.
@@ -64,8 +65,10 @@ func suspects(images []image, params Params, failure *NotReadyError) (_ []image,
 	// Services that follow the first unready one only wait for it.
 	for _, im := range images {
 		for _, s := range failure.Services {
-			if s.Name == im.service && (s.Failed || s.Ready < s.Want) {
-				return official(im), fmt.Sprintf("%s did not become ready (%s: %s)", s.Name, s.State, s.Reason)
+			v := verdict.OfService(nil, s)
+			if s.Name == im.service && (v.HasFailed() || !v.IsHealthy()) {
+				state := verdict.ServiceState(nil, s)
+				return official(im), fmt.Sprintf("%s did not become ready (%s: %s)", s.Name, state, v.Why())
 			}
 		}
 	}
@@ -99,7 +102,7 @@ func watchServices(ctx context.Context, home string) (last []*api.ServiceStatus)
 	defer stream.Close()
 	for stream.Receive() && !stream.Msg().Stopped {
 		last = stream.Msg().Services
-		if stream.Msg().Failed {
+		if verdict.OfStack(stream.Msg()).HasFailed() {
 			break
 		}
 	}

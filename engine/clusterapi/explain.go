@@ -74,7 +74,7 @@ func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time
 	if advice := control.Advice(v, svc, now); advice != "" {
 		return advice
 	}
-	if e.Status.Ready >= e.Status.Want {
+	if !mayAwaitDependencies(e.Status) {
 		return ""
 	}
 	for _, d := range e.Dependencies {
@@ -83,6 +83,12 @@ func adviceFor(v state.View, svc *api.Service, e *api.Explanation, now time.Time
 		}
 	}
 	return ""
+}
+
+// mayAwaitDependencies reports whether a service has tasks to start. A job is healthy while it waits for its run.
+func mayAwaitDependencies(s *api.ServiceStatus) bool {
+	v := verdict.OfService(nil, s)
+	return !v.IsHealthy() || (s.Mode == api.ModeJob && !v.IsSettled())
 }
 
 // explainProblemSlots explains the slots of a service that have a problem. Usually all of them wait for the same thing,
@@ -118,6 +124,8 @@ func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus
 	}
 	slots := v.SlotsOf(svc.Id)
 	state.SortSlots(slots)
+	judged := verdict.OfService(nil, summary)
+	hasGivenUp := judged.HasFailed() || judged.Change.Cause.GetCode() == api.CausePaused
 	var found, killed []problemSlot
 	for _, slot := range slots {
 		tasks := tasksBySlot[slot.Id]
@@ -128,7 +136,7 @@ func findProblemSlots(v state.View, svc *api.Service, summary *api.ServiceStatus
 		}
 		// Say web.1#4 had the new version and failed, and web.1#3 runs on. The slot is fine again, but its attempts
 		// show why the rollout has failed.
-		wasRolledBack := summary.Failed && representative != state.Latest(tasks)
+		wasRolledBack := hasGivenUp && representative != state.Latest(tasks)
 		s := problemSlot{slot: slot, problem: problemOf(v, shown, notes), isReady: state.Ready(shown)}
 		if !s.isReady || s.problem != "" || wasRolledBack {
 			found = append(found, s)

@@ -49,7 +49,7 @@ func (s *Server) stackStatuses(only string) []*api.StackStatus {
 			row := v.Service(spec.ServiceID(st.Name, svc.Name))
 			// Once nothing moves any more, point out a service whose replicas all run on one node although they
 			// needn't.
-			if svc.Converged {
+			if verdict.OfService(stack, svc).IsSettled() {
 				svc.OnlyNode = schedule.OnlyNode(v, row, now)
 			}
 		}

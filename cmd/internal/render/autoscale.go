@@ -9,10 +9,15 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 // IsAsleep reports whether autoscale has taken a service down to no tasks.
-func IsAsleep(s *api.ServiceStatus) bool { return s.State == api.ServiceAsleep }
+func IsAsleep(s *api.ServiceStatus) bool {
+	// One that is waking up has the health "asleep", but wants a task. One that no node could wake is down.
+	health := verdict.OfService(nil, s).Health.State
+	return s.Want == 0 && s.Running == 0 && (health == api.HealthAsleep || health == api.HealthDown)
+}
 
 // Bounds returns the counts that an autoscale allows: "0 to 20 tasks".
 func Bounds(a *api.AutoscaleSpec) string {

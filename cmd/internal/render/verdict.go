@@ -1,11 +1,12 @@
 package render
 
-// This file shows verdicts in tables. All texts may quote a task, so callers must escape them.
+// This file shows verdicts as text. A cause may quote a task, so callers must escape what they get.
 
 import (
 	"cmp"
 	"strings"
 
+	"orch/cmd/internal/cli"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/control/status"
@@ -52,19 +53,26 @@ func ServiceWhy(stack *api.StackStatus, s *api.ServiceStatus) string {
 	if v.HasFault() && v.Change.State == api.ChangeFailedRestored && !repeats(v.Change.Cause, v.Health.Cause) {
 		why += "; its last rollout was rolled back: " + v.Change.Cause.GetText()
 	}
-	if strings.HasPrefix(s.Warning, why) {
-		return s.Warning // it starts with the symptom, and may have more to say
+	if why == status.Symptom(s) || why == s.NextStart.GetProblem() {
+		return cmp.Or(s.Warning, why) // the warning starts with these, and may have more to say
 	}
 	return withHints(s, why)
 }
 
 // withHints adds to the text of a cause what else the user of a service needs to understand it.
 func withHints(s *api.ServiceStatus, text string) string {
-	if strings.HasSuffix(s.Reason, rollout.UnlikeCompose) && !strings.Contains(text, rollout.UnlikeCompose) {
-		text += rollout.UnlikeCompose
-	}
-	return status.Why(s, text)
+	return status.Why(s, text+ComposeHint(s, text))
 }
+
+// ComposeHint returns the note on how orch differs from Compose, if a service needs it and a text lacks it, or else "".
+func ComposeHint(s *api.ServiceStatus, text string) string {
+	if hasComposeHint(s.Reason) && !hasComposeHint(text) {
+		return rollout.UnlikeCompose
+	}
+	return ""
+}
+
+func hasComposeHint(text string) bool { return strings.Contains(text, rollout.UnlikeCompose) }
 
 // whyOf returns the cause of the answer that the column STATE shows, or "". describe words that cause.
 func whyOf(v verdict.Verdict, describe func(*api.VerdictCause) string) string {
@@ -89,6 +97,27 @@ func whyOf(v verdict.Verdict, describe func(*api.VerdictCause) string) string {
 		return describe(health) + "; " + lead + verdict.Describe(change)
 	}
 	return describe(health)
+}
+
+// HealthLine returns a line such as "Health: down for 3m", followed by why unless that is "".
+func HealthLine(v verdict.Verdict, why string) string {
+	line := "Health: " + verdict.HealthWords(v.Health.State)
+	if v.Health.Since != nil {
+		line += " for " + cli.Ago(v.Health.Since)
+	}
+	return strings.TrimSuffix(line+": "+why, ": ")
+}
+
+// ChangeLine returns a line such as "Change: blocked for 3m", followed by why unless that is "".
+func ChangeLine(v verdict.Verdict, why string) string {
+	line := "Change: " + verdict.ChangeWords(v.Change.State)
+	switch {
+	case v.Change.Since != nil && v.HasFailed():
+		line += " " + cli.Ago(v.Change.Since) + " ago"
+	case v.Change.Since != nil:
+		line += " for " + cli.Ago(v.Change.Since)
+	}
+	return strings.TrimSuffix(line+": "+why, ": ")
 }
 
 // repeats reports whether a cause says nothing that another one doesn't. Either may be nil.

@@ -9,6 +9,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/engine/api"
+	"orch/engine/verdict"
 	"orch/playbooks/compose"
 	"orch/playbooks/compose/swarm"
 )
@@ -44,7 +45,7 @@ func checkSwarm(cmd *cobra.Command, only string) error {
 			where := "in the Swarm only"
 			if service := inOrch[name]; service != nil {
 				orchTasks = tasks(int(service.Ready), service.Image)
-				where = runsWhere(s.Running, int(service.Ready), int(service.Want))
+				where = runsWhere(s.Running, service)
 			}
 			t.Add(name, tasks(s.Running, s.Image), orchTasks, where)
 		}
@@ -57,10 +58,11 @@ func tasks(n int, image string) string {
 	return fmt.Sprintf("%d %s", n, name)
 }
 
-func runsWhere(inSwarm, ready, want int) string {
+func runsWhere(inSwarm int, s *api.ServiceStatus) string {
+	v := verdict.OfService(nil, s)
 	switch {
-	case ready < want:
-		return fmt.Sprintf("%d of %d in orch", ready, want)
+	case !v.IsHealthy() || v.Health.Cause.GetCode() == api.CauseStopped:
+		return fmt.Sprintf("%d of %d in orch", s.Ready, s.Want)
 	case inSwarm > 0:
 		return "in both"
 	}

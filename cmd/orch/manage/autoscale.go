@@ -37,6 +37,9 @@ func autoscaleCell(s *api.ServiceStatus) string {
 func stackWhy(stack *api.StackStatus) (state, why string) {
 	state, why = render.StackState(stack)
 	if a := verdict.AftermathOf(stack); a != nil && a.Serving != "" {
+		if verdict.OfStack(stack).Entry().IsAboutBadHealth() { // then why isn't the reason of the release
+			return state, why + "; " + a.Summary()
+		}
 		why = a.Summary() + ": " + why
 	}
 	var names []string

@@ -17,16 +17,18 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 )
 
 func explainCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use: "explain STACK/SERVICE[.SLOT] | TASK", Short: "Explain why a service or task isn't running",
-		Long: `Explain why a service, slot or task isn't running. The report shows what it is
-waiting for, its dependencies, each attempt with its exit code, and the last
-output of the latest failed attempt. For an unscheduled task, it also shows why
-each node can't run it, and what would let it start.`,
+		Long: `Explain why a service, slot or task isn't running. The report shows the
+service's health and last change, what it is waiting for, its dependencies, each
+attempt with its exit code, and the last output of the latest failed attempt.
+For an unscheduled task, it also shows why each node can't run it, and what
+would let it start.`,
 		Example: "  orch explain shop/web\n  orch explain shop/web.2",
 		Args:    cli.Exactly("a service, a slot or a task"),
 	}
@@ -57,32 +59,43 @@ each node can't run it, and what would let it start.`,
 	return cmd
 }
 
-// printServiceState prints the state of a service, with its reasons and problems.
+// printServiceState prints the state of a service, with its health, its change and its problems.
 func printServiceState(out io.Writer, e *api.Explanation) {
 	s := e.Status
-	state := "is " + s.State
-	if s.State == api.OutcomeRolledBack && render.IsOperatorRollback(s.Rollout) {
-		// The rollout was itself a rollback, which has failed and been undone.
-		state = "could not be rolled back"
-	} else if s.State == s.Rollout.GetOutcome() {
-		state = phrase.Outcome(s.State)
+	fmt.Fprintf(out, "%s %s: %d of %d tasks are ready\n", e.Service, statePredicate(s), s.Ready, s.Want)
+
+	v := verdict.OfService(nil, s)
+	whyHealth := v.Health.Cause.GetText()
+	whyChange := v.Change.Cause.GetText()
+	remark := strings.TrimSpace(render.ComposeHint(s, whyHealth+whyChange))
+	if whyHealth == "" && whyChange == "" {
+		remark = s.Reason // such as the time of a job's next run
 	}
-	fmt.Fprintf(out, "%s %s: %d of %d tasks are ready\n", e.Service, state, s.Ready, s.Want)
-	reason := s.Reason
-	if s.State == api.OutcomeRolledBack {
-		reason = "its last update failed: " + reason
+	// The other parts of the warning are the cause of its health, or among the problems below.
+	lines := []string{
+		render.HealthLine(v, whyHealth), render.ChangeLine(v, whyChange), remark, status.OtherWarning(s), s.Maintenance,
 	}
-	// The warning may start with the symptom, which is printed with the problems below.
-	warning := strings.TrimPrefix(s.Warning, status.Symptom(s))
-	warning = strings.TrimPrefix(warning, "; ")
-	for _, why := range []string{reason, warning} {
-		if why != "" {
-			fmt.Fprintln(out, "  "+term.Line(why))
+	for _, line := range lines {
+		if line != "" {
+			fmt.Fprintln(out, "  "+term.Line(line))
 		}
 	}
 	for _, p := range s.Problems {
 		fmt.Fprintf(out, "  %s\n      %s\n", term.Line(p.Text), term.Line(p.Advice))
 	}
+}
+
+// statePredicate returns the state of a service as it reads after the service's name.
+func statePredicate(s *api.ServiceStatus) string {
+	state := verdict.ServiceState(nil, s)
+	switch {
+	// The rollout was itself a rollback, which has failed and been undone.
+	case state == api.OutcomeRolledBack && render.IsOperatorRollback(s.Rollout):
+		return "could not be rolled back"
+	case state == s.Rollout.GetOutcome():
+		return phrase.Outcome(state)
+	}
+	return "is " + state
 }
 
 func printExplanation(out io.Writer, e *api.Explanation) error {

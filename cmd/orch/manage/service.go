@@ -11,10 +11,11 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/render"
 	"orch/cmd/orch/deploy"
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 func serviceCommand() *cobra.Command {
@@ -47,9 +48,9 @@ func serviceLs() *cobra.Command {
 				}
 				_, digest, _ := strings.Cut(s.Image, "@sha256:")
 				row := []string{
-					stack.Stack + "/" + s.Name, s.Mode, fmt.Sprintf("%d/%d", s.Ready, s.Want), s.State,
-					spec.ShortImage(s.Image), strings.Join(ports, " "), status.Why(s, s.Reason),
-					cli.ShortID(digest), s.Version, strconv.FormatUint(s.Release, 10),
+					stack.Stack + "/" + s.Name, s.Mode, fmt.Sprintf("%d/%d", s.Ready, s.Want),
+					verdict.ServiceState(stack, s), spec.ShortImage(s.Image), strings.Join(ports, " "),
+					render.ServiceWhy(stack, s), cli.ShortID(digest), s.Version, strconv.FormatUint(s.Release, 10),
 				}
 				if autoscale {
 					row = slices.Insert(row, 6, autoscaleCell(s))

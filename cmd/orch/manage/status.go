@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/control/rollout"
 	"orch/engine/verdict"
 )
 
@@ -23,8 +24,8 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status [STACK]", Short: "Show an overview of the cluster, or of one stack", Args: cli.UpTo(1),
 		Long: `Show the cluster's engines and nodes, and the state of each stack. With a stack,
-show the state of each of its services. -o json prints the stacks with their
-services.
+show its health (whether it serves), how its last change is going, and the state
+of each of its services. -o json prints the stacks with their services.
 
 The exit code is 0 even if something is wrong; use ` + "`orch doctor`" + ` as a check.`,
 		Example: "  orch status\n  orch status shop",
@@ -114,7 +115,7 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 	for _, s := range stacks {
 		healthy := 0
 		for _, svc := range s.Services {
-			if verdict.OfService(nil, svc).IsHealthy() {
+			if verdict.OfService(s, svc).IsHealthy() {
 				healthy++
 			}
 		}
@@ -126,13 +127,7 @@ func printStacks(cmd *cobra.Command, stacks []*api.StackStatus) error {
 
 // printStackStatus prints the state of a stack, and a line for each of its services.
 func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackStatus) error {
-	state, _ := render.StackState(s)
-	if a := verdict.AftermathOf(s); a != nil {
-		state = strings.Join(slices.Insert(render.AftermathLines(a), 0, state+": "+term.Line(a.Reason)), "\n")
-	} else if s.Reason != "" {
-		state += ": " + render.ResultText(s.Reason)
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "Stack %s, release %d: %s\n", s.Stack, s.Release, state)
+	printStackVerdict(cmd.OutOrStdout(), s)
 	source, err := render.RunningSource(cmd.Context(), client, s)
 	if err != nil { // the rest is still worth showing
 		fmt.Fprintln(cmd.ErrOrStderr(), "orch: cannot show the source: "+clients.Explain(err))
@@ -145,15 +140,53 @@ func printStackStatus(cmd *cobra.Command, client clients.Cluster, s *api.StackSt
 		t.Header = slices.Insert(t.Header, 3, "AUTOSCALE")
 	}
 	for _, svc := range s.Services {
-		row := []string{svc.Name, fmt.Sprintf("%d/%d", svc.Ready, svc.Want), svc.State}
+		row := []string{svc.Name, fmt.Sprintf("%d/%d", svc.Ready, svc.Want), verdict.ServiceState(s, svc)}
 		if autoscale {
 			row = append(row, autoscaleCell(svc))
 		}
-		why := status.Why(svc, verdict.OwnReason(s, svc))
-		for _, p := range svc.Problems {
-			why = cmp.Or(why, p.Text)
-		}
-		t.Add(append(row, why)...)
+		t.Add(append(row, ownWhy(s, svc))...)
 	}
 	return t.Print(cmd, "table")
+}
+
+// printStackVerdict prints the state of a stack, its health and its change, and the aftermath of a failed release.
+func printStackVerdict(out io.Writer, s *api.StackStatus) {
+	v := verdict.OfStack(s)
+	reason := rollout.Readable(s.Reason)
+	whyChange := verdict.Describe(v.Change.Cause)
+	isAboutRelease := whyChange == reason
+	var aftermath []string
+	if a := verdict.AftermathOf(s); a != nil {
+		reason = a.Reason
+		aftermath = render.AftermathLines(a)
+	}
+
+	head := fmt.Sprintf("Stack %s, release %d: %s", s.Stack, s.Release, v.Entry().State)
+	// The reason of a release explains neither bad health, nor the state of a stack that has recovered from it.
+	explainsState := !v.Entry().IsAboutBadHealth() && (isAboutRelease || s.Outcome == api.OutcomeSucceeded)
+	if explainsState && reason != "" {
+		head += ": " + reason
+	}
+	if explainsState && isAboutRelease {
+		whyChange = "" // it would repeat the first line
+	}
+	fmt.Fprintln(out, term.Line(head))
+	fmt.Fprintln(out, term.Line(render.HealthLine(v, verdict.Describe(v.Health.Cause))))
+	fmt.Fprintln(out, term.Line(render.ChangeLine(v, whyChange)))
+	for _, line := range aftermath {
+		fmt.Fprintln(out, line)
+	}
+}
+
+// ownWhy returns the column WHY of a service below the verdict of its stack.
+func ownWhy(s *api.StackStatus, svc *api.ServiceStatus) string {
+	why := render.ServiceWhy(s, svc)
+	repeatsRelease := svc.Reason != "" && verdict.OwnReason(s, svc) == ""
+	if repeatsRelease && !verdict.OfService(s, svc).Entry().IsAboutBadHealth() {
+		why = svc.Warning
+	}
+	for _, p := range svc.Problems {
+		why = cmp.Or(why, p.Text)
+	}
+	return why
 }
