@@ -9,6 +9,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // clusterState is what pages show of a cluster at one time.
@@ -45,7 +46,7 @@ func (s *clusterState) nodeHistoryRequest() *api.GetUsageRequest {
 	var smallest *api.ServiceStatus
 	for _, st := range s.stacks {
 		for _, svc := range st.Services {
-			if smallest == nil || svc.Ready < smallest.Ready {
+			if smallest == nil || servingTasks(svc) < servingTasks(smallest) {
 				smallest, request.Service = svc, spec.ServiceID(st.Stack, svc.Name)
 			}
 		}
@@ -65,6 +66,12 @@ func (s *clusterState) service(id string) *api.ServiceStatus {
 	}
 	stack, name := spec.SplitServiceID(id)
 	return cli.First(s.stack(stack).GetServices(), func(svc *api.ServiceStatus) bool { return svc.Name == name })
+}
+
+// verdictOf returns the verdict of a service. One that doesn't exist counts as stopped.
+func (s *clusterState) verdictOf(id string) verdict.Verdict {
+	stack, _ := spec.SplitServiceID(id)
+	return verdict.OfService(s.stack(stack), s.service(id))
 }
 
 // indexServices makes service fast enough to be called for each task.

@@ -41,7 +41,7 @@ func (b box) Label() string {
 func (g graph) IsWide() bool { return g.Width > 3*(boxWidth+gapX) }
 
 // graphOf returns the graph of a stack's dependencies, or one without boxes if there are none.
-func graphOf(cs *clusterState, st *api.StackStatus, s *api.StackSpec) graph {
+func graphOf(st *api.StackStatus, s *api.StackSpec) graph {
 	deps := dependenciesOf(s)
 	isAlone := func(svc *api.ServiceStatus) bool { return !deps.isLinked[svc.Name] }
 	services := slices.DeleteFunc(slices.Clone(st.Services), isAlone)
@@ -56,7 +56,7 @@ func graphOf(cs *clusterState, st *api.StackStatus, s *api.StackSpec) graph {
 		column := deps.column(svc.Name, 0)
 		b := box{
 			X: column * (boxWidth + gapX), Y: usedRows[column] * (boxHeight + gapY),
-			Name: svc.Name, Address: serviceAddress(st, svc), State: cs.serviceBadge(st.Stack, svc),
+			Name: svc.Name, Address: serviceAddress(st, svc), State: serviceBadge(st, svc),
 		}
 		usedRows[column]++
 		boxes[svc.Name] = b

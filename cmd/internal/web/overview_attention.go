@@ -61,7 +61,7 @@ func (s *session) attention(
 		items = append(items, element("attention:more", "overview-more", hidden))
 	case d.at.IsZero():
 		items = append(items, element("attention:state", "overview-quiet", badge{"Checking for problems…", idle}))
-	case len(items) == 0 && !cs.hasBadService() && cs.problem == "": // the diagnosis may be older than a failure
+	case len(items) == 0 && !cs.hasBadStack() && cs.problem == "": // the diagnosis may be older than a failure
 		items = append(items, element("attention:state", "overview-quiet", badge{"Nothing needs you.", good}))
 	}
 	return element("attention", "overview-attention", nil, items...)
@@ -103,15 +103,8 @@ func (s *clusterState) findingsToShow(findings []problem.Finding, rollouts []ser
 	return shown
 }
 
-func (s *clusterState) hasBadService() bool {
-	for _, st := range s.stacks {
-		for _, svc := range st.Services {
-			if s.serviceBadge(st.Stack, svc).Tone == bad {
-				return true
-			}
-		}
-	}
-	return false
+func (s *clusterState) hasBadStack() bool {
+	return slices.ContainsFunc(s.stacks, func(st *api.StackStatus) bool { return stackBadge(st).Tone == bad })
 }
 
 // openRollouts returns the rollouts that are in progress or halted. The oldest come first, as they most likely wait.

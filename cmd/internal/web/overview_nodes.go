@@ -8,7 +8,6 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/spec"
 )
 
 const (
@@ -42,7 +41,7 @@ func (s *clusterState) nodeCards(used nodeLoads) *tree.Element {
 		} else if len(s.tasks.Tasks) > shownTiles {
 			tiles = element("tiles:"+name, "tiles", label, s.tileGroups(name, c.Name.Address, tasks)...)
 		} else {
-			tiles = s.tiles("tiles:"+name, label, tasks)
+			tiles = s.tiles("tiles:"+name, label, tasks, (*api.Task).GetSlotId)
 		}
 		head := element("head:"+name, "overview-node", c)
 		frame := card{Class: "node"}
@@ -93,11 +92,10 @@ func (s *clusterState) tileGroups(node, address string, tasks []*api.Task) (item
 	})
 	rest := len(tasks)
 	for _, k := range kinds[:min(len(kinds), shownGroups)] {
-		_, name := spec.SplitServiceID(k.service)
 		rest -= counts[k]
 		id := fmt.Sprintf("group:%s:%s:%s:%t", node, k.service, k.state.Text, k.isNew)
 		items = append(items, element(id, "tile", tile{
-			pathOf("service", k.service), fmt.Sprintf("%s × %d", name, counts[k]),
+			pathOf("service", k.service), fmt.Sprintf("%s × %d", k.service, counts[k]),
 			fmt.Sprintf("%s: %d %s", k.service, counts[k], k.state.Text), k.state, k.isNew,
 		}))
 	}

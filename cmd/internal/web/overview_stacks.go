@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
@@ -33,35 +32,31 @@ type stackCard struct {
 type stackCardService struct {
 	Name         link
 	State        badge
-	Image, Count string // Count is its ready tasks, or its state if that says more
+	Image, Count string // Count is its tasks that serve, or its state if that says more
 }
 
 func (s *clusterState) stackCards(showAll bool) *tree.Element {
 	if len(s.stacks) == 0 {
 		return card{}.element("no-stacks", noStacks.element("welcome"))
 	}
-	all := urgentFirst(s.stacks, shownStacks, func(st *api.StackStatus) tone { return s.stackBadge(st).Tone })
+	all := urgentFirst(s.stacks, shownStacks, func(st *api.StackStatus) tone { return stackBadge(st).Tone })
 	shown, more := firstOf(all, shownStacks, showAll, stacksSection.Address)
 	items := make([]*tree.Element, len(shown))
 	for i, st := range shown {
-		items[i] = element("stack:"+st.Stack, "overview-stack", s.stackCard(st))
+		items[i] = element("stack:"+st.Stack, "overview-stack", stackCardOf(st))
 	}
 	return element("stacks", "overview-section", card{Title: "Stacks", More: more}, items...)
 }
 
-func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
-	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: s.stackBadge(st)}
+func stackCardOf(st *api.StackStatus) stackCard {
+	c := stackCard{Name: link{st.Stack, pathOf("stack", st.Stack)}, State: stackBadge(st)}
 	c.Release = servingRelease(st)
-	_, c.Why = render.StackState(st)
-	if a := verdict.AftermathOf(st); a != nil {
+	v := verdict.OfStack(st)
+	c.Why = whyText(v)
+	if a := verdict.AftermathOf(st); a != nil && v.HasFailed() && v.IsHealthy() {
 		c.Why = asSentence(a.Failure) // a notice has the reason
 	}
 	for _, svc := range st.Services {
-		isHealthyRollout := isRolloutOpen(svc.Rollout) && svc.Ready >= svc.Want
-		isExplained := rolloutAwaitsSignal(svc.Rollout) || isHealthyRollout
-		if isExplained && c.Why == svc.Name+": "+svc.Reason {
-			c.Why = "" // the rollout has a notice
-		}
 		for _, address := range svc.Urls {
 			l := urlLink(address)
 			l.Text = strings.TrimPrefix(l.Text, "https://")
@@ -74,13 +69,13 @@ func (s *clusterState) stackCard(st *api.StackStatus) stackCard {
 		c.URLs = append(c.URLs[:shownURLs], link{fmt.Sprintf("%d more", n), c.Name.Address})
 	}
 	all := urgentFirst(st.Services, shownServices, func(svc *api.ServiceStatus) tone {
-		return s.serviceBadge(st.Stack, svc).Tone
+		return serviceBadge(st, svc).Tone
 	})
 	all, c.More = firstOf(all, shownServices, false, c.Name.Address)
 	for _, svc := range all {
-		state := s.serviceBadge(st.Stack, svc)
-		count := fmt.Sprintf("%d/%d", svc.Ready, svc.Want)
-		if svc.Mode == api.ModeJob || svc.Want == 0 || state == unplaced {
+		state := serviceBadge(st, svc)
+		count := fmt.Sprintf("%d/%d", servingTasks(svc), svc.Want)
+		if svc.Mode == api.ModeJob || svc.Want == 0 {
 			count = state.Text
 		} else if state.Text != api.ServiceRunning {
 			count = state.Text + " " + count

@@ -105,7 +105,7 @@ func TestOverviewAttention(t *testing.T) {
 		"healthy": {has: "Nothing needs you", lacks: "notice"},
 		"error":   {err: errors.New("timed out"), has: "timed out", lacks: "Nothing needs you"},
 		"failed since": {
-			spoil: func(s *clusterState) { s.stacks[0].Services[0].State = api.ServiceFailing },
+			spoil: func(s *clusterState) { s.stacks[0].Services[0].Want = 1 },
 			lacks: "Nothing needs you",
 		},
 		"no leader": {
@@ -195,7 +195,7 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	}})[0].element("n").Render()
 	pages := []string{overview, p.open("/stack/shop")(), p.openWith(newServiceCluster(2), "/service/shop/web")()}
 	for _, page := range pages {
-		p.has(page, "2 is serving and healthy; release 3 was rolled back", `good">running`, `!warn">rolled back`)
+		p.has(page, "2 is serving and healthy; release 3 was rolled back", `warn">rolled back`)
 	}
 	for _, page := range append(pages, p.openWith(c, "/rollout/shop/web")()) {
 		p.has(page, `href="/task/shop/web.3%231">Show the log`)
@@ -204,7 +204,7 @@ func TestPagesSayOnceWhatServesAfterARollback(t *testing.T) {
 	p.has(overview, "<small>release 2<")
 
 	st.Ahead = []string{"db"}
-	p.has(p.open("/stack/shop")(), "db is on a newer version", `warn">rolled back`)
+	p.has(p.open("/stack/shop")(), "db is on a newer version", `bad">failed`, "Health: ok")
 	st.Ahead, web.Ready = nil, 1
 	p.has(p.open("/stack/shop")(), "web is not healthy", `!good">running`)
 }
@@ -229,13 +229,13 @@ func TestOverviewNetworks(t *testing.T) {
 }
 
 func TestOverviewStacks(t *testing.T) {
-	c := (&clusterState{}).stackCard(&api.StackStatus{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{
+	c := stackCardOf(&api.StackStatus{Stack: "shop", Converged: true, Services: []*api.ServiceStatus{
 		{Name: "web", State: api.ServiceRunning, Want: 2, Ready: 2, Urls: []string{"https://shop.test"}},
 		{Name: "db", State: api.ServiceFailing, Want: 1},
 	}})
-	require.Equal(t, badge{"failing", bad}, c.State)
+	require.Equal(t, badge{"down", bad}, c.State)
 	require.Equal(t, []link{{"shop.test", "https://shop.test"}}, c.URLs)
-	require.Equal(t, "failing 0/1", c.Services[1].Count)
+	require.Equal(t, "down 0/1", c.Services[1].Count)
 	require.Contains(t, (&clusterState{}).stackCards(false).Render(), "Deploy your first stack")
 }
 

@@ -40,7 +40,9 @@ func (h heading) element() *tree.Element { return element("head", "heading", h) 
 type notice struct {
 	Tone       tone
 	Title      link
+	Since      string // beside the title
 	Text       []string
+	Causes     []link      // the service and the node that are at fault
 	Comparison *comparison // what the decision about a canary is based on
 	Buttons    []offered
 	// Consequences are shown inside the notice, and More leads to those that are left out.

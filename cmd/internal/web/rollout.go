@@ -10,6 +10,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // rollout is the view of a service's newest rollout: its state, its steps, both versions side by side, the line that
@@ -71,10 +72,11 @@ func rolloutBanner(cs *clusterState, status *api.RolloutStatus, state rolloutSta
 	if st := cs.stack(stack); st.GetRelease() == status.Rollout.Release {
 		n.Buttons = append(n.Buttons, failedLogButton(st)...)
 	}
-	now := badgeOf(status.Status.GetState())
-	if n.Tone == good && (now.Tone == warn || now.Tone == bad) {
-		n.Tone = now.Tone
-		n.Text = []string{"The service is now " + now.Text + ". " + asSentence(status.Status.Reason)}
+	v := verdict.OfService(cs.stack(stack), status.Status)
+	if n.Tone == good && v.HasFault() {
+		n.Tone = healthBadge(v).Tone
+		n.Text = []string{"The service is now " + verdict.HealthWords(v.Health.State) + ".", causeText(v.Health.Cause)}
+		n.Causes = cs.causeLinks(stack, v.Health.Cause)
 	}
 	return n
 }

@@ -6,6 +6,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // rolloutState is the state of a rollout in plain words.
@@ -57,6 +58,7 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 		// A countdown would replace the buttons beside it every second.
 		waits = "It continues at " + render.ClockTime(op.Deadline) + "."
 	}
+	change := verdict.OfService(nil, status.Status).Change
 	switch {
 	case r.Phase == api.PhaseRollback && render.IsOperatorRollback(r):
 		return rolloutState{badge{"undoing", warn}, "Undoing the rollback, and returning to " + names.old,
@@ -66,6 +68,8 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 			[]string{asSentence(r.Reason), waits}}
 	case render.IsOperatorRollback(r):
 		return rolloutState{badgeOf(api.ServiceRollingBack), "Rolling back to " + names.new, []string{waits}}
+	case change.State == api.ChangeBlocked:
+		return rolloutState{changeBadge(change), "Blocked while rolling out " + names.new, []string{waits}}
 	case !rolloutAwaitsSignal(r):
 		return rolloutState{badge{render.RolloutState(r), busy}, "Rolling out " + names.new, []string{waits}}
 	}
@@ -77,7 +81,7 @@ func openRolloutState(status *api.RolloutStatus) rolloutState {
 	if status.Until != nil {
 		waits += ", and times out at " + render.ClockTime(status.Until)
 	}
-	return rolloutState{awaitsOperator, headline, []string{waits + "."}}
+	return rolloutState{badge{"waiting", warn}, headline, []string{waits + "."}}
 }
 
 // lastOp returns the newest op of a rollout, or nil.

@@ -343,8 +343,8 @@ func TestRolloutSuccessDoesNotHideABrokenService(t *testing.T) {
 	c := newRolloutCluster(t)
 	c.status.Rollout.Outcome, c.status.Signals = api.OutcomeSucceeded, nil
 	c.expect(t, []string{"notice good", "Rolled out web:2"})
-	c.status.Status = &api.ServiceStatus{State: api.ServiceFailing, Reason: evil}
-	c.expect(t, []string{"notice bad", "The service is now failing."})
+	c.status.Status = &api.ServiceStatus{State: api.ServiceFailing, Want: 1, Reason: evil}
+	c.expect(t, []string{"notice bad", "The service is now down."})
 }
 
 func TestRolloutVersionsWithOneImage(t *testing.T) {

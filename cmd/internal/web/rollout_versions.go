@@ -130,5 +130,6 @@ func versionTiles(cs *clusterState, id, label string, tasks []*api.Task) []*tree
 		more = element(id+":more", "rollout-more",
 			link{cli.Counted(n, "more task"), pathOf("service", tasks[0].ServiceId)})
 	}
-	return []*tree.Element{cs.tiles(id+":tiles", label+" tasks", tasks), more}
+	withoutStack := func(t *api.Task) string { return taskName(t.SlotId) }
+	return []*tree.Element{cs.tiles(id+":tiles", label+" tasks", tasks, withoutStack), more}
 }

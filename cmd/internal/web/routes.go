@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // routes is the view of all hostnames and their certificates.
@@ -66,7 +67,8 @@ func (s *clusterState) routeAddress(r *api.RouteStatus) string {
 
 // routeState says whether the requests of a route are served.
 func (s *clusterState) routeState(r *api.RouteStatus) cell {
-	c, svc := r.Certificate, s.service(r.Service)
+	c := r.Certificate
+	stack, _ := spec.SplitServiceID(r.Service)
 	switch {
 	case r.Problem != "":
 		return cell{State: badge{"not listening", bad}, Note: r.Problem}
@@ -76,16 +78,23 @@ func (s *clusterState) routeState(r *api.RouteStatus) cell {
 		return cell{State: badge{"waiting", busy}}
 	case c != nil && !c.ExpiresAt.AsTime().After(s.at): // it has expired, or was never issued
 		return cell{State: badge{"no certificate", bad}}
-	case r.HandOver != "" && svc.GetState() != api.ServiceStopped:
+	case r.HandOver != "" && !s.stack(stack).GetStopped():
 		return cell{State: badge{"handing over", busy}}
-	case r.Redirect != "" || svc.GetReady() > 0:
+	case r.Redirect != "":
 		return cell{State: badge{"serving", good}}
-	case svc != nil && toneOf(svc.State) == idle:
-		return cell{State: badgeOf(svc.State)}
-	case svc.GetAutoscale() != nil && svc.State == api.ServiceScaling: // the nodes hold its requests
-		return cell{State: badge{"waking", busy}}
 	}
-	return cell{State: badge{"no ready task", bad}}
+	return cell{State: routeBadge(s.verdictOf(r.Service))}
+}
+
+// routeBadge returns the state of a route by the health of its service. Its clients don't notice how a change is going.
+func routeBadge(v verdict.Verdict) badge {
+	if v.Health.State == api.HealthOK || v.Health.State == api.HealthDegraded {
+		return badge{"serving", good}
+	}
+	if v.Health.State == api.HealthAsleep && v.Change.Cause.GetCode() == api.CauseTasks {
+		return badge{"waking", busy} // the nodes hold its requests
+	}
+	return healthBadge(v)
 }
 
 // routeCertificate describes the certificate of a route. Unlike render.Certificate, it doesn't count down.

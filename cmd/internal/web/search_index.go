@@ -96,12 +96,12 @@ func (s *clusterState) searchEntries() (all []searchEntry) {
 		if st.Removed {
 			continue
 		}
-		add("stack", st.Stack, badge{})
+		add("stack", st.Stack, stackBadge(st))
 		for _, svc := range st.Services {
 			if id := spec.ServiceID(st.Stack, svc.Name); svc.Mode == api.ModeJob {
 				add("job", id, badge{})
 			} else {
-				add("service", id, s.serviceBadge(st.Stack, svc))
+				add("service", id, serviceBadge(st, svc))
 			}
 		}
 	}

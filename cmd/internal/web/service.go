@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -37,8 +36,9 @@ func (s *session) service(id string, q url.Values) content {
 		case svc.Mode == api.ModeJob:
 			return job(ctx, cs)
 		}
-		if !svc.Converged || svc.Failed {
-			s.loadExplanation(ctx, &explanation, id, svc.State+svc.Reason)
+		v := cs.verdictOf(id)
+		if !v.IsHealthy() || v.Change.State != api.ChangeNone {
+			s.loadExplanation(ctx, &explanation, id, v.Entry().Badge+v.Why())
 		} else {
 			explanation = recent[api.Explanation]{}
 		}
@@ -51,20 +51,14 @@ func (s *session) service(id string, q url.Values) content {
 		// noRollback is a notice with the error if the cluster can't tell whether a rollback is possible, or else nil.
 		back, noRollback := rollback.button(ctx, s.client, cs, id)
 		head.Buttons = append(head.Buttons, back...)
-		// The page has one place for a problem, and one below it for an open rollout, so both notices can appear.
-		// Without an open rollout, that notice is the zero value, which has no tone.
-		problem := serviceProblem(svc, head.State, explanation.response, rollout.Tone != "")
 		stack, _ := spec.SplitServiceID(id)
 		if !isRolloutOpen(svc.Rollout) { // otherwise its notice has both sources
 			head.Facts = append(head.Facts, source.serviceFact(ctx, s.client, cs.stack(stack), svc.Name))
 		}
-		// The service is healthy again after the newest release was rolled back. The stack's notice says what serves,
-		// so it replaces the service's own. It lacks the service's warning, though, and must not hide one, such as that
-		// clients are failing.
-		if st := cs.stack(stack); hasRecovered(svc) && svc.Warning == "" && svc.Rollout.GetRelease() == st.Release {
-			problem = cmp.Or(stackFailure(st).element("problem"), problem)
+		items := []*tree.Element{
+			head.element(), serviceVerdict(cs, id, explanation.response), serviceWarnings(svc, v),
+			rollout.element("rollout:" + id), noRollback,
 		}
-		items := []*tree.Element{head.element(), problem, rollout.element("rollout:" + id), noRollback}
 		items = append(items, scaling.elements(ctx, s.client, id, svc)...)
 		items = append(items,
 			serviceCharts(usage, id, svc.Autoscale != nil),
@@ -79,9 +73,9 @@ func (s *session) service(id string, q url.Values) content {
 func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serviceDetails) heading {
 	svc := cs.service(id)
 	stack, name := spec.SplitServiceID(id)
-	h := heading{Title: name, State: cs.serviceBadge(stack, svc)}
+	h := heading{Title: name, State: serviceBadge(cs.stack(stack), svc)}
 	if !render.IsAsleep(svc) {
-		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", svc.Ready, svc.Want)}})
+		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", servingTasks(svc), svc.Want)}})
 	}
 	h.Facts = append(h.Facts, serviceImageFacts(svc, tasks, cs.tasks.Images)...)
 	urls := mapped(svc.Urls, urlLink)
@@ -89,7 +83,7 @@ func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serv
 	h.Facts = append(h.Facts,
 		fact{cli.Plural(len(urls), "URL"), cell{Links: urls}}, fact{cli.Plural(len(ports), "Port"), cell{Links: ports}})
 	if r := svc.Rollout; r != nil {
-		text := rolloutStateOf(&api.RolloutStatus{Rollout: r}).badge.Text
+		text := rolloutStateOf(&api.RolloutStatus{Rollout: r, Status: svc}).badge.Text
 		h.Facts = append(h.Facts, fact{"Latest " + termsOf(r).Noun, cell{Text: text, Address: pathOf("rollout", id)}})
 	}
 	// An operator who is limited to some stacks may lack a grant that the service needs. Only its details tell.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 const (
@@ -28,36 +28,50 @@ func (s *session) loadExplanation(ctx context.Context, e *recent[api.Explanation
 	e.refresh(ctx, status, explanationLife, clients.Bind(s.client.Explain, &api.ExplainRequest{Id: id}))
 }
 
-// serviceProblem returns the notice that says why a service isn't as it should be, or nil. While some tasks serve, it
-// leaves that to the notice of a rollout.
-func serviceProblem(svc *api.ServiceStatus, b badge, e *api.Explanation, hasRolloutNotice bool) *tree.Element {
-	n := notice{Tone: toneOf(svc.State)}
-	shouldServe := svc.Want > 0 && n.Tone != idle
-	isDown := shouldServe && svc.Ready == 0 && !svc.Converged // a service whose tasks have completed has converged
-	isTroubled := n.Tone.needsAttention()
-	switch {
-	case b == unplaced:
-		n.Tone, n.Title.Text = bad, svc.Name+" "+b.Text
-	case isDown && (isTroubled || svc.LastFailure != ""):
-		n.Tone, n.Title.Text = bad, svc.Name+" is down"
-	case isDown && svc.State == api.ServiceWaiting:
-		n.Title.Text = svc.Name + " can't start yet"
-	case status.Symptom(svc) != "":
-		n.Tone, n.Title.Text = bad, "Clients of "+svc.Name+" fail"
-	case hasRolloutNotice && !isDown, svc.Converged && !isTroubled, n.Tone == idle:
-		return serviceWarnings(svc) // its state is fine, or the rollout's notice explains it
-	case svc.Ready >= svc.Want && svc.Failed:
-		n.Title.Text = "The latest rollout did not succeed"
-	default:
-		n.Title.Text = fmt.Sprintf("%d of %s ready", svc.Ready, cli.Counted(int(svc.Want), "task"))
+// serviceVerdict returns the health and the change of a service. e may be nil.
+func serviceVerdict(cs *clusterState, id string, e *api.Explanation) *tree.Element {
+	stack, _ := spec.SplitServiceID(id)
+	v := cs.verdictOf(id)
+	health := cs.healthNotice(stack, v)
+	if !v.IsHealthy() {
+		health.Text = withDetails(health.Text, cs.service(id), e)
 	}
-	n.Text = serviceReasons(svc, e)
-	return n.element("problem")
+	change := cs.changeNotice(stack, v)
+	if v.Change.State == api.ChangeFailedRestored {
+		change = withAftermath(change, cs.stack(stack))
+	}
+	return verdictElement(health, change)
 }
 
-// serviceWarnings returns the notice for a service whose state needs no explanation, or nil if it has no warnings.
-func serviceWarnings(svc *api.ServiceStatus) *tree.Element {
-	texts := problemTexts(svc)
+// withDetails adds what else is known to the paragraphs about a service that isn't healthy. Its cause often quotes a
+// detail, which is then left out. e may be nil.
+func withDetails(texts []string, svc *api.ServiceStatus, e *api.Explanation) []string {
+	add := func(prefix, text string) {
+		if text != "" && !slices.ContainsFunc(texts, func(said string) bool { return strings.Contains(said, text) }) {
+			texts = append(texts, prefix+text)
+		}
+	}
+	add("Last failure: ", svc.LastFailure)
+	for _, d := range e.GetDependencies() {
+		add("It is waiting for "+d.Service+": ", d.Missing)
+	}
+	for _, p := range svc.Problems {
+		add("", p.Text)
+		// The advice for a symptom, such as to roll back, would lead away from a dependency that is known to be at fault.
+		if svc.Health.GetCause().GetDependency() == "" {
+			add("", asSentence(p.Advice))
+		}
+	}
+	add("", svc.Warning)
+	return texts
+}
+
+// serviceWarnings returns the notice for what is amiss with a healthy service, or nil.
+func serviceWarnings(svc *api.ServiceStatus, v verdict.Verdict) *tree.Element {
+	if !v.IsHealthy() {
+		return nil // they are among the details of its health
+	}
+	texts := mapped(svc.Problems, func(p *api.ServiceProblem) string { return p.Text + ". " + asSentence(p.Advice) })
 	if svc.Warning != "" {
 		texts = append(texts, svc.Warning)
 	}
@@ -65,34 +79,6 @@ func serviceWarnings(svc *api.ServiceStatus) *tree.Element {
 		return nil
 	}
 	return notice{Tone: warn, Title: link{Text: "Warning"}, Text: texts}.element("problem")
-}
-
-// serviceReasons returns the paragraphs that explain the state of a service. One reason often quotes another, which is
-// then left out. e may be nil.
-func serviceReasons(svc *api.ServiceStatus, e *api.Explanation) (texts []string) {
-	add := func(prefix, text string) {
-		if text != "" && !slices.ContainsFunc(texts, func(said string) bool { return strings.Contains(said, text) }) {
-			texts = append(texts, prefix+text)
-		}
-	}
-	add("", svc.Reason)
-	add("Last failure: ", svc.LastFailure)
-	for _, d := range e.GetDependencies() {
-		add("It is waiting for "+d.Service+": ", d.Missing)
-	}
-	if slots := e.GetSlots(); len(texts) == 0 && len(slots) > 0 {
-		add(taskName(slots[0].Id)+": ", slots[0].Reason)
-	}
-	texts = append(texts, problemTexts(svc)...)
-	add("", svc.Warning)
-	return texts
-}
-
-// problemTexts returns what goes wrong although a service's tasks look healthy, each with its advice.
-func problemTexts(svc *api.ServiceStatus) []string {
-	return mapped(svc.Problems, func(p *api.ServiceProblem) string {
-		return p.Text + ". " + capitalized(p.Advice) + "."
-	})
 }
 
 // diagnosisFolds returns the details that end the page of a service or a task. Those without entries are nil.

@@ -32,7 +32,7 @@ func (s *serviceScaling) elements(
 	get := func(history bool) clients.Bound[api.GetScalingResponse] {
 		return clients.Bind(c.GetScaling, &api.GetScalingRequest{Service: id, History: history})
 	}
-	s.now.refresh(ctx, fmt.Sprint(svc.State, svc.Want, svc.Pinned), api.LoadInterval, get(false))
+	s.now.refresh(ctx, fmt.Sprint(serviceBadge(nil, svc), svc.Want, svc.Pinned), api.LoadInterval, get(false))
 	if s.now.err != nil {
 		return []*tree.Element{failedPart("autoscaling", s.now.err)}
 	}

@@ -181,7 +181,7 @@ func TestSleepIsCalm(t *testing.T) {
 	c.status.State, c.status.Converged, c.status.Want = api.ServiceScaling, false, 1
 	c.has(t, "/routes", append(calm, `busy">waking`)...)
 	c.status.State = api.ServiceFailing
-	c.has(t, "/routes", `bad">no ready task`)
+	c.has(t, "/routes", `bad">down`)
 }
 
 func TestPinAndResume(t *testing.T) {

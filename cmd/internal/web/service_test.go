@@ -92,7 +92,7 @@ func TestServiceThatIsDown(t *testing.T) {
 	require.Contains(t, c.text(t, "/service/shop/web"), "a, b")
 	page := c.open(t, "/service/shop/web")()
 	first, last := page.Items[1].Render(), page.Items[len(page.Items)-1].Render()
-	require.Contains(t, first, "web is down")
+	require.Contains(t, first, "Health: down")
 	require.Equal(t, 1, strings.Count(first, "exited"))
 	require.True(t, strings.HasPrefix(last, "<details"), last)
 }

@@ -13,7 +13,6 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/verdict"
 )
@@ -22,6 +21,7 @@ import (
 func (s *session) stack(name string) content {
 	var releases stackReleases
 	var listed listedVolumes
+	operations := &volumesView{session: s}
 	canaries := canaryTraffic{}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		st := cs.stack(name)
@@ -34,16 +34,17 @@ func (s *session) stack(name string) content {
 			s.loadVolumes(ctx, &listed, &api.ListVolumesRequest{Stack: name})
 			volumes = stackVolumes(name, listed)
 		}
-		items := []*tree.Element{stackHeading(cs, st).element(), stackFailure(st).element("failure")}
+		items := []*tree.Element{stackHeading(cs, st).element(), stackVerdict(cs, st)}
+		items = append(items, operations.running(ctx, cs, listed.response.GetVolumes())...)
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)
 			n := s.rolloutNotice(ctx, cs, id)
 			n.Comparison = canaries.compare(ctx, s.client, svc.Rollout)
 			items = append(items, n.element("rollout:"+id))
 		}
-		items = append(items, stackServices(cs, st), s.stackRoutes(ctx, cs, st))
+		items = append(items, stackServices(st), s.stackRoutes(ctx, cs, st))
 		var dependencies *tree.Element
-		if g := graphOf(cs, st, releases.newest); len(g.Boxes) > 0 {
+		if g := graphOf(st, releases.newest); len(g.Boxes) > 0 {
 			dependencies = card{Title: "Dependencies"}.element("dependencies", element("graph", "graph", g))
 		}
 		if dependencies == nil && volumes == nil {
@@ -64,7 +65,7 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	if len(urls.Links) > shown {
 		urls.Links = append(urls.Links[:shown], link{fmt.Sprintf("%d more", len(urls.Links)-shown), "#routes"})
 	}
-	h := heading{Title: st.Stack, State: cs.stackBadge(st), Facts: []fact{
+	h := heading{Title: st.Stack, State: stackBadge(st), Facts: []fact{
 		{"Release", cell{Text: fmt.Sprint(servingRelease(st))}},
 		{"Tasks", cell{Text: readyTasks(st)}},
 		{"Expires", cell{Text: dayAndMinute(st.ExpiresAt)}},
@@ -88,23 +89,17 @@ func stackHeading(cs *clusterState, st *api.StackStatus) heading {
 	return h
 }
 
-func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
+func stackServices(st *api.StackStatus) *tree.Element {
 	var rows, jobs []row
 	for _, svc := range st.Services {
-		state := cell{State: cs.serviceBadge(st.Stack, svc), Note: status.Why(svc, verdict.OwnReason(st, svc))}
-		if svc.Reason == "" {
-			state.Note = cmp.Or(state.Note, svc.LastFailure)
-		}
-		if state.State == awaitsOperator {
-			state.Note = "its rollout is waiting for an operator" // the reason is a command; the notice has its button
-		}
+		state := cell{State: serviceBadge(st, svc), Note: serviceNote(st, svc)}
 		image := cell{Text: serviceImage(svc, spec.ShortImage), IsCode: true}
 		if svc.Image == "" {
 			image = cell{Note: svc.Runtime}
 		}
 		r := svc.Rollout
 		isReplacingVersion := r != nil && r.Outcome == "" && r.FromVersion != ""
-		if isReplacingVersion && svc.State == api.ServiceUpdating {
+		if isReplacingVersion && r.Phase != api.PhaseRollback {
 			image.Note = fmt.Sprintf("rolling out: %d of %d updated", svc.Updated, svc.Want)
 			if render.IsOperatorRollback(r) {
 				image.Note = fmt.Sprintf("%d of %d rolled back", svc.Updated, svc.Want)
@@ -123,10 +118,19 @@ func stackServices(cs *clusterState, st *api.StackStatus) *tree.Element {
 	}.element("services", append(rows, jobs...))
 }
 
+// serviceNote returns the reason for the badge of a service on its stack's page, or else its warning.
+func serviceNote(st *api.StackStatus, svc *api.ServiceStatus) string {
+	v := verdict.OfService(st, svc)
+	if v.IsHealthy() && v.Change.State == api.ChangeFailedRestored {
+		return svc.Warning // the stack's verdict says why the release has failed
+	}
+	return cmp.Or(whyText(v), svc.Warning)
+}
+
 // readyCell returns the ready tasks of a service, and what decides their count if the playbook doesn't.
 func readyCell(svc *api.ServiceStatus) (c cell) {
 	if !render.IsAsleep(svc) {
-		c.Text = fmt.Sprintf("%d/%d", svc.Ready, svc.Want)
+		c.Text = fmt.Sprintf("%d/%d", servingTasks(svc), svc.Want)
 	}
 	if svc.Pinned {
 		c.Note = "pinned"
@@ -160,6 +164,10 @@ func stackVolumes(stack string, listed listedVolumes) *tree.Element {
 	var rows []row
 	for i, v := range r.Volumes {
 		state := cell{State: badgeOf(render.VolumeCondition(v)), Note: v.Problem}
+		if v.Row.Busy() {
+			doing, _ := render.VolumeState(v)
+			state.State = badgeOf(doing)
+		}
 		if _, isSilent := r.Silent[v.Node]; isSilent && state.State.Tone == good {
 			state = cell{State: badge{"unknown", warn}, Note: "its node is not responding"}
 		}

@@ -1,32 +1,37 @@
 package web
 
 import (
-	"cmp"
-	"fmt"
 	"strings"
 
-	"orch/cmd/internal/render"
+	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/verdict"
 )
 
-// stackFailure says what serves after a failed release, why that failed, and where its log is. It returns the zero
-// value if nothing has failed. No other part of a page repeats the reason.
-func stackFailure(st *api.StackStatus) notice {
-	text, why := render.StackState(st)
-	n := notice{Tone: toneOf(text), Text: []string{why}}
-	switch a := verdict.AftermathOf(st); {
-	case a != nil && (st.Failed || st.Outcome == api.OutcomeRolledBack):
-		n.Tone, n.Title.Text = toneOf(st.Outcome), capitalized(a.Summary())
-		n.Text, n.Buttons = []string{cmp.Or(a.Reason, why)}, failedLogButton(st)
-	case text == "rolling back":
-		n.Title.Text = fmt.Sprintf("Release %d is being rolled back", st.Release)
-	case text == "failed":
-		n.Title.Text = "The stack needs an operator"
-	default:
-		return notice{}
+// stackVerdict returns the health and the change of a stack.
+func stackVerdict(cs *clusterState, st *api.StackStatus) *tree.Element {
+	v := verdict.OfStack(st)
+	change := cs.changeNotice(st.Stack, v)
+	if hasFailedOrPaused(v) {
+		change = withAftermath(change, st)
 	}
-	return n
+	return verdictElement(cs.healthNotice(st.Stack, v), change)
+}
+
+func hasFailedOrPaused(v verdict.Verdict) bool {
+	return v.HasFailed() || v.Change.Cause.GetCode() == api.CausePaused
+}
+
+// withAftermath makes the notice of a change say what serves after a stack's release has failed, why it failed, and
+// where its log is. No other part of a page repeats the reason.
+func withAftermath(change notice, st *api.StackStatus) notice {
+	a := verdict.AftermathOf(st)
+	if a == nil { // the release goes on, or something else has failed, such as a reload
+		return change
+	}
+	change.Text = []string{asSentence(a.Summary()), a.Reason}
+	change.Buttons = failedLogButton(st)
+	return change
 }
 
 // failedLogButton returns the link to the log that explains a failed release, if there is one. st may be nil.
@@ -43,13 +48,13 @@ func failedLogButton(st *api.StackStatus) []offered {
 
 // servingRelease returns the release that a stack runs, or is on its way to.
 func servingRelease(st *api.StackStatus) uint64 {
-	if render.IsRestored(st) {
+	if isRolledBack(st) {
 		return st.StableRelease
 	}
 	return st.Release
 }
 
-// hasRecovered reports whether a service is ready again after a rollback.
-func hasRecovered(svc *api.ServiceStatus) bool {
-	return svc.State == api.OutcomeRolledBack && verdict.OfService(nil, svc).IsHealthy()
+// isRolledBack reports whether the newest release of a stack was undone, so that it runs its stable one.
+func isRolledBack(st *api.StackStatus) bool {
+	return st.StableRelease != 0 && verdict.OfStack(st).Change.State == api.ChangeFailedRestored
 }

@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 const (
@@ -53,7 +54,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 		}
 		if i == 0 {
 			c.newest = release.Spec
-			item.IsExplained = stackFailure(st).Tone != "" && release.Reason == st.Reason
+			item.IsExplained = hasFailedOrPaused(verdict.OfStack(st)) && release.Reason == st.Reason
 		} else if mayRollBack {
 			item.Buttons = cs.offer(rollbackButton(previews, client, st, r.Releases[0], release)...)
 		}

@@ -32,7 +32,7 @@ func rollbackButton(ctx context.Context, c clients.Cluster, st *api.StackStatus,
 	// Confirm asks for a preview to confirm. Despite its name, nothing is changed.
 	dryRun := &api.RollbackStackRequest{Stack: r.Stack, Release: r.Number, Confirm: true}
 	preview, err := clients.Call(ctx, c.RollbackStack, dryRun)
-	isServing := render.IsRestored(st) && r.Number == st.StableRelease && len(preview.GetChanges()) == 0
+	isServing := isRolledBack(st) && r.Number == st.StableRelease && len(preview.GetChanges()) == 0
 	if isServing || connect.CodeOf(err) == connect.CodePermissionDenied {
 		return nil
 	}

@@ -117,7 +117,7 @@ func newStackPage(t *testing.T) stackPage {
 		at: time.Now(), info: &api.InfoResponse{Role: api.RoleDeploy},
 		nodes: &api.ListNodesResponse{}, tasks: &api.ListTasksResponse{Tasks: c.tasks},
 		stacks: []*api.StackStatus{{Stack: "shop", Release: 2, Converged: true, Services: []*api.ServiceStatus{
-			{Name: "db", State: api.ServiceFailing, Reason: evil},
+			{Name: "db", State: api.ServiceFailing, Want: 1, Reason: evil},
 			{Name: "web", State: api.ServiceRunning, Ready: 1, Want: 1, Urls: []string{"https://shop.test:8443"}},
 		}}},
 	}}
@@ -179,12 +179,12 @@ func TestStackView(t *testing.T) {
 	p.client.releases = []*api.Release{stackRelease(2, "shop:2"), stackRelease(1, "shop:1")}
 	p.has(p.open("/stack/shop")(), `<del>"shop:1"</del> → <ins>"shop:2"</ins>`, "Roll back to release 1",
 		"!Roll back to release 2", "Stop the stack", `href="/service/shop/db" class="bad"`, `href="/volume/shop/data"`,
-		`href="/events?stack=shop"`, `href="https://shop.test:8443"`, `!id="failure"`)
+		`href="/events?stack=shop"`, `href="https://shop.test:8443"`, "Health: down")
 
 	st := p.cs.stacks[0]
 	web := st.Services[1]
 	web.State, web.Rollout = api.ServiceUpdating, &api.Rollout{FromVersion: "a", ToVersion: "b"}
-	p.has(stackServices(&clusterState{}, st).Render(), "rolling out: 0 of 1 updated")
+	p.has(stackServices(st).Render(), "rolling out: 0 of 1 updated")
 	web.Rollout = nil
 
 	st.Failed, st.Outcome, st.Reason = true, api.OutcomeFailed, "no such image"
@@ -257,7 +257,7 @@ func TestStacksHaveASection(t *testing.T) {
 		storagePageHas(b, path, `<a href="/stacks" aria-current="true">Stacks</a>`)
 	}
 	p := newStackPage(t)
-	p.has(p.open("/stacks")(), `href="/stack/shop"`, `bad">failing`, "1 of 1 ready", `href="https://shop.test:8443"`)
+	p.has(p.open("/stacks")(), `href="/stack/shop"`, `bad">down`, "1 of 2 ready", `href="https://shop.test:8443"`)
 	p.cs.stacks = nil
 	p.has(p.open("/stacks")(), "Deploy your first stack")
 }
@@ -287,7 +287,7 @@ func TestPagesNameWhatServesAfterAFailure(t *testing.T) {
 			Name: "web", State: api.OutcomeRolledBack, Want: 1, Ready: 1, Release: 3,
 			Rollout: &api.Rollout{Release: 3, Outcome: api.OutcomeRolledBack, Plain: outcome == api.OutcomeFailed},
 		}}
-		p.has(p.open("/stacks")(), `good">running`, ">2<", "commit2", "!commit3")
+		p.has(p.open("/stacks")(), `warn">rolled back`, ">2<", "commit2", "!commit3")
 		p.has(p.openWith(service, "/service/shop/web")(), "<dt>Source</dt>", "commit2", "!commit3")
 		p.has(p.open("/stack/shop")(), "Roll back to release 1", "!Roll back to release 2")
 		st.Ahead = []string{"web"}

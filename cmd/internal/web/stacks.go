@@ -7,6 +7,7 @@ import (
 
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 // stacks is the view of all stacks.
@@ -18,9 +19,9 @@ func (s *session) stacks(q url.Values) content {
 		cached := sources
 		sources = map[string]runningSource{}
 		t := table{Columns: []string{"Stack", "State", "Release", "Commit", "Tasks", "URLs"}, Empty: noStacks}
-		all := urgentFirst(cs.stacks, rowsPerPage, func(st *api.StackStatus) tone { return cs.stackBadge(st).Tone })
+		all := urgentFirst(cs.stacks, rowsPerPage, func(st *api.StackStatus) tone { return stackBadge(st).Tone })
 		list := pagedTable(t, "page", all, q, func(st *api.StackStatus) row {
-			c, source := cs.stackCard(st), cached[st.Stack]
+			c, source := stackCardOf(st), cached[st.Stack]
 			commit := source.commitCell(ctx, s.client, st)
 			sources[st.Stack] = source
 			return row{st.Stack, []cell{
@@ -38,15 +39,19 @@ var noStacks = empty{
 		"`orch deploy` deploys it. The stack appears here as it starts.",
 }
 
+// servingTasks returns how many tasks of a service serve. With a canary, these may be more than it wants.
+func servingTasks(svc *api.ServiceStatus) int32 { return verdict.OfService(nil, svc).Health.Serving }
+
 // readyTasks says how many tasks of a stack's services are ready.
 func readyTasks(st *api.StackStatus) string {
 	var ready, want int32
 	for _, svc := range st.Services {
 		if svc.Mode != api.ModeJob {
-			ready, want = ready+svc.Ready, want+svc.Want
+			ready += servingTasks(svc)
+			want += svc.Want
 		}
 	}
-	if want == 0 && isStackAsleep(st) {
+	if want == 0 && verdict.OfStack(st).Health.State == api.HealthAsleep {
 		return "none while it sleeps"
 	}
 	return fmt.Sprintf("%d of %d ready", ready, want)

@@ -14,18 +14,20 @@ type tile struct {
 }
 
 // tiles returns a tile for each task. The label names the list for screen readers.
-func (s *clusterState) tiles(id, label string, tasks []*api.Task) *tree.Element {
-	items := mapped(tasks, func(t *api.Task) *tree.Element { return element("tile:"+t.Id, "tile", s.tile(t)) })
+func (s *clusterState) tiles(id, label string, tasks []*api.Task, nameOf func(*api.Task) string) *tree.Element {
+	items := mapped(tasks, func(t *api.Task) *tree.Element {
+		return element("tile:"+t.Id, "tile", s.tile(t, nameOf(t)))
+	})
 	return element(id, "tiles", label, items...)
 }
 
-func (s *clusterState) tile(t *api.Task) tile {
+func (s *clusterState) tile(t *api.Task, name string) tile {
 	st := taskBadge(t)
 	title := t.Id + ": " + st.Text
 	if why := api.TaskReason(t); why != "" {
 		title += ": " + why
 	}
-	return tile{pathOf("task", t.Id), taskName(t.SlotId), title, st, s.isNew(t)}
+	return tile{pathOf("task", t.Id), name, title, st, s.isNew(t)}
 }
 
 // isNew reports whether a task has the new version of a rollout that is in progress or halted.

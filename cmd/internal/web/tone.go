@@ -6,17 +6,18 @@ import (
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 // tone is how good a state is. It selects a color and an icon; nothing else may use these colors.
 type tone string
 
 const (
-	good tone = "good"
-	busy tone = "busy" // in progress: it needs nobody
-	warn tone = "warn" // it works, but needs a person
-	bad  tone = "bad"
-	idle tone = "idle" // nothing runs, and nothing should
+	good = tone(verdict.Good)
+	busy = tone(verdict.Busy) // in progress: it needs nobody
+	warn = tone(verdict.Warn) // it works, but needs a person
+	bad  = tone(verdict.Bad)
+	idle = tone(verdict.Idle) // nothing runs, and nothing should
 )
 
 // needsAttention reports whether a person should look at a state.
@@ -29,6 +30,7 @@ type badge struct {
 }
 
 // badgeOf returns the badge for a state, a condition or an outcome of the API. Unknown ones count as in progress.
+// Stacks and services get theirs from their verdicts instead.
 func badgeOf(state string) badge {
 	state = strings.ReplaceAll(state, "_", " ")
 	if state == "needs operator" {
@@ -42,17 +44,15 @@ func badgeOf(state string) badge {
 
 func toneOf(state string) tone {
 	switch state {
-	case api.ServiceRunning, api.ServiceCompleted, api.OutcomeSucceeded, api.NodeUp, api.VolumeOK,
-		api.CertificateValid, api.MemberReady:
+	case api.OutcomeSucceeded, api.NodeUp, api.VolumeOK, api.CertificateValid, api.MemberReady:
 		return good
-	case api.ServiceDegraded, api.ServiceRollingBack, api.OutcomePaused, api.OutcomeMissed, api.BackupLate,
+	case api.ServiceRollingBack, api.OutcomePaused, api.OutcomeMissed, api.BackupLate,
 		api.VolumeUnowned, api.OutcomeRolledBack, "rolled back":
 		return warn
-	case api.ServiceFailing, api.ServiceFailed, api.NodeDown, api.BackupRefuted, api.VolumeMissing, api.VolumeOutdated,
-		api.VolumeMismatched, api.VolumeSplit, api.VolumeUnreachable, api.VolumeStranded, "lost":
+	case api.CertificateFailing, api.OutcomeFailed, api.NodeDown, api.BackupRefuted, api.VolumeMissing,
+		api.VolumeOutdated, api.VolumeMismatched, api.VolumeSplit, api.VolumeUnreachable, api.VolumeStranded, "lost":
 		return bad
-	case api.ServiceStopped, api.ServiceStopping, api.ServiceIdle, api.ServiceScheduled, api.OutcomeSuperseded,
-		api.OutcomeCancelled, api.BackupOff, api.VolumeInTrash, api.ServiceAsleep, render.VolumeUnused:
+	case api.OutcomeSuperseded, api.OutcomeCancelled, api.BackupOff, api.VolumeInTrash, render.VolumeUnused:
 		return idle
 	default:
 		return busy

@@ -33,6 +33,20 @@ func (v *volumesView) operation(ctx context.Context, cs *clusterState, row *api.
 	return &api.VolumeOperationStatus{Volumes: []*api.Volume{row}, Source: name(op.Source), Target: name(op.Target)}
 }
 
+// running returns the steps of the operations that are moving or replacing some copies of volumes.
+func (v *volumesView) running(ctx context.Context, cs *clusterState, copies []*api.VolumeStatus) (all []*tree.Element) {
+	isShown := map[string]bool{} // by the id of an operation, which may cover several copies
+	for _, c := range copies {
+		op := c.Row.GetOperation()
+		if !c.Row.Busy() || volumeop.Of(op).Routine || isShown[op.Id] {
+			continue
+		}
+		isShown[op.Id] = true
+		all = append(all, operationElement(cs, c, v.operation(ctx, cs, c.Row)))
+	}
+	return all
+}
+
 // operationStep is a step of an operation, as its template shows it.
 type operationStep struct {
 	Text, State string
