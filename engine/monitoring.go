@@ -12,6 +12,7 @@ import (
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/examiner"
 	"orch/engine/monitor/metrics"
+	"orch/engine/monitor/problem"
 )
 
 // newExporter returns the exporter of this engine's metrics and, while it leads, of the cluster's.
@@ -54,6 +55,11 @@ func (e *Engine) newExaminer(server *clusterapi.Server) *examiner.Loop {
 		return all
 	}
 	return &examiner.Loop{Cluster: server, Store: e.store, History: history, Note: e.noteEvent, Logger: e.cfg.Logger}
+}
+
+// isAcknowledged reports whether an event only repeats a problem that an operator has acknowledged.
+func (e *Engine) isAcknowledged(added *api.Event) bool {
+	return problem.RepeatsAcknowledged(added, e.store.View().Acknowledgements)
 }
 
 // warnEvery is the time between two searches for risks.

@@ -35,6 +35,7 @@ var announcers = []struct {
 		"node activate", "node demote", "node drain", "node label", "node pause", "node promote",
 		"node public-address", "node rm",
 		"operator add", "operator allow", "operator disallow", "operator limit", "operator rm",
+		"problem acknowledge", "problem withdraw",
 		"registry login", "registry logout",
 		"rollout abort", "rollout pause", "rollout promote", "rollout resume", "rollout retry", "rollout signal",
 		"route maintenance off", "route maintenance on", "route renew", "route retry",

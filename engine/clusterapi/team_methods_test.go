@@ -83,6 +83,9 @@ func TestEveryMethodOfDeployersRefusesOtherStacks(t *testing.T) {
 		"RetryRoute":     calling(d.RetryRoute, &api.RetryRouteRequest{Host: "b.test"}),
 		"RenewRoute":     calling(d.RenewRoute, &api.RenewRouteRequest{Host: "b.test"}),
 		"SetMaintenance": calling(d.SetMaintenance, &api.SetMaintenanceRequest{Host: "b.test", On: true}),
+
+		// These need a problem; see TestATeamOnlyAcknowledgesItsOwnProblems in cmd/e2e/together.
+		"AcknowledgeProblem": nil, "WithdrawAcknowledgement": nil,
 	}
 	ctx := d.caller("ci", api.RoleDeploy, "a")
 	before := d.View().Index()

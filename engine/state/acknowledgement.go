@@ -30,3 +30,13 @@ func (w *writer) changeAcknowledgements(c *api.ChangeAcknowledgements) error {
 	}
 	return nil
 }
+
+// deleteAcknowledgementsOf deletes those of a stack that is gone. A new stack of that name counts its releases from 1
+// again, so its problems could pass for the old ones.
+func (w *writer) deleteAcknowledgementsOf(stack string) {
+	for _, a := range w.Acknowledgements() {
+		if a.Stack == stack {
+			w.delete(acknowledgementTable, a)
+		}
+	}
+}

@@ -132,6 +132,7 @@ func (w *writer) deleteStack(name string) {
 		w.delete(networkTable, n)
 	}
 	w.declareWebhooks(name, nil) // deletes the webhooks of its playbook
+	w.deleteAcknowledgementsOf(name)
 	w.delete(stackTable, st)
 	w.pruneBundles() // after the releases, which refer to them
 }

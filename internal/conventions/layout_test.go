@@ -244,7 +244,7 @@ var may = map[string][]string{
 		"engine/simulate", "internal/spelling", "engine/certs", "engine/dispatch/tunnel", "engine/monitor/webhook",
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
-		"engine/security/cilogin",
+		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem",
 	},
 	"engine/clusterapi/draft": {
 		"engine/control", "engine/schedule", // whether sleeping services can still wake

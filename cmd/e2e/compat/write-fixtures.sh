@@ -111,6 +111,9 @@ if says json orch doctor --help; then
 	sleep 60
 	retry says problem.raised orch events
 fi
+if says acknowledge orch doctor --help; then
+	orch problem acknowledge webhook_failing ops --reason "it has no receiver"
+fi
 keep log
 
 # Recovering replaces the log with a snapshot. What follows is in the log again.

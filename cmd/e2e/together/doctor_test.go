@@ -71,7 +71,7 @@ func (c *cluster) diagnosis(id string) string {
 	}
 	svc, text, isNamed := c.State.View().Service(id), "", false
 	related := relatedStacks(svc)
-	for _, cause := range report.Findings {
+	for _, cause := range slices.Concat(report.Findings, report.Acknowledged) {
 		for _, f := range append([]problem.Finding{cause}, cause.Consequences...) {
 			isNamed = isNamed || f.Subject.ID == id || slices.Contains(state.Needs(svc), f.Subject.ID)
 			isRelated := f.Subject.Stack == "" || slices.Contains(related, f.Subject.Stack)

@@ -22,6 +22,8 @@ const usual = 30
 
 var deployment = step{"Apply", 60, "deploy PLAYBOOK"}
 
+const problemNames = "{release_failed STACK|service_unready SERVICE|node_down NODE|backup_unhealthy VOLUME}"
+
 var steps = []step{
 	{"", 30, "wait {1s|10s|2m|30m|30m|7h|25h|50h|240h}"},
 	{"", 8, "no-leader {3s|3s|2h|72h}"},
@@ -83,6 +85,8 @@ var steps = []step{
 	{"PutWebhook", 1, "orch webhook add chat https://chat.test/"},
 	{"TestWebhook", 1, "orch webhook test chat"},
 	{"RemoveWebhook", 1, "orch webhook rm chat"},
+	{"AcknowledgeProblem", 4, "orch problem acknowledge " + problemNames + " --reason known {|--for 1h}"},
+	{"WithdrawAcknowledgement", 1, "orch problem withdraw " + problemNames},
 	{"SetLogArchive", 1, "orch cluster log-archive --size 1Gi"},
 
 	{"ChangeAllowance", 6, "orch operator {allow|allow|disallow} team " +

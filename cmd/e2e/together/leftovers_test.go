@@ -78,6 +78,7 @@ func (c *cluster) checkNothingIsLeft() {
 	for _, encoded := range slices.Sorted(maps.Keys(c.rows)) {
 		switch row := c.rows[encoded].(type) {
 		case *api.AuditEntry, *api.SecretRotation: // the history of the cluster and of its own secrets
+		case *api.Acknowledgement: // of a volume that has outlived its stack; no examination runs here to delete it
 		case *api.Bundle:
 			c.failf("a bundle is left: %s", row.Hash)
 		default:

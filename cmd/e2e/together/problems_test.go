@@ -38,12 +38,14 @@ func (c *examined) do(line string, d time.Duration) {
 			return
 		}
 		stored := c.State.View().Problems()
-		rows := c.watch.Next(p.Examine(), stored, history, c.Now)
+		found := p.Examine()
+		rows := c.watch.Next(found, stored, history, c.Now)
 		if len(rows) > 0 || slices.ContainsFunc(stored, (*api.Problem).GetEnded) {
 			change := &api.Command_ChangeProblems{ChangeProblems: &api.ChangeProblems{Problems: rows}}
 			_, err = c.Propose(&api.Command{Kind: change})
 			c.check(err)
 		}
+		c.deleteLapsed(found)
 		var events []*api.Event
 		events, c.read, _ = c.history.Since(c.read)
 		for _, e := range events {

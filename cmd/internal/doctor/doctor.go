@@ -32,6 +32,10 @@ type Options struct {
 type Report struct {
 	// Findings has all problems, those of the cluster first, and Notes the findings that count as none.
 	Findings, Notes []problem.Finding
+	// Acknowledged has the findings that don't count because an operator has acknowledged them.
+	Acknowledged []problem.Finding
+	// Reader describes the operator and its cluster.
+	Reader *api.InfoResponse
 	// Inherited has the allowances with grants that an upgrade has made. They don't count as problems: nothing is
 	// allowed that wasn't before, so a cluster that was healthy stays so.
 	Inherited []*api.Allowance
@@ -64,13 +68,16 @@ func Examine(ctx context.Context, client clients.Cluster, options Options) (*Rep
 	} else if err != nil {
 		return nil, err
 	}
-	for _, f := range problem.AllFor(p.Info, append(ownAddress(p.Info), p.Examine()...)) {
+	found := problem.AllFor(p.Info, append(ownAddress(p.Info), p.Examine()...))
+	found, report.Acknowledged = problem.SplitAcknowledged(found)
+	for _, f := range found {
 		if f.Severity == problem.Note {
 			report.Notes = append(report.Notes, f)
 		} else {
 			report.Findings = append(report.Findings, f)
 		}
 	}
+	report.Reader = p.Info
 	report.ForAdmin = problem.IsAdmin(p.Info)
 	report.ClockDoubt = p.Info.ClockDoubt
 	report.Engines = len(p.Info.Engines)

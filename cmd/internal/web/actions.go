@@ -46,7 +46,7 @@ func messageOf(text string, err error) badge {
 func actionNamed(name string) action {
 	for _, some := range []map[string]action{
 		stackActions, serviceActions, rolloutActions, nodeActions, routeActions, jobActions, volumeActions,
-		backupActions, imageActions, remedyActions,
+		backupActions, imageActions, remedyActions, acknowledgementActions,
 	} {
 		if a := some[name]; a != nil {
 			return a

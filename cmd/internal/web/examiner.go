@@ -54,6 +54,7 @@ func (e *examiner) run(ctx context.Context, news *wake.Signal) {
 		e.last = diagnosis{at: time.Now(), err: err}
 		if err == nil {
 			e.last.findings = append(report.Findings, slices.DeleteFunc(report.Notes, problem.Finding.IsRoutine)...)
+			e.last.findings = append(e.last.findings, report.Acknowledged...)
 		}
 		close(e.ended)
 		e.ended = nil

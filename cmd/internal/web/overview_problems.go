@@ -32,6 +32,8 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 	if s.info.Leader == "" {
 		ensure(problem.NoLeader(s.info).For(s.info))
 	}
+	findings, acknowledged := problem.SplitAcknowledged(findings)
+	shown := map[string][]problem.Finding{}
 	places := map[string]int{} // in all, by what the findings are about
 	for _, same := range byCause(findings) {
 		key := about(same)
@@ -40,7 +42,12 @@ func (s *clusterState) problems(findings []problem.Finding) (all []notice) {
 			all = append(all, notice{})
 		}
 		all[places[key]] = s.withFindings(all[places[key]], same...)
+		shown[key] = append(shown[key], same...)
 	}
+	for key, i := range places {
+		all[i].Buttons = append(all[i].Buttons, s.acknowledgeButton(shown[key])...)
+	}
+	all = append(all, s.acknowledgedNotices(acknowledged)...)
 	return sortedByUrgency(all, func(n notice) tone { return n.Tone })
 }
 
@@ -123,9 +130,11 @@ func (s *clusterState) withFindings(n notice, same ...problem.Finding) notice {
 		}
 	}
 	slices.SortStableFunc(consequences, func(a, b problem.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
+	consequences, acknowledged := problem.SplitAcknowledged(consequences)
 	for _, c := range byCause(consequences) {
 		n.Consequences = append(n.Consequences, s.withFindings(notice{}, c...))
 	}
+	n.Consequences = append(n.Consequences, s.acknowledgedNotices(acknowledged)...)
 	return n
 }
 

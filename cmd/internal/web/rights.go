@@ -39,6 +39,8 @@ var procedures = map[string]string{
 	"prune-images":      apiconnect.ClusterServicePruneImagesProcedure,
 	"rebalance":         apiconnect.ClusterServiceRebalanceProcedure,
 	"test-webhook":      apiconnect.ClusterServiceTestWebhookProcedure,
+	"acknowledge":       apiconnect.ClusterServiceAcknowledgeProblemProcedure,
+	"withdraw":          apiconnect.ClusterServiceWithdrawAcknowledgementProcedure,
 	"console":           apiconnect.ClusterServiceOpenTunnelProcedure,
 	"audit":             apiconnect.ClusterServiceAuditProcedure,
 }

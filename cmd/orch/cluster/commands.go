@@ -13,6 +13,6 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		clusterCommand(), joinCommand(), nodeCommand(), rebalanceCommand(), operatorCommand(), contextCommand(),
 		loginCommand(), webhookCommand(), auditCommand(), bootstrapCommand(), upgradeCommand(), engineCommand(),
-		agentCommand(), hostCommand(), clusterDoctor(),
+		agentCommand(), hostCommand(), clusterDoctor(), problemCommand(),
 	}
 }

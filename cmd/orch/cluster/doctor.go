@@ -29,6 +29,8 @@ is late, or the cluster can't accept changes. Notes aren't problems. They
 are about things like a closed port that no client has tried, grants that
 operators inherited in an upgrade, and volumes that need a choice of copies.
 
+After ` + "`orch problem acknowledge`" + `, a problem stays listed but doesn't count.
+
 With -o json, each finding has a code that doesn't change between versions.
 
 ` + "`orch network check`" + ` shows each connection between nodes, and ` + "`orch route check`" + `
@@ -46,9 +48,12 @@ how clients reach hostnames.`,
 					"`orch network check` checks from all.\n", report.Sampled, report.Nodes)
 			}
 			if output == "json" {
-				err = cli.PrintJSON(cmd, reportJSON{findingsJSON(report.Findings), findingsJSON(report.Notes)})
+				err = cli.PrintJSON(cmd, reportJSON{
+					findingsJSON(report.Findings), findingsJSON(report.Notes), findingsJSON(report.Acknowledged),
+				})
 			} else {
 				printReport(cmd.OutOrStdout(), report)
+				printHowToAcknowledge(cmd.ErrOrStderr(), report)
 			}
 			if err == nil && len(report.Findings) > 0 {
 				return cli.Exit(1, "orch: "+cli.Counted(len(report.Findings), "problem"))
@@ -80,6 +85,11 @@ func printReport(w io.Writer, report *doctor.Report) {
 		f.About = "Note on " + f.About
 		printFinding(w, f, "")
 	}
+	for _, f := range report.Acknowledged {
+		nothing = "Nothing else"
+		f.About = "Acknowledged: " + f.About
+		printFinding(w, f, "")
+	}
 	for _, f := range report.Findings {
 		printFinding(w, f, "")
 	}
@@ -91,8 +101,9 @@ func printReport(w io.Writer, report *doctor.Report) {
 
 // reportJSON is the output of `orch doctor -o json`.
 type reportJSON struct {
-	Problems []findingJSON `json:"problems"`
-	Notes    []findingJSON `json:"notes"`
+	Problems     []findingJSON `json:"problems"`
+	Notes        []findingJSON `json:"notes"`
+	Acknowledged []findingJSON `json:"acknowledged"`
 }
 
 type findingJSON struct {
@@ -104,6 +115,8 @@ type findingJSON struct {
 	Message      string        `json:"message"`
 	Fix          string        `json:"fix"`
 	Consequences []findingJSON `json:"consequences,omitempty"`
+
+	Acknowledgement *acknowledgementJSON `json:"acknowledgement,omitempty"`
 }
 
 func findingsJSON(all []problem.Finding) []findingJSON {
@@ -112,7 +125,7 @@ func findingsJSON(all []problem.Finding) []findingJSON {
 		out = append(out, findingJSON{
 			Code: f.Code, Severity: f.Severity.String(), Kind: f.Subject.Kind, Subject: f.Subject.ID,
 			Stack: f.Subject.Stack, Message: f.Title() + ": " + f.Problem, Fix: f.Advice,
-			Consequences: findingsJSON(f.Consequences),
+			Consequences: findingsJSON(f.Consequences), Acknowledgement: acknowledgementJSONOf(f.Acknowledgement),
 		})
 	}
 	return out
@@ -122,6 +135,7 @@ func findingsJSON(all []problem.Finding) []findingJSON {
 func printFinding(w io.Writer, f problem.Finding, indent string) {
 	fmt.Fprintf(w, "%s%s: %s\n%[1]s    %[4]s\n", indent, term.Line(f.Title()), term.Line(f.Problem),
 		term.Line(f.Advice))
+	printAcknowledgement(w, f, indent)
 	if len(f.Consequences) > 0 {
 		fmt.Fprintln(w, "  As a result:")
 	}

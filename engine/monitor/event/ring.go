@@ -16,6 +16,9 @@ const ringSize = 4096
 
 // Ring holds the newest events. Its methods may be called concurrently.
 type Ring struct {
+	// IsAcknowledged, if set before the first event, decides Event.Acknowledged. It must not call the ring.
+	IsAcknowledged func(*api.Event) bool
+
 	mu   sync.Mutex
 	all  []*api.Event  // oldest first
 	next uint64        // number of the next event ever
@@ -37,14 +40,22 @@ func (r *Ring) Add(changes []state.Change) {
 				if _, isProblem := d.After.(*api.Problem); isProblem {
 					e.Routine = r.wasSentAhead(e) // so that default webhooks don't get it twice
 				}
-				r.all = append(r.all, e)
-				r.next++
+				r.push(e)
 			}
 		}
 	}
 	if r.next != before {
 		r.trimAndNotify()
 	}
+}
+
+// push appends an event. r.mu is held.
+func (r *Ring) push(e *api.Event) {
+	if r.IsAcknowledged != nil && r.IsAcknowledged(e) {
+		e.Acknowledged = true
+	}
+	r.all = append(r.all, e)
+	r.next++
 }
 
 // wasSentAhead reports whether the event of a problem was already added while its entry waited for the log. Say the
@@ -78,8 +89,7 @@ func (r *Ring) Note(dropRepeats bool, e *api.Event) bool {
 	if dropRepeats && r.isRepeat(e) {
 		return false
 	}
-	r.all = append(r.all, e)
-	r.next++
+	r.push(e)
 	r.trimAndNotify()
 	return true
 }

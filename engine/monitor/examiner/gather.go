@@ -35,6 +35,9 @@ type Cluster interface {
 	ListVolumes(context.Context, request[api.ListVolumesRequest]) (response[api.ListVolumesResponse], error)
 	ListImages(context.Context, request[api.ListImagesRequest]) (response[api.ListImagesResponse], error)
 	CheckNetworks(context.Context, request[api.CheckNetworksRequest]) (response[api.CheckNetworksResponse], error)
+	ListAcknowledgements(
+		context.Context, request[api.ListAcknowledgementsRequest],
+	) (response[api.ListAcknowledgementsResponse], error)
 }
 
 type messagePointer[T any] interface {
@@ -73,6 +76,7 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 		return err
 	})
 	calls.Go(func() error { return gatherStacks(ctx, c, ev) })
+	calls.Go(func() error { return gatherAcknowledgements(ctx, c, ev) })
 	calls.Go(func() error {
 		r, err := call(ctx, c.ListBackups, &api.ListBackupsRequest{})
 		ev.Backups = r.Statuses

@@ -59,6 +59,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 	r.Go(func() { l.checkNodes(ctx, func(c nodeChecks) { r.Post(func() { checks = c }) }) })
 	for r.Sleep(ctx, wake.Aligned(Interval)) {
 		problems.retryUnstored(ctx)
+		acknowledgements := acknowledgementsToJudge(l.Store.View()) // first, so that none is newer than the findings
 		inputs := l.fingerprint(ctx, checks)
 		if time.Since(last.at) >= l.pause(inputs != last.inputs) {
 			at, err := l.examine(ctx, checks)
@@ -75,6 +76,7 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 		// Without a new examination, the findings still hold, and the watch counts the time that they have lasted.
 		rows := watch.Next(l.Findings(), problems.rows(), l.History, time.Now())
 		problems.record(ctx, rows)
+		l.deleteAcknowledgements(ctx, watch.Lapsed(acknowledgements, l.Findings(), problems.rows(), time.Now()))
 	}
 	return nil
 }

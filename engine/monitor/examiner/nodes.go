@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/monitor/problem"
 	"orch/engine/state"
 	"orch/internal/wake"
 )
@@ -36,7 +37,7 @@ func (l *Loop) checkNodes(ctx context.Context, report func(nodeChecks)) {
 		v := l.Store.View()
 		nodes := v.Nodes()
 		wasClean := checks.isClean(v)
-		checks.updateNetwork(ctx, l.Cluster, v, checks.nodesToAsk(nodes, round))
+		checks.updateNetwork(ctx, l.Cluster, v, checks.nodesToAsk(v, round))
 		checks.updateImages(ctx, l.Cluster, v, round)
 		// A new revision causes an examination (see fingerprint). Only a clean round after a clean round needs none.
 		if !wasClean || !checks.isClean(v) {
@@ -57,14 +58,21 @@ func (c *nodeChecks) lacksImageCopy(v state.View) bool {
 	return slices.ContainsFunc(c.images, func(i *api.ListedImage) bool { return len(i.Engines) < len(v.Engines()) })
 }
 
-// nodesToAsk returns the names of the nodes that check their networks in a round: some whose last check has failed, and
-// those whose turn it is.
-func (c *nodeChecks) nodesToAsk(nodes []*api.Node, round int) (names []string) {
+// nodesToAsk returns the names of the nodes that check their networks in a round: some whose last check has failed,
+// those with an acknowledged failure that this leader hasn't seen, and those whose turn it is.
+func (c *nodeChecks) nodesToAsk(v state.View, round int) (names []string) {
 	for _, failure := range c.network {
 		if len(names) < checkedNodes && !slices.Contains(names, failure.Node) {
 			names = append(names, failure.Node)
 		}
 	}
+	for _, name := range acknowledgedSubjects(v, problem.CodeNetworkFailing) {
+		isSeen := slices.ContainsFunc(c.network, func(failure *api.Finding) bool { return failure.Node == name })
+		if !isSeen && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	nodes := v.Nodes()
 	for i := range min(checkedNodes, len(nodes)) {
 		next := nodes[(round*checkedNodes+i)%len(nodes)]
 		if !slices.Contains(names, next.Name) {
@@ -88,9 +96,10 @@ func (c *nodeChecks) updateNetwork(ctx context.Context, cluster Cluster, v state
 }
 
 func (c *nodeChecks) updateImages(ctx context.Context, cluster Cluster, v state.View, round int) {
+	isAcknowledged := len(acknowledgedSubjects(v, problem.CodeImageMissing)) > 0
 	if len(v.Images()) == 0 {
 		c.images = nil
-	} else if round%imageRounds == 0 || c.lacksImageCopy(v) {
+	} else if round%imageRounds == 0 || c.lacksImageCopy(v) || isAcknowledged {
 		c.images, _ = Images(ctx, cluster) // it only fails for an unknown stack
 	}
 }

@@ -28,6 +28,8 @@ var (
 		"stack", "service", "state")
 	problems = gauge("problem", "Always 1, for each finding of `orch doctor`.",
 		"code", "severity", "kind", "subject", "stack")
+	acknowledged = gauge("problem_acknowledged", "Always 1, for each of these findings that is acknowledged.",
+		"code", "severity", "kind", "subject", "stack")
 	expiry = gauge("certificate_expiry_timestamp_seconds",
 		"When a certificate expires: that of a node, of a route's host name, or the cluster's CA.", "kind", "name")
 )
@@ -72,15 +74,17 @@ func (c *Cluster) collect(out samples, now time.Time) {
 // problems adds the findings with their consequences. Several may have the same labels, which would fail the scrape, so
 // duplicates are removed.
 func (c *Cluster) problems(out samples) {
-	all := map[[5]string]bool{}
-	for _, cause := range c.Findings {
-		for _, f := range append([]problem.Finding{cause}, cause.Consequences...) {
-			s := f.Subject
-			all[[5]string{string(f.Code), f.Severity.String(), string(s.Kind), s.ID, s.Stack}] = true
-		}
+	counts := map[[5]string]bool{} // whether a finding with these labels isn't acknowledged
+	for _, f := range problem.Unfold(c.Findings) {
+		s := f.Subject
+		labels := [5]string{string(f.Code), f.Severity.String(), string(s.Kind), s.ID, s.Stack}
+		counts[labels] = counts[labels] || f.Acknowledgement == nil
 	}
-	for labels := range all {
+	for labels := range counts {
 		out.add(problems, 1, labels[:]...)
+		if !counts[labels] {
+			out.add(acknowledged, 1, labels[:]...)
+		}
 	}
 }
 

@@ -50,8 +50,8 @@ func indexEvents(history []*api.Event) eventIndex {
 	index := eventIndex{}
 	for _, e := range history {
 		// Default webhooks skip routine events, such as a planned reboot, so those have announced nothing. Nor has any
-		// of the many events of tasks.
-		if !e.Routine && e.Scope != api.ScopeTask {
+		// of the many events of tasks, or one that an acknowledgement has kept from webhooks.
+		if !e.Routine && !e.Acknowledged && e.Scope != api.ScopeTask {
 			index[eventKey{e.Type, subjectID(e)}] = e
 		}
 		if e.Type == "volume.abandoned" { // the volume is no longer missing then, either

@@ -83,6 +83,6 @@ var severityNames = []string{"note", "transient", "warning", "critical"}
 func (s Severity) String() string { return severityNames[s-Note] }
 
 // severityOf returns the severity that a row has stored by its name. An unknown one is below all others.
-func severityOf(row *api.Problem) Severity {
-	return Note + Severity(slices.Index(severityNames, row.Level))
-}
+func severityOf(row *api.Problem) Severity { return severityNamed(row.Level) }
+
+func severityNamed(name string) Severity { return Note + Severity(slices.Index(severityNames, name)) }

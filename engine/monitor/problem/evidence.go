@@ -37,6 +37,8 @@ type Evidence struct {
 	Orphans []*api.VolumeStatus
 	// NetworkError is why the nodes could not be asked to check their networks.
 	NetworkError error
+	// Acknowledgements has those that haven't expired.
+	Acknowledgements []*api.Acknowledgement
 }
 
 // downNode returns the first node that is down and matches, or the zero value.

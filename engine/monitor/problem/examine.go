@@ -34,6 +34,7 @@ func (ev *Evidence) Examine() (all []Finding) {
 	ev.examineCertificates(add)
 	ev.examineWebhooks(add)
 	all = slices.Insert(all, endOfNodes, ev.stoppedNodes(all)...)
+	ev.markAcknowledged(all)
 	return fold(all)
 }
 

@@ -25,11 +25,15 @@ type Finding struct {
 	// Planned is set if an operator is probably at work on it, as in a reboot. It then becomes an event after
 	// PlannedNotice instead of Notice.
 	Planned bool
+	// Acknowledgement is set if an operator has acknowledged the problem, and it hasn't changed since.
+	Acknowledgement *api.Acknowledgement
 
 	isCause      bool    // findings that name its subject as their cause are folded into it; see fold
 	hasNoEvent   bool    // it is only listed, because another finding's event tells the same
 	cause        Subject // the node or service whose outage explains this finding, if any
 	networkCheck string  // the kind of check that has failed; each is raised and ended on its own
+	failedChecks int     // how many of that kind
+	signature    signature
 }
 
 // Title returns the heading under which Problem is shown.

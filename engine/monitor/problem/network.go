@@ -41,6 +41,7 @@ func (ev *Evidence) examineNetworks(add func(Finding)) {
 		found := subject(KindNode, f.Node).finding(CodeNetworkFailing, problem,
 			"run `orch network check --from "+f.Node+"`").withDetail(f.Text)
 		found.networkCheck = f.What
+		found.failedChecks = count[kind{f.Node, f.What}]
 		add(found)
 	}
 }

@@ -15,6 +15,7 @@ import (
 type sighting struct {
 	Finding
 	hasOutsideCause bool // a node or a service of another stack explains it
+	isSilenced      bool // see Finding.needsNoAlarm
 }
 
 // outageCodes are all one problem for the clients of a service, however that shows at the moment. They share a row.
@@ -27,11 +28,15 @@ var unreadyReasons = []Code{CodeOutOfMemory, CodeOutOfPids, CodeTaskPaused, Code
 
 // id returns the id of a finding's row.
 func (f Finding) id() string {
-	code := f.Code
+	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", f.Subject.Kind, f.Subject.ID, rowCode(f.Code), f.networkCheck))
+}
+
+// rowCode returns the code that stands for all those which share a row with this one.
+func rowCode(code Code) Code {
 	if slices.Contains(outageCodes, code) {
-		code = CodeServiceUnready
+		return CodeServiceUnready
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", f.Subject.Kind, f.Subject.ID, code, f.networkCheck))
+	return code
 }
 
 // sightings has the worst finding for each row, by its id.
@@ -79,6 +84,10 @@ func (all sightings) add(s sighting) {
 	} else if !exists || s.Severity > old.Severity {
 		all[id] = s
 	}
+	// The finding that was dropped may be the one with a consequence that counts.
+	merged := all[id]
+	merged.isSilenced = s.needsNoAlarm() && (!exists || old.isSilenced)
+	all[id] = merged
 }
 
 // explainOutage merges an outage into its reason. For example, the message then starts with a lack of memory, and

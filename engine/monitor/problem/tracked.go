@@ -11,6 +11,7 @@ type trackedProblem struct {
 	sighting           // the latest
 	isPresent     bool // the last examination has found it
 	wasRaised     bool // it has a row, or has had one
+	isDueAgain    bool // its acknowledgement has lapsed, and it hasn't been raised since
 	firstSeen     time.Time
 	lastSeen      time.Time
 	unreportedFor time.Duration // how long it has been there without a row, or worse than its row says
@@ -23,13 +24,23 @@ func (t *trackedProblem) update(current sighting, row *api.Problem, previous, no
 	if !t.isPresent {
 		t.noteReturn(current, now)
 	}
-	if !current.isWorseThan(row) {
+	if current.isSilenced {
+		t.restart(now)
+	} else if !current.isWorseThan(row) {
 		t.unreportedFor = 0
 	} else if current.countsTowardNotice() {
 		t.unreportedFor += now.Sub(previous)
 	}
 	t.sighting = current
 	t.lastSeen = now
+}
+
+// told returns the open row of a problem, or nil if it has to be raised as if it had none.
+func (t *trackedProblem) told(open *api.Problem) *api.Problem {
+	if t.isDueAgain {
+		return nil
+	}
+	return open
 }
 
 // noteReturn accounts for the time in which a problem was gone.

@@ -39,6 +39,8 @@ const (
 type Watch struct {
 	examinedAt time.Time                  // when Next was last called
 	tracked    map[string]*trackedProblem // by the id of its row
+
+	acknowledged map[string]trackedAcknowledgement // by id; see Lapsed
 }
 
 // Next returns the rows to store after an examination, each of which is an event. stored has the rows so far, and
@@ -71,7 +73,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	present := sightingsOf(found)
 	for id, current := range present {
 		if t := w.tracked[id]; t != nil {
-			t.update(current, open[id], w.examinedAt, now)
+			t.update(current, t.told(open[id]), w.examinedAt, now)
 		} else {
 			w.tracked[id] = &trackedProblem{sighting: current, firstSeen: now, lastSeen: now, endDelay: Notice}
 		}
@@ -98,11 +100,12 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 func (w *Watch) raise(open map[string]*api.Problem, events eventIndex, now time.Time) (rows []*api.Problem) {
 	var candidates []candidate
 	for id, t := range w.tracked {
-		candidates = append(candidates, candidate{id, t.Subject.Stack, t.raiseTiming(open[id], now)})
+		candidates = append(candidates, candidate{id, t.Subject.Stack, t.raiseTiming(t.told(open[id]), now)})
 	}
 	for _, id := range chooseBatch(candidates) {
 		t := w.tracked[id]
-		rows = append(rows, t.raisedRow(open[id], events))
+		rows = append(rows, t.raisedRow(t.told(open[id]), events))
+		t.isDueAgain = false
 		t.unreportedFor = 0
 	}
 	return bundle(rows, api.ProblemRaised)

@@ -32,7 +32,7 @@ const failedType = "webhook.failed"
 
 // Wants reports whether a webhook gets an event.
 func Wants(h *api.Webhook, e *api.Event) bool {
-	if isAboutItself(h, e) || !isInScope(h, e) {
+	if e.Acknowledged || isAboutItself(h, e) || !isInScope(h, e) {
 		return false
 	}
 	// An exporter of traces gets each finished release, whatever types it names.

@@ -79,6 +79,8 @@ func MayPropose(v state.View, id ca.Identity, c *api.Command) error {
 		return mayChangeVolumes(v, id, k.ChangeVolumes)
 	case *api.Command_ChangeBackups:
 		return mayChangeBackups(v, id, k.ChangeBackups)
+	case *api.Command_ChangeAcknowledgements:
+		return mayChangeAcknowledgements(v, id, k.ChangeAcknowledgements)
 	case *api.Command_SetMaintenance:
 		return mayChangeAll(v, id, v.StacksServing(k.SetMaintenance.GetMaintenance().GetHost()))
 	case *api.Command_PutImage:
