@@ -105,7 +105,9 @@ func TestOverviewAttention(t *testing.T) {
 		"healthy": {has: "Nothing needs you", lacks: "notice"},
 		"error":   {err: errors.New("timed out"), has: "timed out", lacks: "Nothing needs you"},
 		"failed since": {
-			spoil: func(s *clusterState) { s.stacks[0].Services[0].Want = 1 },
+			spoil: func(s *clusterState) {
+				s.stacks[0].Services[0] = &api.ServiceStatus{Name: "web", State: api.ServiceFailing, Want: 1}
+			},
 			lacks: "Nothing needs you",
 		},
 		"no leader": {
