@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -29,15 +28,14 @@ func ReadySince(t *api.Task, now time.Time) time.Time {
 	return time.Unix(0, 0)
 }
 
-// UnreadySince returns when a task that has been ready stopped being so, by its node's clock. It returns the zero time
-// if the task is ready or has never been, or if its agent is too old to say.
-func UnreadySince(t *api.Task) time.Time {
-	// An outage of the runtime takes a task out of rotation without any result of its checks.
-	since := cmp.Or(t.Status.GetUnreadySince(), t.Status.GetUnobservedSince())
-	if since == nil || t.Status.Ready || t.Status.ReadySince == nil {
-		return time.Time{}
+// UnreadySince returns when a task stopped being ready, by its node's clock. It returns nil if the task is ready or has
+// never been, if its agent is too old to say, or if that clock is wrong.
+func UnreadySince(t *api.Task, now time.Time) *timestamppb.Timestamp {
+	since := t.Status.GetUnreadySince()
+	if IsMisdated(since.AsTime(), now) {
+		return nil
 	}
-	return since.AsTime()
+	return since
 }
 
 // stateSince returns when a task entered its present state.

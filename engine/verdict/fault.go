@@ -31,9 +31,9 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 	case t.Status.GetHostFaultSince() != nil:
 		return fact{onNode(api.CauseNodeFaulty, node.GetName(), text), t.Status.HostFaultSince}
 	case state.IsSlow(t):
-		return s.blameFailure(fact{cause: because(api.CauseTaskSlow, text)})
+		return s.blameFailure(fact{because(api.CauseTaskSlow, text), state.UnreadySince(t, s.now)})
 	case hasBeenReady:
-		return s.blameFailure(fact{cause: because(api.CauseTaskUnready, text)})
+		return s.blameFailure(fact{because(api.CauseTaskUnready, text), state.UnreadySince(t, s.now)})
 	case obstacle.Cause != "":
 		return s.explainObstacle(fact{onNode(obstacle.Cause, obstacle.Node, text), t.Wait.Since}, slotTasks)
 	case t.Failures > 0:

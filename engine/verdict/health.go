@@ -116,7 +116,7 @@ func (s service) symptom() fact {
 		if p.Note {
 			continue
 		}
-		own := fact{cause: because(api.CauseSymptom, p.Text)}
+		own := fact{because(api.CauseSymptom, p.Text), p.Since}
 		// The other symptoms, such as a lack of memory, name their own cause.
 		if p.Code == api.SymptomRequestsFailing || p.Code == status.CodeRestarting {
 			return s.blameFailure(own)
