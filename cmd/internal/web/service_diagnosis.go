@@ -140,7 +140,7 @@ func placementRows(e *api.Explanation) (all []row) {
 func healthRows(events []*api.Event, id string) (all []row) {
 	kinds := map[string]badge{
 		"task.running": {"started", idle}, "task.ready": {"ready", good}, "task.unready": {"not ready", warn},
-		"task.failed": {"failed", bad}, "task.lost": {"lost", bad},
+		"task.failed": {"failed", bad}, "task.lost": {"lost", bad}, "task.killed": {"killed", warn},
 	}
 	for _, e := range slices.Backward(events) {
 		kind, isKnown := kinds[e.Type]

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -17,6 +19,11 @@ func taskEvent(before, after *api.Task) []*api.Event {
 	}
 	old, current := before.GetStatus(), after.Status
 	switch {
+	case current.GetIgnoredStopSignal() && !old.GetIgnoredStopSignal():
+		killed := proto.CloneOf(e)
+		killed.Type, killed.Message = "task.killed", current.Message
+		e.Type = "task.stopped" // scripts wait for this, however the task has ended
+		return []*api.Event{killed, e}
 	case before == nil || old.GetState() != current.GetState():
 		e.Type = "task." + api.StateName(current.GetState())
 		e.Message = cmp.Or(phrase.Worded(current).GetMessage(), phrase.Reason(after.Wait))
