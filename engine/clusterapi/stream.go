@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/engine/verdict"
 )
@@ -30,9 +29,7 @@ func (s *Server) WatchStack(
 	}
 	missing := notFound(s.Store.View(), "stack", r.Msg.Stack)
 	statusIn := func(v state.View) *api.StackStatus {
-		now := time.Now()
-		out := verdict.NewJudge(v, now).Release(r.Msg.Stack, r.Msg.Release)
-		status.AwaitPorts(v, out, now) // it isn't converged until nodes have had time to open its new ports
+		out := verdict.NewJudge(v, time.Now()).Release(r.Msg.Stack, r.Msg.Release)
 		if out != nil && !out.Converged {
 			out.Unowned = awaitedAdoptions(v, r.Msg.Stack) // existing volumes that an operator has to adopt
 		}

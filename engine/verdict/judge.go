@@ -39,11 +39,8 @@ func (j *Judge) Rollout(svc *api.Service) *api.RolloutStatus {
 }
 
 // Stack returns the status of a stack, or nil if it doesn't exist.
-func (j *Judge) Stack(name string) *api.StackStatus { return j.Release(name, 0) }
-
-// Release is like Stack, for clients that wait for one release. 0 is the newest.
-func (j *Judge) Release(stack string, number uint64) *api.StackStatus {
-	s := status.Release(j.view, stack, number, j.now)
+func (j *Judge) Stack(stack string) *api.StackStatus {
+	s := status.Stack(j.view, stack, j.now)
 	if s == nil {
 		return nil
 	}

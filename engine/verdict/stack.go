@@ -116,8 +116,8 @@ func openRelease(s *api.StackStatus, r *api.Release, ofServices *api.ChangeVerdi
 	// This also holds up a release that is queued, so it says more.
 	case ofServices.State == api.ChangeBlocked || ofServices.State == api.ChangeAwaitingOperator:
 		return ofServices
-	case s.GetPhase() == api.PhaseQueued:
-		cause.Text = fmt.Sprintf("release %d begins when the one before it has ended", s.Release)
+	case QueuedBehind(s) != 0:
+		cause.Text = fmt.Sprintf("release %d is queued behind release %d", s.Release, QueuedBehind(s))
 		return newChange(api.ChangeQueued, fact{cause, r.GetCreatedAt()})
 	case s.GetPhase() == api.PhaseRollback:
 		cause = because(api.CauseRollback, rollout.Readable(s.Reason))

@@ -88,6 +88,7 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 	}
 	return b.amend(ctx, id, func(d *Draft, _ *api.ServiceSpec) (*api.Phrase, error) {
 		d.KeepStopped = v.Stack(stack).GetStopped()
+		d.keepQueuedRelease(b.View())
 		var changes *api.Phrase
 		for _, svc := range d.Release.Spec.Services {
 			if n, ok := counts[spec.ServiceID(stack, svc.Name)]; ok {
@@ -97,12 +98,27 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 					return nil, fmt.Errorf("service %q gets autoscale with its next rollout: scale it again once that "+
 						"has started, which pins its count", spec.ServiceID(stack, svc.Name))
 				}
+				if svc.Mode != api.ModeReplicated {
+					return nil, fmt.Errorf("service %q is %s in the queued release: only replicated services can be "+
+						"scaled", spec.ServiceID(stack, svc.Name), svc.Mode)
+				}
 				changes = phrase.And(changes, phrase.Replicas(svc.Name, svc.Replicas, n))
 				svc.Replicas = n
 			}
 		}
 		return phrase.Scale(changes), nil
 	})
+}
+
+// keepQueuedRelease gives the draft of a scale the content of the stack's queued release, if there is one. The draft
+// takes that one's place in the queue, and would otherwise drop its changes, which have reached no service yet.
+func (d *Draft) keepQueuedRelease(v state.View) {
+	newest := v.Release(d.Release.Stack, d.Base)
+	if newest.GetPhase() == api.PhaseQueued {
+		d.Release.Spec = proto.CloneOf(newest.Spec)
+		d.Release.Source = proto.CloneOf(newest.Source)
+		d.replacesQueued = true
+	}
 }
 
 // CheckStarted returns an error if the stack of a service is stopped.

@@ -69,8 +69,9 @@ type Draft struct {
 	// checkAgainstCluster:
 	plannedBuilds []*api.PlannedBuild
 	// fillContent:
-	newSecrets  []*api.SecretValue // stored with the release; Rotate brings the first
-	startsStack bool               // the stack is removed or stopped and starts again, even without changes
+	newSecrets     []*api.SecretValue // stored with the release; Rotate brings the first
+	startsStack    bool               // the stack is removed or stopped and starts again, even without changes
+	replacesQueued bool               // it is a scale that takes the place of a queued release
 	// settleTasks:
 	keptImages []*imageUse // not looked up, as their programs keep what they run
 	// settleRollouts:
@@ -86,6 +87,9 @@ func (d *Draft) IsNeeded(v state.View) bool {
 	}
 	if d.Base == 0 || d.startsStack {
 		return true // it creates or starts the stack
+	}
+	if d.replacesQueued {
+		return true // even if it asks for the present count, since the queued release may have another
 	}
 	// An unchanged spec still matters if an unconfined operator deploys it over a confined release, if it is a
 	// rollback that changes the pace of the one in progress, or if it retries a release that has failed.

@@ -12,11 +12,15 @@ import (
 // Release returns the status of a stack for clients that wait for one of its releases: a later
 // release, or the end of the stack, doesn't count as success of that one. 0 is the newest release.
 func Release(v state.View, stack string, number uint64, now time.Time) *api.StackStatus {
-	s := Stack(v, stack, now)
+	return NarrowToRelease(v, Stack(v, stack, now), number)
+}
+
+// NarrowToRelease changes the result of Stack into the result of Release, and returns it.
+func NarrowToRelease(v state.View, s *api.StackStatus, number uint64) *api.StackStatus {
 	if s == nil || number == 0 {
 		return s
 	}
-	r := v.Release(stack, number)
+	r := v.Release(s.Stack, number)
 	switch {
 	case s.Removed:
 		return withOutcome(s, number, "removed", "the stack was removed")
@@ -26,11 +30,12 @@ func Release(v state.View, stack string, number uint64, now time.Time) *api.Stac
 		return s
 	// Only the last few releases are kept, so a release that is gone counts as superseded.
 	case r == nil || r.Outcome == api.OutcomeSuperseded:
-		newest := v.Release(stack, s.Release)
+		newest := v.Release(s.Stack, s.Release)
 		by := fmt.Sprintf("release %d (%s, by %s) took its place",
 			newest.GetNumber(), phrase.Cause(newest), newest.GetBy())
 		return withOutcome(s, number, "superseded", by)
 	}
+	s.Phase = r.Phase // the newest release may be queued behind this one
 	return withOutcome(s, number, r.Outcome, phrase.Reason(r))
 }
 
