@@ -75,7 +75,8 @@ func TestWhatBecomesOfAnAwaitedRelease(t *testing.T) {
 		}, 2, api.OutcomeSuperseded, api.ChangeProgressing},
 		"a rollback replaces the scale": {func(d awaitDesk) {
 			d.scaleWeb(2)
-			_, err := d.RollbackStack(d.Context(), connect.NewRequest(&api.RollbackStackRequest{Stack: "s", Release: 1}))
+			request := &api.RollbackStackRequest{Stack: "s", Release: 1}
+			_, err := d.RollbackStack(d.Context(), connect.NewRequest(request))
 			require.NoError(d, err)
 			d.finish()
 		}, 3, api.OutcomeSuperseded, api.ChangeNone},
@@ -120,13 +121,14 @@ func TestAScaleKeepsAQueuedRelease(t *testing.T) {
 
 func TestAReleaseProgressesUntilItsPortsWereTried(t *testing.T) {
 	d := awaitDesk{desk: newDesk(t)}
-	web := program("web", 80)
-	d.must(stackOf("s", web))
+	d.must(stackOf("s", program("web", 80)))
 	d.finish()
+	web := program("web", 80)
 	web.Ports[0].Publish = 8080
 	d.must(stackOf("s", web))
-	require.Equal(t, api.OutcomeSucceeded, d.awaited(2).Outcome)
-	require.Equal(t, api.ChangeProgressing, d.awaited(2).Change.State)
+	justAfter := verdict.NewJudge(d.View(), d.View().Service("s/web").UpdatedAt.AsTime()).Release("s", 2)
+	require.Equal(t, api.OutcomeSucceeded, justAfter.Outcome)
+	require.Equal(t, api.ChangeProgressing, justAfter.Change.State, justAfter)
 	d.finish()
 	require.Equal(t, api.ChangeNone, d.awaited(2).Change.State)
 }

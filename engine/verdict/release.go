@@ -15,8 +15,8 @@ import (
 // Release is like Stack, for clients that wait for one release. 0 is the newest. If a scale has taken over the changes
 // of that release, the status is about the scale's release instead.
 //
-// While the release is open, the change is its own. Afterward, only the outcome says how it has ended, and the change is
-// the stack's as in all other views.
+// While the release is open, the change is its own. Afterward, only the outcome says how it has ended, and the change
+// is the stack's as in all other views.
 func (j *Judge) Release(stack string, number uint64) *api.StackStatus {
 	s := j.Stack(stack)
 	if s == nil {

@@ -88,10 +88,10 @@ func (p *Progress) Release(a *api.ApplyResponse) {
 }
 
 // status prints the status of the stack.
-func (p *Progress) status(s *api.StackStatus) {
+func (p *Progress) status(s verdict.Standing) {
 	switch {
 	case p.json:
-		PrintEvent(p.out, "status", s)
+		PrintEvent(p.out, "status", s.Stack)
 	case p.Width > 0:
 		p.paint(s)
 	default:
@@ -113,56 +113,52 @@ func (p *Progress) offer(s *api.StackStatus) {
 }
 
 // refresh prints a status that hasn't changed: times advance, and lines that were held back are due.
-func (p *Progress) refresh(s *api.StackStatus) {
+func (p *Progress) refresh(s verdict.Standing) {
 	if !p.json {
 		p.status(s)
 	}
 }
 
-// rollbackText returns a line about the release if it is being rolled back, or "".
-func rollbackText(s *api.StackStatus) string {
-	if s.Phase != api.PhaseRollback || s.Outcome != "" {
-		return ""
-	}
-	return fmt.Sprintf("Rolling back release %d: %s", s.Release, ResultText(s.Reason))
-}
-
 // paint updates the block of lines on a terminal.
-func (p *Progress) paint(s *api.StackStatus) {
+func (p *Progress) paint(s verdict.Standing) {
 	var table strings.Builder
 	columns := term.NewColumns(&table)
 	for _, svc := range s.Services {
-		columns.Row("  "+mark(svc)+" "+svc.Name, stateText(svc), ready(svc), why(s, svc))
+		columns.Row("  "+mark(svc)+" "+svc.Status.Name, stateText(svc), ready(svc), why(svc))
 	}
 	_ = columns.Flush() // a strings.Builder returns no errors
 	rows := make([]term.Row, 0, len(s.Services))
 	for line := range strings.Lines(table.String()) {
 		svc := s.Services[len(rows)]
-		rows = append(rows, term.Row{Text: strings.TrimSuffix(line, "\n"), State: svc.State, Done: svc.Converged})
+		rows = append(rows, term.Row{
+			Text: strings.TrimSuffix(line, "\n"), State: svc.Activity, Done: svc.Result == verdict.GoalMet,
+		})
 	}
-	head, room := rollbackText(s), p.Room()
-	if head != "" {
-		head, room = head+"\n", room-1
+	var head strings.Builder
+	room := p.Room()
+	for _, line := range headings(s) {
+		head.WriteString(line + "\n")
+		room--
 	}
-	p.Block(head + term.Fold(rows, room))
+	p.Block(head.String() + term.Fold(rows, room))
 }
 
 // stateText returns the state of a service in words.
-func stateText(s *api.ServiceStatus) string {
-	isJob := s.Mode == api.ModeJob
-	hasWaitingTask := s.Running == 1 && s.Reason != ""
-	if isJob && s.State == api.ServiceRunning && hasWaitingTask {
+func stateText(s verdict.ServiceStanding) string {
+	isJob := s.Status.Mode == api.ModeJob
+	hasWaitingTask := s.Status.Running == 1 && s.Status.Reason != ""
+	if isJob && s.Activity == api.ServiceRunning && hasWaitingTask {
 		return api.ServiceWaiting // a run counts as running before its task has started
 	}
-	isFullyUpdated := s.Want > 0 && s.Updated == s.Want
-	if !isJob && s.State == api.ServiceStarting && isFullyUpdated {
+	isFullyUpdated := s.Status.Want > 0 && s.Status.Updated == s.Status.Want
+	if !isJob && s.Activity == api.ServiceStarting && isFullyUpdated {
 		return "finishing" // only old tasks have yet to stop
 	}
-	if !IsOperatorRollback(s.Rollout) {
-		return inWords(s.State)
+	if !IsOperatorRollback(s.Status.Rollout) {
+		return inWords(s.Activity)
 	}
 	// To the engine, an operator's rollback is an update, which is itself rolled back if it fails.
-	switch s.State {
+	switch s.Activity {
 	case api.ServiceUpdating:
 		return api.ServiceRollingBack
 	case api.ServiceRollingBack:
@@ -170,7 +166,7 @@ func stateText(s *api.ServiceStatus) string {
 	case api.OutcomeRolledBack:
 		return "rollback undone"
 	default:
-		return inWords(s.State)
+		return inWords(s.Activity)
 	}
 }
 
@@ -178,36 +174,36 @@ func stateText(s *api.ServiceStatus) string {
 func inWords(value string) string { return strings.ReplaceAll(value, "_", " ") }
 
 // ready returns how many slots of a service are ready or, during an update, have the new version.
-func ready(s *api.ServiceStatus) string {
-	if s.State == api.ServiceUpdating {
-		return fmt.Sprintf("(%d of %d replaced)", s.Updated, s.Want)
+func ready(s verdict.ServiceStanding) string {
+	if s.Activity == api.ServiceUpdating {
+		return fmt.Sprintf("(%d of %d replaced)", s.Status.Updated, s.Status.Want)
 	}
-	return fmt.Sprintf("%d/%d", s.Ready, s.Want)
+	return fmt.Sprintf("%d/%d", s.Status.Ready, s.Status.Want)
 }
 
 // mark returns a service's mark on a terminal.
-func mark(s *api.ServiceStatus) string {
+func mark(s verdict.ServiceStanding) string {
 	switch {
-	case s.Failed:
+	case s.Result == verdict.GoalFailed:
 		return "✗"
-	case s.Converged:
+	case s.Result == verdict.GoalMet:
 		return "✓"
 	}
 	return "·"
 }
 
 // why returns what a service waits for, or a warning about it.
-func why(stack *api.StackStatus, s *api.ServiceStatus) string {
+func why(s verdict.ServiceStanding) string {
 	if until := s.MonitoredUntil; until != nil {
 		return "monitored until " + until.AsTime().Local().Format(time.TimeOnly)
 	}
-	if s.Converged && s.State != api.ServiceScheduled {
-		return s.Warning
+	if s.Result == verdict.GoalMet && s.Activity != api.ServiceScheduled {
+		return s.Status.Warning
 	}
-	if s.State == api.OutcomeRolledBack && verdict.OfService(nil, s).IsHealthy() {
+	if s.Activity == api.OutcomeRolledBack && !s.LacksTasks() {
 		return "" // the command's error has the reason
 	}
-	return verdict.OwnReason(stack, s)
+	return s.Reason
 }
 
 // printFailed prints the event for a release that has not converged. As text, the command's error reports that.
@@ -218,9 +214,9 @@ func (p *Progress) printFailed(s *api.StackStatus) {
 }
 
 // printConverged prints that the release has converged, the addresses of its services, and finally their problems.
-func (p *Progress) printConverged(s *api.StackStatus) {
+func (p *Progress) printConverged(s verdict.Standing) {
 	if p.json {
-		PrintEvent(p.out, "converged", s)
+		PrintEvent(p.out, "converged", s.Stack)
 		return
 	}
 	where := ""
@@ -235,19 +231,20 @@ func (p *Progress) printConverged(s *api.StackStatus) {
 		p.printService(s, svc)
 	}
 	for _, svc := range s.Services {
-		for _, one := range svc.Problems {
-			fmt.Fprintf(p.out, "Warning: %s: %s\n    %s\n", svc.Name, term.Line(one.Text), term.Line(one.Advice))
+		for _, one := range svc.Status.Problems {
+			fmt.Fprintf(p.out, "Warning: %s: %s\n    %s\n", svc.Status.Name, term.Line(one.Text), term.Line(one.Advice))
 		}
 	}
 }
 
 // printService prints the notes and the addresses of a service whose stack has converged.
-func (p *Progress) printService(s *api.StackStatus, svc *api.ServiceStatus) {
-	if svc.Mode != api.ModeJob && svc.Converged && svc.Reason != "" { // its tasks have exited
+func (p *Progress) printService(s verdict.Standing, standing verdict.ServiceStanding) {
+	stack, svc := s.Stack.Stack, standing.Status
+	if svc.Mode != api.ModeJob && standing.Result == verdict.GoalMet && standing.Reason != "" { // its tasks have exited
 		fmt.Fprintf(p.out, "  %s: %s; to run it again: orch service restart %s/%[1]s\n",
-			svc.Name, svc.Reason, s.Stack)
+			svc.Name, standing.Reason, stack)
 	}
-	if text := rollout.LastWatch(svc.Rollout); text != "" && svc.Rollout.Release == s.Release {
+	if text := rollout.LastWatch(svc.Rollout); text != "" && svc.Rollout.Release == awaitedRelease(s) {
 		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, term.Line(text))
 	}
 	if len(svc.Finishing) > 0 {
@@ -255,9 +252,9 @@ func (p *Progress) printService(s *api.StackStatus, svc *api.ServiceStatus) {
 			svc.Name, prose.FirstFew(svc.Finishing))
 	}
 	if svc.Autoscale != nil {
-		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(s.Stack, svc))
+		fmt.Fprintf(p.out, "  %s: %s\n", svc.Name, autoscaleText(stack, svc))
 	}
-	if svc.State == api.ServiceCompleted {
+	if standing.Activity == api.ServiceCompleted {
 		return // nothing answers at its addresses
 	}
 	for _, url := range svc.Urls {

@@ -9,6 +9,7 @@ import (
 
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 const (
@@ -25,6 +26,11 @@ type progressLines struct {
 	rollback string // the last line about a rollback
 	crashed  bool   // a task of the stack has failed
 	services map[string]*serviceLines
+
+	queued         string // the last line about the queue, until the release has left it
+	blocked        string // where the release is blocked now, whether or not that was printed
+	blockedSince   time.Time
+	reportedBlocks map[string]bool // the values of blocked that were printed
 }
 
 // serviceLines is what was printed about a service.
@@ -45,11 +51,11 @@ type statusLine struct {
 	reason string
 }
 
-func statusLineOf(s *api.StackStatus, svc *api.ServiceStatus) statusLine {
-	line := statusLine{state: fmt.Sprintf("%s: %s %s", svc.Name, stateText(svc), ready(svc)), reason: why(s, svc)}
+func statusLineOf(svc verdict.ServiceStanding) statusLine {
+	line := statusLine{state: fmt.Sprintf("%s: %s %s", svc.Status.Name, stateText(svc), ready(svc)), reason: why(svc)}
 	line.text = withReason(line.state, line.reason)
-	if svc.Ready == 0 && strings.HasPrefix(line.reason, stateText(svc)+" ") { // don't say the state twice
-		line.text = withReason(svc.Name, line.reason)
+	if !svc.HasReadyTask() && strings.HasPrefix(line.reason, stateText(svc)+" ") { // don't say the state twice
+		line.text = withReason(svc.Status.Name, line.reason)
 	}
 	return line
 }
@@ -58,33 +64,40 @@ func statusLineOf(s *api.StackStatus, svc *api.ServiceStatus) statusLine {
 func (l statusLine) gist() string { return l.state + ": " + withoutDigits(l.reason) }
 
 // next returns the lines to print for a status.
-func (p *progressLines) next(s *api.StackStatus, now time.Time) (lines []string) {
+func (p *progressLines) next(s verdict.Standing, now time.Time) (lines []string) {
 	// This comes before p.crashed is updated, because it depends on which failures were already printed.
 	if line := p.nextRollbackLine(s); line != "" {
 		lines = append(lines, line)
 	}
+	if line := p.nextQueuedLine(s); line != "" {
+		lines = append(lines, line)
+	}
 	if p.services == nil {
+		p.reportedBlocks = map[string]bool{}
 		p.services = map[string]*serviceLines{}
 	}
-	if slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool { return svc.LastFailure != "" }) {
+	if slices.ContainsFunc(s.Services, func(svc verdict.ServiceStanding) bool { return svc.Status.LastFailure != "" }) {
 		p.crashed = true
 	}
 	for _, svc := range s.Services {
-		if p.services[svc.Name] == nil {
-			p.services[svc.Name] = &serviceLines{seen: map[string]bool{}}
+		if p.services[svc.Status.Name] == nil {
+			p.services[svc.Status.Name] = &serviceLines{seen: map[string]bool{}}
 		}
-		if line := p.services[svc.Name].nextRestartLine(svc); line != "" {
+		if line := p.services[svc.Status.Name].nextRestartLine(svc.Status); line != "" {
 			lines = append(lines, line)
 		}
 		if line := p.nextStatusLine(s, svc, now); line != "" {
 			lines = append(lines, line)
 		}
 	}
+	if line := p.nextBlockedLine(s, now); line != "" {
+		lines = append(lines, line)
+	}
 	return lines
 }
 
 // nextRollbackLine returns the line about a rollback that has not been reported yet, or "".
-func (p *progressLines) nextRollbackLine(s *api.StackStatus) string {
+func (p *progressLines) nextRollbackLine(s verdict.Standing) string {
 	line := rollbackText(s)
 	if line == "" || line == p.rollback {
 		return ""
@@ -92,7 +105,7 @@ func (p *progressLines) nextRollbackLine(s *api.StackStatus) string {
 	p.rollback = line
 	service, cause, _ := strings.Cut(ResultText(s.Reason), ": ")
 	if p.crashed || p.services[service].hasJustSaid(cause) { // the failure was printed
-		return fmt.Sprintf("Rolling back release %d.", s.Release)
+		return fmt.Sprintf("Rolling back release %d.", s.Stack.Release)
 	}
 	return line
 }
@@ -115,9 +128,9 @@ func (l *serviceLines) nextRestartLine(svc *api.ServiceStatus) string {
 
 // nextStatusLine returns the line about the state of a service, or "". A line that it holds back is considered again
 // with the next call, which comes within a second.
-func (p *progressLines) nextStatusLine(s *api.StackStatus, svc *api.ServiceStatus, now time.Time) string {
-	l := p.services[svc.Name]
-	line := statusLineOf(s, svc)
+func (p *progressLines) nextStatusLine(s verdict.Standing, svc verdict.ServiceStanding, now time.Time) string {
+	l := p.services[svc.Status.Name]
+	line := statusLineOf(svc)
 	if line.gist() != l.gist {
 		l.gist = line.gist()
 		l.gistSince = now
@@ -125,16 +138,15 @@ func (p *progressLines) nextStatusLine(s *api.StackStatus, svc *api.ServiceStatu
 	if line.text == l.last.text {
 		return ""
 	}
-	isWaitingJob := svc.Mode == api.ModeJob && svc.State == api.ServiceWaiting
-	if isWaitingJob && svc.Ready == svc.Want && line.reason == "" {
+	isWaitingJob := svc.Status.Mode == api.ModeJob && svc.Activity == api.ServiceWaiting
+	if isWaitingJob && !svc.LacksTasks() && line.reason == "" {
 		return "" // its run is about to end, or the next one to start
 	}
-	// No status follows these, so nothing may be held back. A crash loop is the exception: the error sums it up.
-	if s.Converged || (s.Failed && !p.crashed) {
+	if p.mustPrintAll(s) {
 		return l.record(line, now)
 	}
-	isGoingForward := s.Phase == api.PhaseForward && s.Outcome == ""
-	if svc.State == api.OutcomeRolledBack && isGoingForward && now.Sub(l.gistSince) < reasonInterval {
+	isGoingForward := s.Stack.Phase == api.PhaseForward && isReleaseOpen(s)
+	if svc.Activity == api.OutcomeRolledBack && isGoingForward && now.Sub(l.gistSince) < reasonInterval {
 		return "" // the release is likely to turn around, and the line about that comes first
 	}
 	if p.crashed && l.seen[l.gist] {
@@ -144,7 +156,7 @@ func (p *progressLines) nextStatusLine(s *api.StackStatus, svc *api.ServiceStatu
 		return "" // only the reason has changed
 	}
 	isStateNews := !isTryingToStart(svc) && !l.seen[line.state]
-	if svc.LastFailure != "" && strings.Contains(line.reason, svc.LastFailure) {
+	if svc.Status.LastFailure != "" && strings.Contains(line.reason, svc.Status.LastFailure) {
 		// The reason was printed with the restart, so only the state is left to report.
 		if !isStateNews {
 			return ""
@@ -158,10 +170,19 @@ func (p *progressLines) nextStatusLine(s *api.StackStatus, svc *api.ServiceStatu
 	return l.record(line, now)
 }
 
+// mustPrintAll reports whether no line may be held back, because no status follows.
+func (p *progressLines) mustPrintAll(s verdict.Standing) bool {
+	isUnmet := func(svc verdict.ServiceStanding) bool { return svc.Result != verdict.GoalMet }
+	if s.Result == verdict.GoalFailed && p.crashed && slices.ContainsFunc(s.Services, isUnmet) {
+		return false // the command's error sums up a crash loop
+	}
+	return s.Result != verdict.GoalPending
+}
+
 // isTryingToStart reports whether a service is in one of the states that a crash loop cycles through.
-func isTryingToStart(svc *api.ServiceStatus) bool {
-	return svc.Ready == 0 &&
-		slices.Contains([]string{api.ServiceWaiting, api.ServiceStarting, api.ServiceFailing}, svc.State)
+func isTryingToStart(svc verdict.ServiceStanding) bool {
+	return !svc.HasReadyTask() &&
+		slices.Contains([]string{api.ServiceWaiting, api.ServiceStarting, api.ServiceFailing}, svc.Activity)
 }
 
 // record notes that a line is printed, and returns its text.

@@ -21,7 +21,7 @@ type transcript struct {
 // lasts passes a status each second.
 func (p *transcript) lasts(seconds int, services ...*api.ServiceStatus) {
 	for range seconds {
-		p.lines = append(p.lines, p.next(&api.StackStatus{Services: services}, p.now)...)
+		p.lines = append(p.lines, p.next(released(&api.StackStatus{Services: services}), p.now)...)
 		p.now = p.now.Add(time.Second)
 	}
 }
@@ -61,7 +61,8 @@ func TestNewsAfterACrash(t *testing.T) {
 	up := &api.ServiceStatus{Name: "web", Want: 1, Ready: 1, State: "running", Converged: true}
 	p.lasts(1, up)
 	p.lasts(1, web("waiting", "", "no disk"))
-	p.lines = append(p.lines, p.next(&api.StackStatus{Converged: true, Services: []*api.ServiceStatus{up}}, p.now)...)
+	last := released(&api.StackStatus{Converged: true, Services: []*api.ServiceStatus{up}})
+	p.lines = append(p.lines, p.next(last, p.now)...)
 	require.Equal(t, []string{
 		"web: restarting: no config (repeats are not shown)",
 		"web: restarting: out of memory (repeats are not shown)",
@@ -91,7 +92,7 @@ func TestAFailedUpdatePrintsItsCauseOnce(t *testing.T) {
 			p := &transcript{}
 			for i, s := range statuses {
 				if seen&(1<<i) != 0 {
-					p.lines, p.now = append(p.lines, p.next(s, p.now)...), p.now.Add(pause)
+					p.lines, p.now = append(p.lines, p.next(released(s), p.now)...), p.now.Add(pause)
 				}
 			}
 			text := strings.Join(p.lines, "\n")

@@ -14,35 +14,38 @@ import (
 	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/verdict"
+	"orch/internal/prose"
 	"orch/internal/span"
 )
-
-// WatchStack prints the progress of a stack until a release of it (0: the newest) has converged. It returns an error
-// with the reasons if the release fails, or doesn't converge within the timeout (0: none).
-func WatchStack(
-	ctx context.Context, client clients.Cluster, stack string, release uint64, timeout time.Duration, p *Progress,
-) error {
-	asReported := func(s *api.StackStatus, _ time.Time) *api.StackStatus { return s }
-	return watchStack(ctx, client, stack, release, timeout, p, asReported)
-}
 
 // portsTimeout is how long the check of a converged stack's ports may take as a whole.
 const portsTimeout = 15 * time.Second
 
-// watchStack is like WatchStack, but passes each status through judge, which may change whether it counts as converged
-// or failed. That verdict may depend on the time, as in Pins.monitor, so judge is also called each second.
-func watchStack(
-	ctx context.Context, client clients.Cluster, stack string, release uint64, timeout time.Duration, p *Progress,
-	judge func(*api.StackStatus, time.Time) *api.StackStatus,
+// WatchStack prints the progress of a stack, or of one of its releases (0: the newest), until it has met a goal. It
+// returns an error with the reasons if the goal has failed, or isn't met within the timeout (0: none).
+func WatchStack(
+	ctx context.Context, client clients.Cluster, stack string, release uint64, goal verdict.StackGoal,
+	timeout time.Duration, p *Progress,
 ) error {
 	request := &api.WatchStackRequest{Stack: stack, Release: release}
-	last, err := wait.Until(ctx, wait.Config[*api.StackStatus]{
-		Source:  wait.Stream(clients.BindStream(client.WatchStack, request)),
-		Goal:    func(s *api.StackStatus) bool { return s.Failed || s.Converged },
+	statuses := wait.Stream(clients.BindStream(client.WatchStack, request))
+	var judged verdict.Standing
+	last, err := wait.Until(ctx, wait.Config[verdict.Standing]{
+		Source: func(ctx context.Context, emit func(verdict.Standing) bool) error {
+			return statuses(ctx, func(s *api.StackStatus) bool { return emit(verdict.Standing{Stack: s}) })
+		},
+		Judge: func(observed verdict.Standing, now time.Time) verdict.Standing {
+			judged = goal(judged, observed.Stack, now)
+			return judged
+		},
+		Goal:    func(s verdict.Standing) bool { return s.Result != verdict.GoalPending },
 		Timeout: timeout,
-		Judge:   judge,
-		Show: func(s *api.StackStatus) {
-			p.offer(s)
+		Show: func(s verdict.Standing) {
+			if release > 0 && s.Stack.Release > release {
+				p.printHandOver(release, s.Stack.Release)
+				release = s.Stack.Release
+			}
+			p.offer(s.Stack)
 			p.status(s)
 		},
 		Refresh: p.refresh,
@@ -51,29 +54,40 @@ func watchStack(
 	case errors.Is(err, wait.ErrTimeout):
 		return p.reportTimeout(stack, last, timeout)
 	case err != nil && ctx.Err() != nil:
-		return interrupted(stack, cmp.Or(release, last.GetRelease()), p.Ephemeral)
+		return interrupted(stack, cmp.Or(release, awaitedRelease(last)), p.Ephemeral)
 	case err != nil:
 		return err
-	case last.Failed:
-		p.printFailed(last)
+	case last.Result == verdict.GoalFailed:
+		p.printFailed(last.Stack)
 		return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, portsTimeout)
 	defer cancel()
 	p.endpoint = publishedEndpoint(ctx, client)
-	checkPorts(ctx, client, last)
+	checkPorts(ctx, client, last.Stack)
 	p.printConverged(last)
 	return nil
 }
 
-// reportTimeout returns the error for a stack that has not converged in time. last is nil if no status has arrived.
-func (p *Progress) reportTimeout(stack string, last *api.StackStatus, timeout time.Duration) error {
-	if last == nil {
+// awaitedRelease returns the number of the release that a standing is about, or 0.
+func awaitedRelease(s verdict.Standing) uint64 {
+	if s.TasksOnly {
+		return 0
+	}
+	return s.Stack.GetRelease()
+}
+
+// reportTimeout returns the error for a stack that has not converged in time. last is zero if no status has arrived.
+func (p *Progress) reportTimeout(stack string, last verdict.Standing, timeout time.Duration) error {
+	if last.Stack == nil {
 		return fmt.Errorf("the cluster reported nothing about stack %s within %s",
 			stack, span.Format(max(timeout, wait.FirstStatusTimeout)))
 	}
-	p.printFailed(last)
+	p.printFailed(last.Stack)
 	text := failureText(last, fmt.Sprintf("orch: stack %s did not converge within %s:", stack, span.Format(timeout)))
+	if queued := queuedText(last); queued != "" {
+		text += "\n" + queued
+	}
 	if !p.Ephemeral {
 		text += "\n" + followText(last)
 	}
@@ -81,13 +95,14 @@ func (p *Progress) reportTimeout(stack string, last *api.StackStatus, timeout ti
 }
 
 // followText returns how to follow a release that this command no longer waits for.
-func followText(s *api.StackStatus) string {
-	if s.Release == 0 { // Pins or WatchStart has judged only the tasks
+func followText(standing verdict.Standing) string {
+	s := standing.Stack
+	if standing.TasksOnly {
 		return fmt.Sprintf("The cluster keeps trying: `orch ps %s` shows the tasks", s.Stack)
 	}
 	text := fmt.Sprintf("Release %d continues in the cluster: `orch ps %s` shows its tasks", s.Release, s.Stack)
 	for _, svc := range s.Services {
-		if !svc.Converged && svc.Rollout != nil && svc.Rollout.Outcome == "" {
+		if svc.Rollout != nil && svc.Rollout.Outcome == "" {
 			return text + fmt.Sprintf(", `orch rollout watch %s/%s` follows its rollout", s.Stack, svc.Name)
 		}
 	}
@@ -109,43 +124,79 @@ func interrupted(stack string, release uint64, ephemeral bool) error {
 		"`orch ps %s` and `orch rollout ls` show its progress", what, stack))
 }
 
-// failureText returns why a release failed or doesn't converge. head starts the list of its services' reasons.
-func failureText(s *api.StackStatus, head string) string {
+// failureText returns why a goal has failed or isn't met. head starts the list of its services' reasons.
+func failureText(standing verdict.Standing, head string) string {
+	if standing.TasksOnly {
+		return tasksFailureText(standing, head)
+	}
+	s := standing.Stack
 	lines, a := []string{head}, verdict.AftermathOf(s)
 	switch why := ResultText(s.Reason); {
 	case a != nil && s.Outcome == api.OutcomeRolledBack:
-		lines[0] = fmt.Sprintf("orch: release %d of stack %s was rolled back: %s",
-			s.Release, s.Stack, term.Line(a.Reason))
+		return rolledBackText(standing, a)
 	case a != nil:
 		lines = append(lines, "  "+a.Failure+": "+term.Line(a.Reason))
 	case s.Outcome == api.OutcomeSuperseded, s.Outcome == api.OutcomeStopped, s.Outcome == api.OutcomeRemoved:
-		if s.Release == 0 { // Pins or WatchStart has judged only the tasks
-			return head + " " + why
-		}
 		return fmt.Sprintf("orch: release %d of stack %s did not complete: %s", s.Release, s.Stack, why)
 	case why != "":
 		lines = append(lines, fmt.Sprintf("  release %d: %s", s.Release, why))
 	}
-	for _, svc := range s.Services {
-		if svc.Converged {
-			continue
-		}
-		switch {
-		case s.Outcome != api.OutcomeRolledBack:
-			state := stateText(svc)
-			if svc.Since != nil && svc.State != api.OutcomeRolledBack {
-				state += " for " + cli.Ago(svc.Since)
-			}
-			line := fmt.Sprintf("  %s: %s, %d of %d ready", svc.Name, state, svc.Ready, svc.Want)
-			lines = append(lines, withReason(line, verdict.OwnReason(s, svc)))
-		case svc.Ready < svc.Want:
-			lines = append(lines, fmt.Sprintf("  %s: %d of %d ready", svc.Name, svc.Ready, svc.Want))
-		}
-	}
+	lines = append(lines, unmetServiceLines(standing)...)
 	if a != nil {
 		lines = append(lines, AftermathLines(a)...)
 	}
 	return strings.Join(lines, "\n")
+}
+
+// tasksFailureText is failureText for a goal that isn't about a release.
+func tasksFailureText(s verdict.Standing, head string) string {
+	if s.Stack.Stopped || s.Stack.Removed {
+		return head + " " + s.Reason
+	}
+	lines := []string{head}
+	if s.Reason != "" {
+		lines = append(lines, "  "+s.Reason)
+	}
+	return strings.Join(append(lines, unmetServiceLines(s)...), "\n")
+}
+
+// rolledBackText is failureText for a release that was rolled back.
+func rolledBackText(standing verdict.Standing, a *verdict.Aftermath) string {
+	s := standing.Stack
+	lines := []string{
+		fmt.Sprintf("orch: release %d of stack %s was rolled back: %s", s.Release, s.Stack, term.Line(a.Reason)),
+	}
+	for _, svc := range standing.Services {
+		if svc.Result != verdict.GoalMet && svc.LacksTasks() {
+			lines = append(lines, fmt.Sprintf("  %s: %s", svc.Status.Name, readyOfWanted(svc.Status)))
+		}
+	}
+	lines = append(lines, AftermathLines(a)...)
+	if names := standing.MayRecover(); len(names) > 0 {
+		lines = append(lines, fmt.Sprintf("The rollback has only just ended, so %s may still recover: "+
+			"check with `orch status %s`.", prose.FirstFew(names), s.Stack))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// unmetServiceLines returns a line for each service that hasn't met the goal.
+func unmetServiceLines(s verdict.Standing) (lines []string) {
+	for _, svc := range s.Services {
+		if svc.Result == verdict.GoalMet {
+			continue
+		}
+		state := stateText(svc)
+		if svc.Since != nil && svc.Activity != api.OutcomeRolledBack {
+			state += " for " + cli.Ago(svc.Since)
+		}
+		line := fmt.Sprintf("  %s: %s, %s", svc.Status.Name, state, readyOfWanted(svc.Status))
+		lines = append(lines, withReason(line, svc.Reason))
+	}
+	return lines
+}
+
+func readyOfWanted(s *api.ServiceStatus) string {
+	return fmt.Sprintf("%d of %d ready", s.Ready, s.Want)
 }
 
 // withReason appends a reason, if there is one.

@@ -15,6 +15,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
+	"orch/engine/verdict"
 )
 
 func TestRolledBackListsOnlyWhatIsMissing(t *testing.T) {
@@ -25,7 +26,9 @@ func TestRolledBackListsOnlyWhatIsMissing(t *testing.T) {
 			{Name: "web", Mode: api.ModeReplicated, Want: 2, Ready: 1},
 		}}
 	require.Equal(t, "orch: release 2 of stack s was rolled back: web: it crashed\n"+
-		"  migrate: 0 of 1 ready\n  web: 1 of 2 ready", failureText(s, ""))
+		"  migrate: 0 of 1 ready\n  web: 1 of 2 ready\n"+
+		"The rollback has only just ended, so web may still recover: check with `orch status s`.",
+		failureText(released(s), ""))
 }
 
 func TestProgressSaysWhatIsGoingOn(t *testing.T) {
@@ -37,13 +40,13 @@ func TestProgressSaysWhatIsGoingOn(t *testing.T) {
 		{Name: "e", State: api.OutcomeRolledBack, Want: 2, Ready: 2, Reason: "it crashed"},
 	}}
 	require.Equal(t, []string{"a: waiting for db", "b: running 0/1", "d: finishing 2/2", "e: rolled back 2/2"},
-		new(progressLines).next(s, time.Time{}))
+		new(progressLines).next(released(s), time.Time{}))
 }
 
 func TestASuccessShowsItsReason(t *testing.T) {
 	s := &api.StackStatus{Converged: true, Outcome: api.OutcomeSucceeded, Reason: "job setup failed"}
 	var out strings.Builder
-	NewProgress(&out, "text").printConverged(s)
+	NewProgress(&out, "text").printConverged(released(s))
 	require.Contains(t, out.String(), ".\nJob setup failed.\n")
 	_, why := StackState(s)
 	require.Equal(t, s.Reason, why)
@@ -60,7 +63,7 @@ func TestAFailureHasShortDurations(t *testing.T) {
 	s := &api.StackStatus{Outcome: api.OutcomeRolledBack, Reason: `web: no signal "promote" within 6h0m0s`}
 	_, why := StackState(s)
 	require.Regexp(t, "within 6h$", why)
-	require.Regexp(t, "within 6h$", failureText(s, ""))
+	require.Regexp(t, "within 6h$", failureText(released(s), ""))
 }
 
 func TestAWatchedRolloutEndsWithItsOutcome(t *testing.T) {
@@ -79,11 +82,12 @@ func TestAnOperatorsRollbackIsCalledThat(t *testing.T) {
 		api.ServiceRollingBack: "web: undoing the rollback 2/2",
 	} {
 		svc.State = state
-		require.Equal(t, []string{want}, new(progressLines).next(s, time.Time{}))
+		require.Equal(t, []string{want}, new(progressLines).next(released(s), time.Time{}))
 	}
 	svc.State, svc.Reason, svc.Since = api.OutcomeRolledBack, "it broke", timestamppb.Now()
 	s.Outcome, s.Reason = api.OutcomeFailed, "web could not be rolled back: it broke"
-	require.Equal(t, "\n  release 9 failed: "+s.Reason+"\n  web: rollback undone, 2 of 2 ready", failureText(s, ""))
+	require.Equal(t, "\n  release 9 failed: "+s.Reason+"\n  web: rollback undone, 2 of 2 ready",
+		failureText(released(s), ""))
 }
 
 func TestARollbackIsAnnouncedBeforeItsResult(t *testing.T) {
@@ -93,9 +97,9 @@ func TestARollbackIsAnnouncedBeforeItsResult(t *testing.T) {
 	} {
 		s, p := &api.StackStatus{Release: 4, Phase: api.PhaseForward}, &transcript{}
 		s.Services = append(s.Services, web(api.OutcomeRolledBack, "", ""))
-		require.Empty(t, p.next(s, p.now))
+		require.Empty(t, p.next(released(s), p.now))
 		s.Phase, s.Reason = phase, "why"
-		require.Equal(t, want, p.next(s, p.now.Add(reasonInterval)))
+		require.Equal(t, want, p.next(released(s), p.now.Add(reasonInterval)))
 	}
 }
 
@@ -124,6 +128,23 @@ func TestATimeoutBeforeTheFirstStatusStillGivesReasons(t *testing.T) {
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	client := apiconnect.NewClusterServiceClient(server.Client(), server.URL)
-	err := WatchStack(t.Context(), client, "s", 1, time.Nanosecond, NewProgress(io.Discard, "text"))
+	err := WatchStack(t.Context(), client, "s", 1, verdict.Released, time.Nanosecond, NewProgress(io.Discard, "text"))
 	require.ErrorContains(t, err, "web: waiting, 0 of 1 ready: no node fits")
+}
+
+func TestTasksThatAreStillFinishingAreNamed(t *testing.T) {
+	svc, out := &api.ServiceStatus{Name: "web", Finishing: []string{"s/web.2#1"}}, &strings.Builder{}
+	NewProgress(out, "text").printConverged(released(&api.StackStatus{Services: []*api.ServiceStatus{svc}}))
+	require.Contains(t, out.String(), "web: still finishing requests, for up to an hour: s/web.2#1")
+}
+
+func TestAFailedPinIsNotAboutTheRelease(t *testing.T) {
+	pins := verdict.Pins{Services: map[string]*api.InspectServiceResponse{"web": {}}}
+	svc := web(api.OutcomeRolledBack, "aborted", "it crashed")
+	svc.Rollout = &api.Rollout{Release: 7, Outcome: api.OutcomeRolledBack}
+	s := &api.StackStatus{Release: 7, Outcome: api.OutcomeRolledBack, Services: []*api.ServiceStatus{svc}}
+	text := func() string { return failureText(pins.Reached(verdict.Standing{}, s, time.Time{}), "head:") }
+	require.Equal(t, "head:\n  web: failing, 0 of 1 ready: it crashed", text())
+	s.Removed = true
+	require.Equal(t, "head: it was removed", text())
 }

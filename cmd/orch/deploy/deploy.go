@@ -1,10 +1,15 @@
 package deploy
 
-import "github.com/spf13/cobra"
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
 
 // deployCommand is `orch run -d` under the name that the manual uses for production.
 func deployCommand() *cobra.Command {
-	cmd := runCommand()
+	o := &runOptions{}
+	cmd := o.command()
 	cmd.Use, cmd.Short = "deploy [PLAYBOOK]", "Deploy a playbook and leave it running"
 	cmd.Long = `Deploy a playbook, wait until the cluster runs what it declares, and exit. The
 playbook becomes the next release of its stack; only services that changed are
@@ -41,11 +46,26 @@ fails, the whole release is rolled back (see stack(on_failure) in
 Each service gets a line with its state, how many of its tasks are ready, and
 what it is waiting for. Exits with 0 once the stack has converged, with 1 and
 the reasons if it doesn't, and with 2 if the playbook is invalid, in which case
-nothing was changed.`
+nothing was changed. If somebody scales a service meanwhile, the command follows
+the release of that scale, which includes its changes.
+
+--no-wait exits with 0 as soon as the cluster has accepted the release, which
+may still fail. It adopts no volume, even with --yes.`
 	cmd.Example = "  orch deploy web.star\n  orch deploy web.star --set tag=v2 --context production\n" +
 		"  orch plan web.star --out web.plan; orch deploy --plan web.plan"
 	detach := cmd.Flags().Lookup("detach")
 	_ = detach.Value.Set("true") // valid for a bool
 	detach.DefValue, detach.Hidden = "true", true
+	cmd.Flags().BoolVar(&o.noWait, "no-wait", false, "exit once the cluster has accepted the release")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case o.noWait:
+			o.detach = true // a cluster that this command starts has to outlast it
+		case detach.Changed && o.detach: // in other commands, -d doesn't wait, but here scripts rely on the wait
+			fmt.Fprintln(cmd.ErrOrStderr(), "Note: `orch deploy` waits for the release even with -d. "+
+				"To exit without waiting, use --no-wait.")
+		}
+		return o.run(cmd, o.Path(args))
+	}
 	return cmd
 }

@@ -17,6 +17,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/orch/language"
 	"orch/engine/api"
+	"orch/engine/verdict"
 	"orch/playbooks/compose"
 	"orch/playbooks/eval"
 )
@@ -34,14 +35,17 @@ type runOptions struct {
 	keep      bool
 	replace   bool
 	noStart   bool
+	noWait    bool // only `orch deploy` has this flag
 	message   string
 	prune     []string
 	source    *api.Source       // of the playbook
 	generated *compose.Playbook // from flags instead of a file of the user; nil: none
 }
 
-func runCommand() *cobra.Command {
-	o := &runOptions{}
+func runCommand() *cobra.Command { return new(runOptions).command() }
+
+// command returns `orch run`, whose flags set o.
+func (o *runOptions) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [PLAYBOOK]",
 		Short: "Try a playbook on this machine, or deploy it if there is a cluster",
@@ -279,7 +283,12 @@ func (o *runOptions) deploy(
 		fmt.Fprintf(cmd.ErrOrStderr(), "Stack %s is stopped: `orch stack start %[1]s` starts it.\n", applied.Stack)
 		return nil
 	}
-	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, o.timeout, progress)
+	if o.noWait {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Not waiting for release %d: `orch status %s` shows how it is going.\n",
+			applied.Release, applied.Stack)
+		return nil
+	}
+	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, verdict.Released, o.timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))
 		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Stack)

@@ -16,6 +16,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 func serviceScale() *cobra.Command {
@@ -111,7 +112,7 @@ func scaleStack(
 	if len(autoscaled) == 0 {
 		return follow(cmd, client, r, timeout)
 	}
-	pins, progress := &render.Pins{Stack: r.Stack, Services: autoscaled}, render.NewProgress(out, "text")
+	pins, progress := verdict.Pins{Services: autoscaled}, render.NewProgress(out, "text")
 	progress.Place = cli.Place(cmd)
 	if len(autoscaled) < len(counts) {
 		// The pins get lines of their own below, so they are left out of the release's changes.
@@ -135,7 +136,7 @@ func scaleStack(
 	if r.Stopped {
 		return reportStopped(cmd, r.Stack)
 	}
-	return pins.Watch(cmd.Context(), client, timeout, progress)
+	return render.WatchStack(cmd.Context(), client, r.Stack, pins.Release, pins.Reached, timeout, progress)
 }
 
 // autoscaledOf returns the services with autoscale among ids, by name. With auto, any other one is an error: an engine

@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
 	"orch/engine/api"
+	"orch/engine/verdict"
 )
 
 func stackStop() *cobra.Command {
@@ -45,7 +46,7 @@ func stackStart() *cobra.Command {
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
 			progress.Place = cli.Place(cmd)
-			return render.WatchStart(cmd.Context(), client, args[0], timeout, progress)
+			return render.WatchStack(cmd.Context(), client, args[0], 0, verdict.Started, timeout, progress)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)
@@ -202,7 +203,7 @@ func follow(cmd *cobra.Command, client clients.Cluster, r *api.ApplyResponse, ti
 	if r.Stopped {
 		return reportStopped(cmd, r.Stack)
 	}
-	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, timeout, progress)
+	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, verdict.Released, timeout, progress)
 }
 
 func reportStopped(cmd *cobra.Command, stack string) error {
