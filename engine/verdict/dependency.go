@@ -86,3 +86,20 @@ func dueTo(other *api.Service, health *api.HealthVerdict, text string) *api.Verd
 		Dependency: cmp.Or(health.Cause.GetDependency(), other.Id), Node: health.Cause.GetNode(),
 	}
 }
+
+// adviseOnDependency replaces the advice on requests that fail because of a dependency. A rollback wouldn't help.
+func (s service) adviseOnDependency() {
+	cause := s.status.Health.Cause
+	if cause.GetDependency() == "" {
+		return
+	}
+	advice := "run `orch explain " + cause.Dependency + "`"
+	if s.view.NodeNamed(cause.Node).GetDrainStops() {
+		advice = "when you are done with its node, run `orch node activate " + cause.Node + "`"
+	}
+	for _, p := range s.status.Problems {
+		if p.Code == api.SymptomRequestsFailing {
+			p.Advice = "it needs " + cause.Dependency + ", which isn't working; " + advice
+		}
+	}
+}

@@ -73,6 +73,7 @@ func (j *Judge) complete(row *api.Service, out *api.ServiceStatus) {
 	out.Health = s.health()
 	j.healths[row.Id] = out.Health
 	out.Change = s.change()
+	s.adviseOnDependency()
 }
 
 // healthOf returns the health of another service. It returns nil if that is being judged, as in a cycle of services of

@@ -217,7 +217,7 @@ var may = map[string][]string{
 	"engine/monitor/trace": {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {
 		"engine/api", "engine/security/seal", "engine/state", "engine/monitor/trace", "engine/control/loop",
-		"engine/security/outbound", "engine/spec",
+		"engine/security/outbound", "engine/spec", "engine/monitor/event",
 	},
 
 	"engine/simulate": {

@@ -24,7 +24,7 @@ import (
 
 // Options limits an examination. The zero value examines everything.
 type Options struct {
-	// SkipNetworks leaves out the check in which each node connects to all others.
+	// SkipNetworks leaves out the check in which each node connects to all others, and the notes that are costly too.
 	SkipNetworks bool
 }
 
@@ -105,6 +105,11 @@ func (r *Report) complete(ctx context.Context, client clients.Cluster, p *proble
 		r.Sampled = len(from)
 		calls.Go(func() error {
 			p.Network, p.NetworkError = examiner.Networks(ctx, client, from)
+			return nil
+		})
+		calls.Go(func() error {
+			p.RecentChecks = recentChecks(ctx, client, p)
+			p.OldScripts = fetchOldScripts(ctx, client, p.Info)
 			return nil
 		})
 	}

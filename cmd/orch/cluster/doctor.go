@@ -26,8 +26,8 @@ backups, images, releases, services, requests, routes and webhooks, and print
 each problem with the next step. Exits with 1 if there are any, which is always
 the case while a service has no ready task, most of its requests fail, a backup
 is late, or the cluster can't accept changes. Notes aren't problems. They
-are about things like a closed port that no client has tried, grants that
-operators inherited in an upgrade, and volumes that need a choice of copies.
+are about things like a release in progress, a stopped stack, a closed port
+that no client has tried, and grants that operators inherited in an upgrade.
 
 After ` + "`orch problem acknowledge`" + `, a problem stays listed but doesn't count.
 

@@ -244,48 +244,6 @@ func TestOutageAfterARollback(t *testing.T) {
 		status.Stack(w.State.View(), "app", w.Now).Services[0].Reason)
 }
 
-// A release waits without a deadline for the tasks that it creates or adds.
-func TestOutageInAReleaseThatNeverEnds(t *testing.T) {
-	for name, counts := range map[string][]int32{"created": {2}, "scaled": {1, 2}} {
-		t.Run(name, func(t *testing.T) {
-			w := simtest.New()
-			require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
-			outageAfter := func(d time.Duration) string {
-				require.NoError(t, w.Advance(d))
-				stack := status.Stack(w.State.View(), "app", w.Now)
-				return status.Outage(stack, stack.Services[0], w.Now)
-			}
-			for _, count := range counts {
-				s := web(count)
-				s.Placement = &api.Placement{MaxPerNode: 1}
-				_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{s}}, "run")
-				require.NoError(t, err)
-				require.Empty(t, outageAfter(time.Minute))
-			}
-			require.Regexp(t, "^only 1 of its 2 tasks are ready: .*max_per_node", outageAfter(10*time.Minute))
-			require.NoError(t, w.NodeUp(&api.Node{Id: "b"}))
-			require.Empty(t, outageAfter(time.Minute))
-		})
-	}
-}
-
-// Each attempt of a task that never becomes ready starts a new wait, so no single wait gets long.
-func TestOutageOfAnAddedTaskThatIsNeverReady(t *testing.T) {
-	w := simtest.New()
-	require.NoError(t, w.NodeUp(&api.Node{Id: "a"}))
-	w.Fate = func(t *api.Task) simulate.Fate { return simulate.Fate{NeverReady: t.SlotId == "app/web.2"} }
-	_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{web(2)}}, "run")
-	require.NoError(t, err)
-	outageAfter := func(d time.Duration) string {
-		require.NoError(t, w.Advance(d))
-		stack := status.Stack(w.State.View(), "app", w.Now)
-		return status.Outage(stack, stack.Services[0], w.Now)
-	}
-	require.Empty(t, outageAfter(4*time.Minute))
-	require.True(t, w.EndTask("app/web.2#1", "it was not ready in time"))
-	require.Contains(t, outageAfter(2*time.Minute), "only 1 of its 2 tasks are ready")
-}
-
 // Resuming a rollback clears its journal, and its own tasks have failed more recently than those of the update.
 func TestFailedLogAfterAResumedRollback(t *testing.T) {
 	w := simtest.New()

@@ -13,6 +13,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 	"orch/internal/bytesize"
 	"orch/internal/prose"
 	"orch/internal/span"
@@ -113,11 +114,33 @@ const suspectTime = 24 * time.Hour
 
 // FailureAdvice returns the next step for a service whose requests fail. The cause may be in another of its stack.
 func FailureAdvice(v state.View, svc *api.Service, now time.Time) string {
+	if node := awaitedStoppedNode(v, svc.Stack); node != "" {
+		return fmt.Sprintf("its stack needs node %s, which is drained with --stop; "+
+			"when you are done with it, run `orch node activate %[1]s`", node)
+	}
 	advice := "read `orch logs " + svc.Stack + " --since 5m`"
 	if r := v.Rollout(svc.RolloutId); isSuspect(v, svc.Stack, r, now) {
 		advice += fmt.Sprintf("; if release %d is the cause, run `orch rollback %s`", r.Release, svc.Stack)
 	}
 	return advice
+}
+
+// awaitedStoppedNode returns the name of a node that is drained with --stop, if a service of a stack has no ready task
+// and waits for it, or "".
+func awaitedStoppedNode(v state.View, stack string) string {
+	for _, svc := range v.ServicesOf(stack) {
+		tasks := v.TasksOf(svc.Id)
+		if svc.Spec.Mode == api.ModeJob || slices.ContainsFunc(tasks, state.Ready) {
+			continue
+		}
+		for _, t := range tasks {
+			obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase())
+			if state.Wanted(t) && obstacle.Cause == api.CauseNodeStopped {
+				return obstacle.Node
+			}
+		}
+	}
+	return ""
 }
 
 // isSuspect reports whether a rollout, which may be nil, is a recent update that `orch rollback` would undo.

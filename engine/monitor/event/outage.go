@@ -49,7 +49,7 @@ func mayHaveRaisedAlarm(n *api.Node) bool {
 	if !wasStartRoutine(n.LastOutage) {
 		return true
 	}
-	// They were spared node.down, but an engine can also cause quorum.at_risk (see quorumAtRisk). That is sent even for
+	// They were spared node.down, but an engine can also cause quorum.at_risk (see QuorumAtRisk). That is sent even for
 	// a repeated outage, and for a planned one whose drain ends while the engine is still down.
 	return n.Role == api.RoleEngine && !drain.IsPlannedStop(n, n.LastOutage)
 }

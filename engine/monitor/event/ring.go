@@ -39,6 +39,8 @@ func (r *Ring) Add(changes []state.Change) {
 				e.Time, e.Index = timestamppb.New(c.Time), c.Index
 				if _, isProblem := d.After.(*api.Problem); isProblem {
 					e.Routine = r.wasSentAhead(e) // so that default webhooks don't get it twice
+				} else {
+					e.Follows = sameBackupFailure(e, r.all)
 				}
 				r.push(e)
 			}

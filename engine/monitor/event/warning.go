@@ -37,7 +37,7 @@ const (
 // Next returns the risks that are new since the last call, or have lasted for a day.
 func (w *Warnings) Next(v state.View, now time.Time) []*api.Event {
 	risks := slices.Concat(
-		quorumAtRisk(v), unrenewedCertificates(v, now), w.ownCertificates(v, now), unusableVolumes(v),
+		QuorumAtRisk(v, now), unrenewedCertificates(v, now), w.ownCertificates(v, now), unusableVolumes(v),
 	)
 	all := slices.Concat(
 		w.risksToReport(risks, now), w.lateBackups(v, now), w.targetsWithOtherWriters(v, now), w.failedWakes(v, now),
@@ -72,15 +72,19 @@ func (w *Warnings) risksToReport(risks []*api.Event, now time.Time) (due []*api.
 // needsReport reports whether to report a risk now. reportedAt is the zero time for a new one.
 func needsReport(reportedAt, now time.Time) bool { return now.Sub(reportedAt) >= remindAfter }
 
-// quorumAtRisk reports that so many engines are down that the cluster can't lose another.
-func quorumAtRisk(v state.View) []*api.Event {
+// QuorumAtRisk reports that so many engines are down that the cluster can't lose another.
+func QuorumAtRisk(v state.View, now time.Time) []*api.Event {
 	engines := v.Engines()
 	var down []string
 	allPlanned := true
+	var follows *api.Event
 	for _, n := range engines {
 		if n.Status == api.NodeDown {
 			down = append(down, n.Name)
 			allPlanned = allPlanned && drain.IsPlannedStop(n, n.LastOutage)
+		}
+		if hasJustRaisedAlarm(n, now) { // a default webhook gets the risk as a part of that alarm
+			follows = &api.Event{Type: "node.down"}
 		}
 	}
 	up := len(engines) - len(down)
@@ -92,7 +96,15 @@ func quorumAtRisk(v state.View) []*api.Event {
 		"%d of %d engines are up (down: %s): if one more fails, no task is replaced; see `orch cluster info`",
 		up, len(engines), strings.Join(down, ", "))
 	// If an operator has drained all those engines, as for a reboot, default webhooks are spared the event.
-	return []*api.Event{{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: allPlanned, Message: message}}
+	return []*api.Event{
+		{Scope: api.ScopeCluster, Type: "quorum.at_risk", Routine: allPlanned, Message: message, Follows: follows},
+	}
+}
+
+// hasJustRaisedAlarm reports whether default webhooks were sent node.down for a node within the last minute.
+func hasJustRaisedAlarm(n *api.Node, now time.Time) bool {
+	wasSent := n.LastOutage != nil && !wasStartRoutine(n.LastOutage)
+	return n.Status == api.NodeDown && wasSent && now.Sub(n.StatusSince.AsTime()) < time.Minute
 }
 
 // unrenewedCertificates reports certificates for which half of the time to renew them is over.

@@ -93,7 +93,7 @@ func (e *engine) do(step string) error {
 	case "remove":
 		return w.NodeRemove("c")
 	}
-	panic("unknown step " + step)
+	return e.doToSite(step)
 }
 
 // sent returns the types of the events that a default webhook for a stack, or for all, gets.
@@ -112,7 +112,7 @@ func TestWhatWebhooksHearOfAnOutage(t *testing.T) {
 		{"database 1m drain 1m down 2m", "node.down", "problem.raised"},
 		{"database 1m drain 1m docker-down 2m", "node.runtime_down", "problem.raised"},
 		{"database 1m drain 1m docker-down 20s down", "node.runtime_down node.down", ""},
-		{"database 1m engine drain 1m down 20s", "node.down quorum.at_risk", ""},
+		{"database 1m engine drain 1m down 20s", "node.down", ""},
 		{"database 1m down drain-stop 2m", "node.down", "problem.raised"},
 		{"database 1m engine drain-stop 1m down 5m up activate 5m", "", ""},
 		{"database 1m drain-stop 1m docker-down 5m docker-up activate 5m", "", ""},
@@ -122,7 +122,7 @@ func TestWhatWebhooksHearOfAnOutage(t *testing.T) {
 		{"drain down 1m up activate 1m down", "node.down", ""},
 
 		// Each alarm gets its end.
-		{"engine down 20s up 3m down 20s up", "node.down quorum.at_risk node.up quorum.at_risk node.up", ""},
+		{"engine down 20s up 3m down 20s up", "node.down node.up quorum.at_risk node.up", ""},
 		{"down 20s up 3m down 20s up 5m", "node.down node.up", ""},
 		{"down 20s up 3m down 2m up 2m", "node.down node.up problem.raised problem.ended", ""},
 		{"down drain-stop 20s up", "node.down node.up", ""},

@@ -45,6 +45,8 @@ const (
 	CodeRoleVacant       Code = "role_vacant"  // no task has one of its roles
 	CodeRoleShared       Code = "role_shared"  // several tasks have one of its single roles
 	CodeAuthStopped      Code = "auth_stopped" // the forward_auth service of one of its routes is stopped
+	CodeRequestsWorse    Code = "requests_worse"
+	CodeScriptsOutdated  Code = "scripts_outdated"
 	CodeInMaintenance    Code = "in_maintenance"
 
 	// Engines word these: see api.ServiceProblem.

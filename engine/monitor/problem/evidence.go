@@ -31,6 +31,10 @@ type Evidence struct {
 	FailedReleases map[string]*api.Release
 	// HasSucceeded tells which of those stacks have an earlier release that succeeded.
 	HasSucceeded map[string]bool
+	// RecentChecks has the results of CheckStack for the stacks that have just been updated. Only clients gather it.
+	RecentChecks map[string][]*api.ServiceProblem
+	// OldScripts has the ids of the services whose scripts the library has fixed since. Only clients gather it.
+	OldScripts map[string]bool
 	// Undrained has the tasks of the drained nodes that have volumes.
 	Undrained []*api.Task
 	// Orphans has the copies that nodes have come back with after their volumes were recovered.

@@ -141,7 +141,22 @@ func TestDoctor(t *testing.T) {
 			web.Warning, web.NextStart = "it can't wake", &api.NextStart{Problem: "it can't wake", Advice: "make room"}
 			p.Volumes[0].Asleep = true
 		},
-		"webhook ops: 404": func(p *Evidence) { p.Webhooks[0].Error = "404" },
+		"node b: it is draining, but sleeping services need it: shop/web": func(p *Evidence) {
+			p.Nodes[1].Availability = api.NodeDrain
+			web := p.Stacks[0].Services[0]
+			web.Autoscale, web.NextStart = &api.AutoscaleSpec{}, &api.NextStart{Node: "b"}
+		},
+		"service shop/web: a fix for its scripts": func(p *Evidence) {
+			p.OldScripts = map[string]bool{"shop/web": true}
+		},
+		"service shop/web: it has failed 22 of 52": func(p *Evidence) {
+			p.RecentChecks = map[string][]*api.ServiceProblem{"shop": {
+				{Service: "web", Code: api.SymptomRequestsFailing, Text: "it has failed 22 of 52", Advice: "roll back"},
+			}}
+		},
+		"stack shop: it is stopped": func(p *Evidence) { p.Stacks[0].Stopped = true },
+		"stack shop: web is asleep": func(p *Evidence) { p.Stacks[0].Services[0].State = api.ServiceAsleep },
+		"webhook ops: 404":          func(p *Evidence) { p.Webhooks[0].Error = "404" },
 		"volume shop/data: it is gone": func(p *Evidence) {
 			p.Volumes[0].Problem, p.Volumes[0].Advice = "it is gone", "put it back"
 		},

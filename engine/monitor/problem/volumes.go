@@ -56,6 +56,7 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 		}
 	}
 	if len(blocking) == 0 {
+		ev.examineSleepers(n, add)
 		return
 	}
 	node := subject(KindNode, n.Name)
@@ -72,6 +73,20 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 		return // the node isn't being drained
 	}
 	add(f.withRemedy(RemedyActivateNode).planned()) // an operator is at work, so the event can wait longer
+}
+
+// examineSleepers adds a finding if sleeping services keep the drain of a node from ending.
+func (ev *Evidence) examineSleepers(n *api.Node, add func(Finding)) {
+	if n.Availability != api.NodeDrain || n.DrainStops {
+		return
+	}
+	sleepers := drain.Sleepers(ev.Stacks, n.Name)
+	if len(sleepers) == 0 {
+		return
+	}
+	advice := "let another node fit them, or end the drain with `orch node activate " + n.Name + "`"
+	f := subject(KindNode, n.Name).finding(CodeDrainBlocked, "it is draining, but sleeping services need it", advice)
+	add(f.withDetail(strings.Join(sleepers, ", ")).withRemedy(RemedyActivateNode).planned())
 }
 
 // examineAgentAge adds a finding if a node has volumes, but its agent is too old to watch them.

@@ -40,7 +40,9 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 		return matchesAny(releaseEnds, e.Type)
 	}
 	// Follows has the type and stack of an earlier event, such as node.down for the problem of that node.
-	if e.Follows != nil && Wants(h, e.Follows) {
+	// A webhook that names its types gets each such event, except for problems, which are bundled.
+	maySkip := len(h.On) == 0 || isProblem(e)
+	if maySkip && e.Follows != nil && Wants(h, e.Follows) {
 		return false // it gets another event that tells the same news
 	}
 	if len(h.On) > 0 {
@@ -66,9 +68,10 @@ func isInScope(h *api.Webhook, e *api.Event) bool {
 	// A webhook that a playbook declares may also ask for events without a stack, such as node.down. It gets no
 	// problems of the cluster, because their messages may list the problems of other stacks.
 	playbookNamesTypes := h.Declared && len(h.On) > 0
-	isProblem := e.Type == api.ProblemRaised || e.Type == api.ProblemEnded
-	return playbookNamesTypes && e.Stack == "" && !isProblem
+	return playbookNamesTypes && e.Stack == "" && !isProblem(e)
 }
+
+func isProblem(e *api.Event) bool { return e.Type == api.ProblemRaised || e.Type == api.ProblemEnded }
 
 // matchesAny reports whether the type of an event matches one of some patterns, such as "backup.*".
 func matchesAny(patterns []string, eventType string) bool {

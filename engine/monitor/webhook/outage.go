@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
+	"orch/engine/monitor/event"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/internal/prose"
@@ -46,9 +48,22 @@ func withAffectedServices(v state.View, h *api.Webhook, e *api.Event) *api.Event
 	return e
 }
 
+// withQuorumRisk adds to the alarm about an engine that the cluster can't lose another, if that is so. A default
+// webhook gets no other message about it.
+func withQuorumRisk(v state.View, h *api.Webhook, e *api.Event) *api.Event {
+	if e.Type != "node.down" || len(h.On) > 0 || v.NodeNamed(e.Node).GetRole() != api.RoleEngine {
+		return e
+	}
+	e = proto.CloneOf(e)
+	for _, risk := range event.QuorumAtRisk(v, e.Time.AsTime()) {
+		e.Message = strings.TrimPrefix(e.Message+". "+risk.Message, ". ")
+	}
+	return e
+}
+
 func isOutageAlarm(e *api.Event) bool {
 	if e.Type == api.ProblemRaised {
-		return e.Code == "node_down" || e.Code == "runtime_unusable" // see problem.Code
+		return e.Code == "node_down" || e.Code == "node_stopped" || e.Code == "runtime_unusable" // see problem.Code
 	}
 	return e.Type == "node.down" || e.Type == "node.runtime_down"
 }
@@ -70,7 +85,8 @@ func isAffected(v state.View, svc *api.Service, n *api.Node) bool {
 		return false // a job has no clients, and its runs have their own events
 	}
 	canRunIt := func(n *api.Node) bool {
-		return n.GetStatus() == api.NodeUp && spec.RuntimeError(n, svc.Spec.Task.GetRuntime()) == ""
+		isInService := n.GetStatus() == api.NodeUp && !n.DrainStops
+		return isInService && spec.RuntimeError(n, svc.Spec.Task.GetRuntime()) == ""
 	}
 	if canRunIt(n) {
 		return false // the outage is already over, or only concerns the other runtime

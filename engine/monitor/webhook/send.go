@@ -26,6 +26,7 @@ func (l *Loop) Send(ctx context.Context, h *api.Webhook, e *api.Event) error {
 		return fmt.Errorf("%w: this cluster is a rehearsal, which sends no webhooks", post.ErrRefused)
 	}
 	e = withAffectedServices(l.Store.View(), h, e)
+	e = withQuorumRisk(l.Store.View(), h, e)
 	if h.Job != "" {
 		return l.runJob(ctx, h, e)
 	}

@@ -10,10 +10,11 @@ import (
 	"pgregory.net/rapid"
 
 	"orch/engine/api"
-	"orch/engine/control/status"
+	"orch/engine/monitor/problem"
 	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
+	"orch/engine/verdict"
 )
 
 // The transcripts check the same after each of their commands.
@@ -37,17 +38,17 @@ func Honest(w *simulate.World) error {
 	}
 	v := w.State.View()
 	for _, st := range v.Stacks() {
-		stack := status.Stack(v, st.Name, w.Now)
+		stack := verdict.NewJudge(v, w.Now).Stack(st.Name)
 		for _, s := range stack.Services {
 			svc := v.Service(spec.ServiceID(st.Name, s.Name))
 			if st.Stopped || st.Removed || svc.Removed || s.Mode == api.ModeJob || s.Want == 0 {
 				continue
 			}
-			outage, serving := status.Outage(stack, s, w.Now), w.Serving(svc.Id)
+			outage, serving := outageOf(stack, s, w.Now), w.Serving(svc.Id)
 			mayEnd := svc.Spec.Restart.GetCondition() == api.RestartOnFailure ||
 				svc.Spec.Restart.GetCondition() == api.RestartNone
 			switch {
-			case s.Autoscale != nil && s.State == api.ServiceScaling && outage == "": // only for a while
+			case s.Health.State == api.HealthAsleep: // it is waking, which is only so for a while
 			case serving == 0 && outage == "" && !(mayEnd && s.Ready > 0):
 				return fmt.Errorf("nothing serves %s, and the doctor is silent: %v", svc.Id, s)
 			case strings.HasSuffix(outage, ": "):
@@ -58,4 +59,18 @@ func Honest(w *simulate.World) error {
 		}
 	}
 	return nil
+}
+
+// outageOf returns doctor's finding that a service is unready or failing, or "".
+func outageOf(stack *api.StackStatus, s *api.ServiceStatus, now time.Time) string {
+	evidence := problem.Evidence{Now: now, Info: &api.InfoResponse{Leader: "a"}, Stacks: []*api.StackStatus{stack}}
+	for _, root := range evidence.Examine() {
+		for _, f := range append(root.Consequences, root) {
+			isOutage := f.Code == problem.CodeServiceUnready || f.Code == problem.CodeServiceFailing
+			if isOutage && f.Subject.ID == spec.ServiceID(stack.Stack, s.Name) {
+				return f.Problem
+			}
+		}
+	}
+	return ""
 }

@@ -17,6 +17,7 @@ import (
 	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // scaleCommand runs the commands of transcripts that are about autoscale.
@@ -27,10 +28,10 @@ func (s *session) scaleCommand(t *testing.T, d *datadriven.TestData, arg func(in
 	case api.ScaleSleep, api.ScaleWake, api.ScaleAuto: // SERVICE
 		return simtest.SetScale(s.World, spec.ServiceID(stack, arg(0)), d.Cmd, 0)
 	case "doctor":
-		all := status.Stack(s.State.View(), stack, s.Now)
+		all := verdict.NewJudge(s.State.View(), s.Now).Stack(stack)
 		for _, svc := range all.GetServices() {
 			line := fmt.Sprintf("%s %s, converged: %t", svc.Name, svc.State, svc.Converged)
-			if problem := status.Outage(all, svc, s.Now) + svc.Warning; problem != "" {
+			if problem := outageOf(all, svc, s.Now) + status.OtherWarning(svc); problem != "" {
 				line += "; " + problem
 			}
 			v := s.State.View()

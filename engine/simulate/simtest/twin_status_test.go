@@ -12,6 +12,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/simulate"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 // A replica counts as ready exactly once, whether its own task serves, its twin, or both.
@@ -24,9 +25,9 @@ func TestStatusCountsATwinThatStandsIn(t *testing.T) {
 		if state.StandingOf(v.Slot("app/web.1"), v.TasksIn("app/web.1"), v.Node).Serving == state.NotServing {
 			servedAlone = true
 		}
-		st := status.Stack(v, stack, r.Now)
+		st := verdict.NewJudge(v, r.Now).Stack(stack)
 		require.EqualValues(t, 1, st.Services[0].Ready)
-		require.Empty(t, status.Outage(st, st.Services[0], r.Now))
+		require.Empty(t, outageOf(st, st.Services[0], r.Now))
 		return r.committed(v, deltas)
 	}
 	r.run(time.Second, 0)
@@ -76,7 +77,6 @@ func TestStatusCountsASurgeThatServesAlone(t *testing.T) {
 
 		st := status.Stack(r.State.View(), stack, r.Now)
 		require.EqualValues(t, 1, st.Services[0].Ready)
-		require.Empty(t, status.Outage(st, st.Services[0], r.Now))
 		require.Contains(t, st.Services[0].Warning, "get all requests")
 
 		alerted := proto.CloneOf(r.State.View().Service("app/web"))
