@@ -21,8 +21,8 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, ad
 		service := subject(KindService, spec.ServiceID(s.Stack, svc.Name))
 		f := service.finding(CodeServiceUnready, svc.NextStart.Problem, svc.NextStart.Advice).asCause()
 		add(ev.blame(f.criticalIf(v.Health.State == api.HealthDown), v.Health.Cause))
-	case status.WarnsOfScheduledRun(svc):
-		return // the finding about its warning says that the run has failed
+	case status.WarnsOfScheduledRun(svc), verdict.OnlyLacksRoomToGrow(svc) && status.OtherWarning(svc) != "":
+		return // the finding about its warning says the same
 	case isProblem:
 		f := ev.outageFinding(s, svc, v)
 		if hasOwnFailure && v.Change.State != api.ChangeFailedRestored {

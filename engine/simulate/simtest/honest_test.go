@@ -53,6 +53,7 @@ func Honest(w *simulate.World) error {
 				return fmt.Errorf("nothing serves %s, and the doctor is silent: %v", svc.Id, s)
 			case strings.HasSuffix(outage, ": "):
 				return fmt.Errorf("the doctor names no cause for %s: %v", svc.Id, s)
+			case s.State == api.ServiceUpdating && s.Ready < s.Want: // a canary doesn't replace a task that has failed
 			case serving >= int(s.Want) && outage != "" && !s.Failed:
 				return fmt.Errorf("%s serves, and the doctor says: %s", svc.Id, outage)
 			}
