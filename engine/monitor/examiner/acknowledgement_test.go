@@ -61,7 +61,7 @@ func TestTheAcknowledgementOfAJobLastsUntilARunSucceeds(t *testing.T) {
 		}
 		e.after(0, func() {
 			e.world.Now = time.Now()
-			e.world.Break("report", "it broke", 5*time.Minute, 1000)
+			e.world.Break("report", "it broke", 5*time.Minute, -1)
 			_, err := e.world.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{{
 				Name: "report", Mode: api.ModeJob, Job: &api.JobPolicy{Schedule: "10 * * * *"},
 				Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: "report"},
@@ -75,7 +75,7 @@ func TestTheAcknowledgementOfAJobLastsUntilARunSucceeds(t *testing.T) {
 		require.NoError(t, err)
 		pass(2 * time.Hour)
 		require.Len(t, e.View().Acknowledgements(), 1)
-		e.after(0, func() { e.world.Mend("report") })
+		e.after(0, func() { e.world.JobsEnd = true })
 		pass(time.Hour)
 		require.Empty(t, e.View().Acknowledgements())
 	})

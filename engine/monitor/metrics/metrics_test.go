@@ -76,6 +76,7 @@ func cluster(t *testing.T) *metrics.Cluster {
 	latency[0], latency[12], latency[13], latency[api.LatencyBuckets-1] = 5, 4, 3, 2
 	type nodeUsage = map[string]*api.NodeUsage
 	down := problem.NodeDown(&api.Node{Name: "n2"}, time.Time{})
+	down.Acknowledgement = &api.Acknowledgement{}
 	found := []problem.Finding{down, down} // equal labels must not fail the scrape
 	return &metrics.Cluster{View: s.View(), Findings: found, Usage: &api.GetUsageResponse{Nodes: nodeUsage{"n1": {
 		CpuSeconds: 100, Cpus: 2, MemoryUsed: 1, MemoryTotal: 2, DiskUsed: 3, DiskTotal: 4,

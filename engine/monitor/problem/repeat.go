@@ -2,15 +2,14 @@ package problem
 
 import (
 	"slices"
-	"strings"
 
 	"orch/engine/api"
 )
 
 // repeatingTypes has the announcingTypes that come again while their problem lasts: daily, or with each attempt. The
-// others, such as release.failed, are news each time.
+// others, such as release.failed, are news each time. certificate.failed does repeat, but no field names its route.
 var repeatingTypes = []string{
-	"job.failed", "service.wake_failed", "certificate.failed", "webhook.failed", "backup.late", "backup.other_writer",
+	"job.failed", "service.wake_failed", "webhook.failed", "backup.late", "backup.other_writer",
 	"volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",
 }
 
@@ -32,12 +31,8 @@ func RepeatsAcknowledged(e *api.Event, stored func() []*api.Acknowledgement) boo
 }
 
 func hasSameSubject(e *api.Event, a *api.Acknowledgement) bool {
-	switch kind := Kind(a.SubjectKind); {
-	case kind == KindRoute: // an event has no field for a hostname
-		return strings.HasPrefix(e.Message, a.Subject+": ")
-	case kind == KindBackup && a.Subject == api.ClusterSubject:
+	if Kind(a.SubjectKind) == KindBackup && a.Subject == api.ClusterSubject {
 		return e.Volume == ""
-	default:
-		return subjectID(e) == a.Subject
 	}
+	return subjectID(e) == a.Subject
 }

@@ -78,8 +78,8 @@ func (ev *Evidence) extentOf(f Finding) uint32 {
 		if failsClients(f) {
 			return uint32(svc.GetWant()) // its ready tasks are of no use
 		}
-		serving := verdict.OfService(ev.stackOf(f.Subject), svc).Health.GetServing()
-		return uint32(max(svc.GetWant()-serving, 1)) // a task that keeps restarting is ready at times
+		missing := verdict.UnservedSlots(ev.stackOf(f.Subject), svc)
+		return uint32(max(missing, 1)) // a task that keeps restarting is ready at times
 	case CodeNetworkFailing:
 		return uint32(f.failedChecks)
 	default:

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/api/apiconnect"
 	"orch/engine/security/ca"
 	"orch/engine/state"
 )
@@ -15,7 +14,7 @@ func AllowsAcknowledging(role string, patterns []string, stack string) bool {
 	if stack == wholeCluster {
 		return role == api.RoleAdmin
 	}
-	return Allows(role, patterns, apiconnect.ClusterServiceAcknowledgeProblemProcedure, stack)
+	return highestPolicy(role) >= api.MethodPolicy_DEPLOYER && Covers(patterns, stack)
 }
 
 // mayChangeAcknowledgements returns an error unless an operator may acknowledge all problems in a change.
