@@ -236,7 +236,7 @@ docs: ## docs/reference, from the texts of `orch help` and `orch doc`
 screenshots: build ## the pictures of the web UI in docs/, and those of all views in bin/screenshots; needs what test-browser needs
 	rm -rf bin/screenshots && mkdir bin/screenshots
 	SCREENSHOTS=$(CURDIR)/bin/screenshots ORCH_TEST_BIN=$(CURDIR)/bin \
-		go test -vet=off -count=1 -timeout 20m ./cmd/e2e/browser -run '^TestUIOnHosts$$'
+		go test -vet=off -count=1 -timeout 20m ./cmd/e2e/browser -run '^Test(UI|Verdicts)OnHosts$$'
 	cp bin/screenshots/web-ui-*.png docs/
 
 proto: ## the Go code of engine/api/*.proto

@@ -81,8 +81,8 @@ func TestUIOnHosts(t *testing.T) {
 	p.illustrate("phone")
 	p.tap(`#attention a[href="/service/blog/app"]`)
 	p.isAt("/service/blog/app")
-	p.reads("#problem", "app is down")
-	p.reads("#problem", lead.Name)
+	p.reads("#verdict .notice", "Health: down")
+	p.reads("#verdict .notice", lead.Name)
 	p.inspect("service-lost")
 	p.tour([]stop{
 		{"nodes-lost", "/nodes", "down"}, {"node-lost", "/node/" + lead.Name, "been down"},
@@ -124,9 +124,9 @@ func (p *page) tour(stops []stop) {
 	}
 }
 
-// deployScenario turns on the web UI for the admin ann, and deploys the playbooks in testdata through h. Only the blog
-// depends on doomed. It returns the command that waits for the shop's canary.
-func deployScenario(w *e2e.World, h, doomed *testhosts.Host) (canary *e2e.Cmd) {
+// prepareCluster provides the images, the label and the backup target that the playbooks in testdata need. It turns on
+// the web UI for the admin ann, on another node than doomed.
+func prepareCluster(w *e2e.World, h, doomed *testhosts.Host) {
 	w.Helper()
 	for _, host := range w.Hosts {
 		for _, image := range []string{"web:1.4.2", "web:1.5.0", "db:3.1", "blog:5.1", "blog:5.2"} {
@@ -142,11 +142,23 @@ func deployScenario(w *e2e.World, h, doomed *testhosts.Host) (canary *e2e.Cmd) {
 	disk := filepath.Join(w.Dir, "disk")
 	e2e.Must(w.T, os.Mkdir(disk, 0o700))
 	w.Orch(h, "backup", "target", "add", "disk", disk, "--save-key", disk+".key")
+}
 
-	shop, blog := filepath.Join(w.Dir, "shop.star"), filepath.Join(w.Dir, "blog.star")
-	for _, path := range []string{shop, blog} {
-		e2e.Must(w.T, os.WriteFile(path, []byte(e2e.Read(w.T, "testdata/"+filepath.Base(path))), 0o644))
-	}
+// copyPlaybook copies a playbook from testdata to where the hosts can read it, and returns that path.
+func copyPlaybook(w *e2e.World, name string) string {
+	w.Helper()
+	path := filepath.Join(w.Dir, name)
+	e2e.Must(w.T, os.WriteFile(path, []byte(e2e.Read(w.T, "testdata/"+name)), 0o644))
+	return path
+}
+
+// deployScenario deploys a shop and a blog through h. Only the blog depends on doomed. It returns the command that
+// waits for the shop's canary.
+func deployScenario(w *e2e.World, h, doomed *testhosts.Host) (canary *e2e.Cmd) {
+	w.Helper()
+	prepareCluster(w, h, doomed)
+	shop := copyPlaybook(w, "shop.star")
+	blog := copyPlaybook(w, "blog.star")
 	first := w.Command(h, "run", blog)
 	e2e.Must(w.T, first.Start())
 	w.Orch(h, "run", shop)
