@@ -46,7 +46,7 @@ func (s *clusterState) nodeHistoryRequest() *api.GetUsageRequest {
 	var smallest *api.ServiceStatus
 	for _, st := range s.stacks {
 		for _, svc := range st.Services {
-			if smallest == nil || servingTasks(svc) < servingTasks(smallest) {
+			if smallest == nil || svc.Want < smallest.Want {
 				smallest, request.Service = svc, spec.ServiceID(st.Stack, svc.Name)
 			}
 		}

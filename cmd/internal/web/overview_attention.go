@@ -93,6 +93,9 @@ func (s *clusterState) findingsToShow(findings []problem.Finding, rollouts []ser
 	}
 	for _, f := range findings {
 		isAboutRollout := f.Code == problem.CodeReleaseHalted || f.Code == problem.CodeServiceFailing
+		if f.Code == problem.CodeChangeBlocked {
+			isAboutRollout = hasNotice[f.See.ID] // it may be another service of the stack that is blocked
+		}
 		// A finding with consequences stays, because they are only shown inside its notice.
 		repeatsNotice := isAboutRollout && hasNotice[f.Subject.ID] && len(f.Consequences) == 0
 		if repeatsNotice || f.Severity == problem.Transient || s.isGone(f.Subject) {

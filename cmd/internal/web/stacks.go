@@ -40,7 +40,10 @@ var noStacks = empty{
 }
 
 // servingTasks returns how many tasks of a service serve. With a canary, these may be more than it wants.
-func servingTasks(svc *api.ServiceStatus) int32 { return verdict.OfService(nil, svc).Health.Serving }
+func servingTasks(svc *api.ServiceStatus) int32 {
+	// A task that has completed, such as a seed script's, doesn't serve, but it isn't missing either.
+	return max(verdict.OfService(nil, svc).Health.Serving, svc.Ready)
+}
 
 // readyTasks says how many tasks of a stack's services are ready.
 func readyTasks(st *api.StackStatus) string {
