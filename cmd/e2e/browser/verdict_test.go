@@ -23,7 +23,7 @@ func TestVerdictsOnHosts(t *testing.T) {
 	p.open(strings.TrimSpace(w.Orch(h, "cluster", "ui", "link", "ann")))
 	p.shows("notes/db.1") // on its node's card
 
-	release := w.Command(h, "run", notes, "--set", "tag=1.5.0")
+	release := w.Command(h, "run", notes, "--set", "tag=1.5.0", "--force") // although no node fits
 	e2e.Must(t, release.Start())
 	p.shows("Blocked while rolling out")
 	p.inspect("overview-blocked")
