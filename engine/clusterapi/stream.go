@@ -30,7 +30,7 @@ func (s *Server) WatchStack(
 	missing := notFound(s.Store.View(), "stack", r.Msg.Stack)
 	statusIn := func(v state.View) *api.StackStatus {
 		out := verdict.NewJudge(v, time.Now()).Release(r.Msg.Stack, r.Msg.Release)
-		if out != nil && !out.Converged {
+		if out != nil && !verdict.OfStack(out).IsSettled() {
 			out.Unowned = awaitedAdoptions(v, r.Msg.Stack) // existing volumes that an operator has to adopt
 		}
 		return out

@@ -17,6 +17,7 @@ import (
 	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 	"orch/internal/span"
 )
 
@@ -101,7 +102,8 @@ func PlanAfterFailure(
 	}
 	st := r.Stacks[0]
 	isPlanCurrent := st.GetRelease() == p.BaseRelease // nobody has deployed since the plan was made
-	if !isPlanCurrent || !IsRestored(st) {
+	runsStable := st.StableRelease != 0 && verdict.OfStack(st).Change.State == api.ChangeFailedRestored
+	if !isPlanCurrent || !runsStable {
 		return p, "", nil
 	}
 	shown = proto.CloneOf(p)

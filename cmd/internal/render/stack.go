@@ -12,21 +12,6 @@ import (
 	"orch/internal/shellwords"
 )
 
-// IsRestored reports whether the newest release of a stack was undone, so that its services run the stable one.
-func IsRestored(st *api.StackStatus) bool {
-	if st.StableRelease == 0 || len(st.Ahead) > 0 {
-		return false // there was nothing to return to, or some services have not returned
-	}
-	if st.Outcome == api.OutcomeRolledBack {
-		return true
-	}
-	// The release may itself have been an operator's rollback, which has failed and was undone.
-	isUndone := func(svc *api.ServiceStatus) bool {
-		return svc.State == api.OutcomeRolledBack && IsOperatorRollback(svc.Rollout)
-	}
-	return st.Outcome == api.OutcomeFailed && slices.ContainsFunc(st.Services, isUndone)
-}
-
 // AftermathLines returns the lines that follow the reason of a failed release: which log to read, and what serves.
 func AftermathLines(a *verdict.Aftermath) (lines []string) {
 	if a.Log != "" {
