@@ -40,7 +40,7 @@ func (e *engine) doToSite(step string) error {
 		}
 		facts := proto.CloneOf(w.State.View().Node("a").Facts)
 		facts.Symptoms = []*api.Symptom{symptom}
-		return w.NodeUp(&api.Node{Id: "a", Facts: facts})
+		return w.NodeSet("a", &api.SetNode{Facts: facts})
 	default:
 		panic("unknown step " + step)
 	}
@@ -78,6 +78,7 @@ func TestDoctorAndWebhooksFollowTheVerdict(t *testing.T) {
 		{updated, "", "", ""},
 		{updated + "drain-stop 1m crash:api errors 5m", "critical node_stopped c;", "", ""},
 		{updated + "drain-stop 1m crash:api errors 40m", "critical node_stopped c;", raised, raised},
+		{updated + "drain-stop 1m errors 5m", "critical node_stopped c;", "", ""}, // api still looks healthy
 		{updated + "down 10s crash:api 3m crash:web 20m", "critical node_down c;", "node.down", raised},
 		{updated + "crash:db 3m crash:api 3m errors 20m", "critical service_unready shop/db;", raised, raised},
 		{updated + "site:unplaceable 20s", "note change_blocked shop;", "", ""},
@@ -105,6 +106,7 @@ func TestDoctorAndWebhooksFollowTheVerdict(t *testing.T) {
 				}
 			}
 			require.Equal(t, c.findings, findings)
+			require.Equal(t, strings.Contains(c.steps, "errors"), len(evidence.Stacks[0].Services[2].Problems) > 0)
 			require.Equal(t, c.ofCluster, strings.Join(sent(e.events(), ""), " "))
 			require.Equal(t, c.ofStack, strings.Join(sent(e.events(), "shop"), " "))
 		})
