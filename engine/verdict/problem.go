@@ -84,5 +84,11 @@ func OnlyLacksRoomToGrow(s *api.ServiceStatus) bool { return s.Autoscale != nil 
 
 // NeedsOperator reports whether its last change has failed or halted.
 func (v Verdict) NeedsOperator() bool {
-	return v.HasFailed() || (v.Change.State == api.ChangeAwaitingOperator && v.Change.Cause.GetCode() == api.CausePaused)
+	isPaused := v.Change.State == api.ChangeAwaitingOperator && v.Change.Cause.GetCode() == api.CausePaused
+	return v.HasFailed() || isPaused
+}
+
+// HasServingTask reports whether any task of a service is known to serve.
+func (v Verdict) HasServingTask() bool {
+	return v.Health.Serving > 0
 }

@@ -46,7 +46,7 @@ func hasBeenReady(t *api.Task) bool { return t.Status.GetReadySince() != nil }
 // whyWakeFailed returns why a service that was woken doesn't come up, or "" if it may still be starting.
 func whyWakeFailed(v state.View, svc *api.Service, now time.Time) string {
 	s := verdict.NewJudge(v, now).Service(svc)
-	if s.Health.State != api.HealthDown || s.Health.Serving > 0 {
+	if s.Health.State != api.HealthDown || s.Health.Cause.GetCode() == api.CauseUnreachable {
 		return ""
 	}
 	return cmp.Or(s.NextStart.GetProblem(), "it has no ready task: "+s.Health.Cause.GetText())

@@ -38,9 +38,9 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, ad
 // outageFinding returns the finding about a service that is down or degraded.
 func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict) Finding {
 	cause := v.Health.Cause
-	f := ev.serviceFinding(s, svc, v, describeOutage(svc, v.Health))
+	f := ev.serviceFinding(s, svc, v, describeOutage(svc, v))
 	f.Severity = outageSeverity(s, svc, v)
-	if cause.GetCode() == api.CauseTaskSlow && v.Health.Serving == 0 {
+	if cause.GetCode() == api.CauseTaskSlow && !v.HasServingTask() {
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"
 		f.Advice += "; if it is overloaded, give it more resources, or its health check a longer timeout"
 	}
@@ -60,7 +60,7 @@ func (ev *Evidence) serviceFinding(
 	id := spec.ServiceID(s.Stack, svc.Name)
 	service := subject(KindService, id)
 	f := service.finding(CodeServiceUnready, problem, "run `orch explain "+id+"`").withLink(service).asCause()
-	if v.Health.Serving > 0 && (v.NeedsOperator() || verdict.KeepsFailing(svc)) {
+	if v.HasServingTask() && (v.NeedsOperator() || verdict.KeepsFailing(svc)) {
 		f.Code = CodeServiceFailing
 	}
 	// The reason of a halted or failed rollout dates from when it ended. Even if that cause is gone by now, the rollout
@@ -72,16 +72,16 @@ func (ev *Evidence) serviceFinding(
 	return f
 }
 
-func describeOutage(svc *api.ServiceStatus, health *api.HealthVerdict) string {
-	why := health.Cause.GetText()
+func describeOutage(svc *api.ServiceStatus, v verdict.Verdict) string {
+	why := v.Health.Cause.GetText()
 	switch {
 	case svc.Mode == api.ModeJob && !verdict.KeepsFailing(svc):
 		return "its run can't proceed: " + why
-	case svc.Mode == api.ModeJob, health.Cause.GetCode() == api.CauseUnreachable:
+	case svc.Mode == api.ModeJob, v.Health.Cause.GetCode() == api.CauseUnreachable:
 		return why
 	case svc.OnlySurgeServes:
 		return "only the new tasks of its rollout are ready: " + why
-	case health.Serving == 0:
+	case !v.HasServingTask():
 		return "it has no ready task: " + why
 	}
 	return fmt.Sprintf("only %d of its %d tasks are ready: %s", svc.Ready, svc.Want, why)
@@ -89,7 +89,7 @@ func describeOutage(svc *api.ServiceStatus, health *api.HealthVerdict) string {
 
 func outageSeverity(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict) Severity {
 	// Tasks whose checks only time out leave a service degraded, although none of them is known to serve.
-	servesNothing := v.Health.State == api.HealthDown || v.Health.Serving == 0
+	servesNothing := v.Health.State == api.HealthDown || !v.HasServingTask()
 	isRollingBack := hasOpenRollout(svc) && svc.Rollout.Phase == api.PhaseRollback
 	isOnlyStarting := isReleasing(s) && !v.HasFault() && !v.NeedsOperator()
 	switch {
@@ -99,7 +99,7 @@ func outageSeverity(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdic
 		return Critical
 	case !isOnlyStarting:
 		return Warning
-	case len(svc.Roles) > 0 && hasOpenRollout(svc) && svc.Want-v.Health.Serving > 1:
+	case len(svc.Roles) > 0 && hasOpenRollout(svc) && verdict.UnservedSlots(s, svc) > 1:
 		return Warning // an update should only take one of its tasks at a time
 	case len(svc.Roles) > 0 || hasOpenRollout(svc):
 		return Transient

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -56,7 +55,10 @@ func withQuorumRisk(v state.View, h *api.Webhook, e *api.Event) *api.Event {
 	}
 	e = proto.CloneOf(e)
 	for _, risk := range event.QuorumAtRisk(v, e.Time.AsTime()) {
-		e.Message = strings.TrimPrefix(e.Message+". "+risk.Message, ". ")
+		if e.Message != "" {
+			e.Message += ". "
+		}
+		e.Message += risk.Message
 	}
 	return e
 }
