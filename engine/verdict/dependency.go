@@ -36,6 +36,10 @@ func failsClients(h *api.HealthVerdict) bool {
 	if h.State == api.HealthStopped {
 		return true
 	}
+	// Its tasks notice the outage of its own dependency one by one, and its clients may notice it sooner.
+	if h.State == api.HealthDegraded && h.Cause.GetCode() == api.CauseDependency {
+		return true
+	}
 	// A program that fails while its database is first starting has a fault of its own, or none.
 	isOut := h.State == api.HealthDown || h.State == api.HealthFailingClients
 	return isOut && h.Cause.GetCode() != api.CauseFirstStart

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +21,9 @@ func stackHealth(s *api.StackStatus) *api.HealthVerdict {
 		if svc.Mode == api.ModeJob && health.State == api.HealthOK {
 			continue // it doesn't keep a stack from being asleep
 		}
+		if isDueToOperation(s, health) {
+			continue // the stack names the database that is being restored, and not its clients
+		}
 		if worst == nil || compareHealth(health, worst) > 0 {
 			worst = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
 		}
@@ -33,6 +37,15 @@ func stackHealth(s *api.StackStatus) *api.HealthVerdict {
 		return &api.HealthVerdict{State: api.HealthOK}
 	}
 	return worst
+}
+
+// isDueToOperation reports whether a health blames a service of the stack that is down for an operation on its volume.
+func isDueToOperation(s *api.StackStatus, health *api.HealthVerdict) bool {
+	name, isOwn := strings.CutPrefix(health.Cause.GetDependency(), s.Stack+"/")
+	return isOwn && slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
+		isDown := svc.Health.GetState() == api.HealthDown
+		return svc.Name == name && isDown && svc.Health.Cause.GetCode() == api.CauseOperation
+	})
 }
 
 // compareHealth returns a positive number if a says more about a stack than b does.
