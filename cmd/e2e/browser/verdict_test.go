@@ -39,7 +39,8 @@ func TestVerdictsOnHosts(t *testing.T) {
 	restore := w.Command(h, "volume", "restore", "notes/data", "--yes")
 	e2e.Must(t, restore.Start())
 	p.shows("Cancel the restore")
-	p.shows("Health: down")
+	p.shows("0 of 5 ready")
+	p.reads("#verdict .bad", "db: waiting for the restore")
 	p.inspect("stack-restore")
 	p.tour([]stop{{"overview-restore", "/", "notes"}, {"", "/stack/notes", "Cancel the restore"}})
 	killDatabase(t, doomed)
@@ -52,6 +53,7 @@ func TestVerdictsOnHosts(t *testing.T) {
 	p.shows("which it depends on, is down")
 	p.inspect("stack-dead-node")
 	p.tour([]stop{{"service-dead-node", "/service/notes/web", "Service notes/db"}, {"", "/", "It has been down"}})
+	p.use(`#attention .consequences > :first-child a[href="/service/notes/db"]`, "")
 	p.use(`#attention .consequences a[href="/service/notes/api"]`, "")
 	p.inspect("overview-dead-node")
 	p.until(`![...document.querySelectorAll("#attention-items > .notice > div > strong")].some(

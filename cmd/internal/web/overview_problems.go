@@ -129,13 +129,23 @@ func (s *clusterState) withFindings(n notice, same ...problem.Finding) notice {
 			n.Text = append(n.Text, capitalized(text))
 		}
 	}
-	slices.SortStableFunc(consequences, func(a, b problem.Finding) int { return cmp.Compare(b.Severity, a.Severity) })
+	slices.SortStableFunc(consequences, func(a, b problem.Finding) int {
+		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(s.distanceOf(a), s.distanceOf(b)))
+	})
 	consequences, acknowledged := problem.SplitAcknowledged(consequences)
 	for _, c := range byCause(consequences) {
 		n.Consequences = append(n.Consequences, s.withFindings(notice{}, c...))
 	}
 	n.Consequences = append(n.Consequences, s.acknowledgedNotices(acknowledged)...)
 	return n
+}
+
+// distanceOf ranks a consequence by how indirect it is, so that a database comes before the services that need it.
+func (s *clusterState) distanceOf(f problem.Finding) int {
+	if f.Subject.Kind == problem.KindService && s.verdictOf(f.Subject.ID).Health.Cause.GetDependency() != "" {
+		return 1
+	}
+	return 0
 }
 
 // findingButton returns the remedy of a finding if the operator may apply it, and otherwise the link to its details.

@@ -5,6 +5,7 @@ import (
 
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/engine/api"
 	"orch/engine/spec"
 )
 
@@ -28,6 +29,15 @@ func (s *session) rolloutNotice(ctx context.Context, cs *clusterState, serviceID
 		if change := render.SourceChange(r.FromSource, r.ToSource, "→"); change != "" {
 			n.Text = append(n.Text, spec.SourceLabel(r.FromSource, r.ToSource)+": "+change)
 		}
+	}
+	return n
+}
+
+// rolloutBelowVerdict is rolloutNotice for a page that already says why the service's change is blocked.
+func (s *session) rolloutBelowVerdict(ctx context.Context, cs *clusterState, serviceID string) notice {
+	n := s.rolloutNotice(ctx, cs, serviceID)
+	if len(n.Text) > 0 && cs.verdictOf(serviceID).Change.State == api.ChangeBlocked {
+		n.Text[0] = rolloutChange(cs.service(serviceID).Rollout)
 	}
 	return n
 }

@@ -44,7 +44,7 @@ func (s *session) service(id string, q url.Values) content {
 		}
 		s.loadServiceUsage(ctx, &usage, id)
 		tasks := cs.tasksOf(func(t *api.Task) bool { return t.ServiceId == id })
-		rollout := s.rolloutNotice(ctx, cs, id)
+		rollout := s.rolloutBelowVerdict(ctx, cs, id)
 		rollout.Comparison = compareVersions(svc.Rollout, usage.response, usage.err)
 		s.loadDetails(ctx, &details, cs, id)
 		head := serviceHeading(cs, id, tasks, details)

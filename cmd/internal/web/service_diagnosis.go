@@ -57,10 +57,7 @@ func withDetails(texts []string, svc *api.ServiceStatus, e *api.Explanation) []s
 	}
 	for _, p := range svc.Problems {
 		add("", p.Text)
-		// The advice for a symptom, such as to roll back, would lead away from a dependency that is known to be at fault.
-		if svc.Health.GetCause().GetDependency() == "" {
-			add("", asSentence(p.Advice))
-		}
+		add("", asSentence(p.Advice))
 	}
 	add("", svc.Warning)
 	return texts

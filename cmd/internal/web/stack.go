@@ -38,7 +38,7 @@ func (s *session) stack(name string) content {
 		items = append(items, operations.running(ctx, cs, listed.response.GetVolumes())...)
 		for _, svc := range st.Services {
 			id := spec.ServiceID(name, svc.Name)
-			n := s.rolloutNotice(ctx, cs, id)
+			n := s.rolloutBelowVerdict(ctx, cs, id)
 			n.Comparison = canaries.compare(ctx, s.client, svc.Rollout)
 			items = append(items, n.element("rollout:"+id))
 		}

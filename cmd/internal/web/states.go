@@ -28,6 +28,8 @@ func taskBadge(t *api.Task) badge {
 		return badge{"unreachable", bad}
 	case state.Ready(t):
 		return badge{"ready", good}
+	case t.Status.GetReadySince() != nil: // it has been ready, so it is past its start
+		return badge{"not ready", warn}
 	case t.Failures > 0:
 		return badge{"failing", bad}
 	case t.NodeId == "":

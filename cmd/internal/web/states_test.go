@@ -32,3 +32,10 @@ func TestStatesDuringACanary(t *testing.T) {
 func TestARollbackIsAWarning(t *testing.T) {
 	require.Equal(t, warn, toneOf(api.OutcomeRolledBack))
 }
+
+func TestATaskThatHasBeenReadyIsNotStarting(t *testing.T) {
+	task := &api.Task{NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_TASK_STATE_RUNNING}}
+	require.Equal(t, badge{"starting", busy}, taskBadge(task))
+	task.Status.ReadySince = timestamppb.Now()
+	require.Equal(t, badge{"not ready", warn}, taskBadge(task))
+}

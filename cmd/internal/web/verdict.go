@@ -16,7 +16,7 @@ import (
 
 // verdictElement puts the notices of both answers side by side.
 func verdictElement(health, change notice) *tree.Element {
-	return group("verdict", "cards verdict", health.element("verdict:health"), change.element("verdict:change"))
+	return group("verdict", "verdict", health.element("verdict:health"), change.element("verdict:change"))
 }
 
 // healthNotice says whether a stack, or one of its services, serves.

@@ -11,7 +11,7 @@ import (
 	"orch/engine/verdict"
 )
 
-// clusterWithVerdict returns a cluster in which shop and shop/web have a verdict. Their other fields say that all is well.
+// clusterWithVerdict returns a cluster in which shop and shop/web have a verdict. Their other fields look fine.
 func clusterWithVerdict(health *api.HealthVerdict, change *api.ChangeVerdict) *clusterState {
 	web := &api.ServiceStatus{
 		Name: "web", State: api.ServiceRunning, Converged: true, Want: 2, Ready: 2, Health: health, Change: change,
@@ -31,14 +31,14 @@ func TestBadgesAreTheEntriesOfTheTable(t *testing.T) {
 		if len(entry.Causes) > 0 {
 			cause.Code = entry.Causes[0]
 		}
-		health := &api.HealthVerdict{State: cmp.Or(entry.Health, api.HealthOK), Cause: cause, Serving: 1}
+		health := &api.HealthVerdict{State: cmp.Or(entry.Health, api.HealthOK), Cause: cause, Serving: 3}
 		change := &api.ChangeVerdict{State: cmp.Or(entry.Change, api.ChangeNone), Cause: cause}
 		want := verdict.Verdict{Health: health, Change: change}.Entry()
 
 		card := stackCardOf(clusterWithVerdict(health, change).stack("shop"))
 		require.Equal(t, badge{want.Badge, tone(want.Tone)}, card.State)
 		require.Equal(t, card.State, card.Services[0].State)
-		require.Contains(t, card.Services[0].Count, "1/2")
+		require.Contains(t, card.Services[0].Count, "3/2", "a canary counts")
 	}
 }
 
@@ -47,7 +47,6 @@ func TestPagesLeadToTheCause(t *testing.T) {
 	cs := clusterWithVerdict(
 		&api.HealthVerdict{State: api.HealthFailingClients, Cause: cause, Since: timestamppb.Now()},
 		&api.ChangeVerdict{State: api.ChangeQueued})
-	cs.service("shop/web").Problems = []*api.ServiceProblem{{Text: "requests fail", Advice: "try a rollback"}}
 	ofStack := stackVerdict(cs, cs.stack("shop")).Render()
 	ofService := serviceVerdict(cs, "shop/web", nil).Render()
 	for _, page := range []string{ofStack, ofService} {
@@ -56,7 +55,6 @@ func TestPagesLeadToTheCause(t *testing.T) {
 		require.Contains(t, page, `href="/service/data/db"`)
 		require.Contains(t, page, `href="/node/n1"`)
 		require.Contains(t, page, "&lt;b&gt;down")
-		require.NotContains(t, page, "rollback")
 	}
 }
 

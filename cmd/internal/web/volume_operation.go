@@ -81,7 +81,7 @@ func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperat
 	}
 	return element("operation:"+op.Id, "volume-operation", heading{
 		Title: title, Buttons: cs.offer(operationButtons(c, s)...),
-		Text: withOperator("Started at "+dayAndSecond(op.StartedAt), op.By),
+		Text: withOperator("Volume "+c.Id+", started at "+dayAndSecond(op.StartedAt), op.By),
 	}, steps...)
 }
 
