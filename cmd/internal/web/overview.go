@@ -60,7 +60,7 @@ func (s *clusterState) states() string {
 	for _, st := range s.stacks {
 		fmt.Fprintln(&out, st.Release, st.Outcome)
 		for _, svc := range st.Services {
-			fmt.Fprintln(&out, serviceBadge(st, svc), servingTasks(svc))
+			fmt.Fprintln(&out, serviceBadge(st, svc), svc.Ready)
 		}
 	}
 	return out.String()

@@ -32,7 +32,7 @@ type stackCard struct {
 type stackCardService struct {
 	Name         link
 	State        badge
-	Image, Count string // Count is its tasks that serve, or its state if that says more
+	Image, Count string // Count is its ready tasks, or its state if that says more
 }
 
 func (s *clusterState) stackCards(showAll bool) *tree.Element {
@@ -74,7 +74,7 @@ func stackCardOf(st *api.StackStatus) stackCard {
 	all, c.More = firstOf(all, shownServices, false, c.Name.Address)
 	for _, svc := range all {
 		state := serviceBadge(st, svc)
-		count := fmt.Sprintf("%d/%d", servingTasks(svc), svc.Want)
+		count := fmt.Sprintf("%d/%d", svc.Ready, svc.Want)
 		if svc.Mode == api.ModeJob || svc.Want == 0 {
 			count = state.Text
 		} else if state.Text != api.ServiceRunning {

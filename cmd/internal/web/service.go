@@ -75,7 +75,7 @@ func serviceHeading(cs *clusterState, id string, tasks []*api.Task, details serv
 	stack, name := spec.SplitServiceID(id)
 	h := heading{Title: name, State: serviceBadge(cs.stack(stack), svc)}
 	if !render.IsAsleep(svc) {
-		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", servingTasks(svc), svc.Want)}})
+		h.Facts = append(h.Facts, fact{"Ready", cell{Text: fmt.Sprintf("%d of %d", svc.Ready, svc.Want)}})
 	}
 	h.Facts = append(h.Facts, serviceImageFacts(svc, tasks, cs.tasks.Images)...)
 	urls := mapped(svc.Urls, urlLink)

@@ -130,7 +130,7 @@ func serviceNote(st *api.StackStatus, svc *api.ServiceStatus) string {
 // readyCell returns the ready tasks of a service, and what decides their count if the playbook doesn't.
 func readyCell(svc *api.ServiceStatus) (c cell) {
 	if !render.IsAsleep(svc) {
-		c.Text = fmt.Sprintf("%d/%d", servingTasks(svc), svc.Want)
+		c.Text = fmt.Sprintf("%d/%d", svc.Ready, svc.Want)
 	}
 	if svc.Pinned {
 		c.Note = "pinned"

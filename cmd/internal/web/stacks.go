@@ -39,18 +39,12 @@ var noStacks = empty{
 		"`orch deploy` deploys it. The stack appears here as it starts.",
 }
 
-// servingTasks returns how many tasks of a service serve. With a canary, these may be more than it wants.
-func servingTasks(svc *api.ServiceStatus) int32 {
-	// A task that has completed, such as a seed script's, doesn't serve, but it isn't missing either.
-	return max(verdict.OfService(nil, svc).Health.Serving, svc.Ready)
-}
-
 // readyTasks says how many tasks of a stack's services are ready.
 func readyTasks(st *api.StackStatus) string {
 	var ready, want int32
 	for _, svc := range st.Services {
 		if svc.Mode != api.ModeJob {
-			ready += servingTasks(svc)
+			ready += svc.Ready
 			want += svc.Want
 		}
 	}

@@ -31,14 +31,13 @@ func TestBadgesAreTheEntriesOfTheTable(t *testing.T) {
 		if len(entry.Causes) > 0 {
 			cause.Code = entry.Causes[0]
 		}
-		health := &api.HealthVerdict{State: cmp.Or(entry.Health, api.HealthOK), Cause: cause, Serving: 3}
+		health := &api.HealthVerdict{State: cmp.Or(entry.Health, api.HealthOK), Cause: cause}
 		change := &api.ChangeVerdict{State: cmp.Or(entry.Change, api.ChangeNone), Cause: cause}
 		want := verdict.Verdict{Health: health, Change: change}.Entry()
 
 		card := stackCardOf(clusterWithVerdict(health, change).stack("shop"))
 		require.Equal(t, badge{want.Badge, tone(want.Tone)}, card.State)
 		require.Equal(t, card.State, card.Services[0].State)
-		require.Contains(t, card.Services[0].Count, "3/2", "a canary counts")
 	}
 }
 
