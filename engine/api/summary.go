@@ -31,8 +31,8 @@ func TaskReason(t *Task) string {
 	// other.
 	waitsDespiteReady := t.Wait != nil && (isStopping || t.Unreachable)
 	switch {
-	case t.Status.GetIgnoredStopSignal():
-		return strings.TrimPrefix(t.StopReason+"; "+t.Status.Message, "; ")
+	case t.Status.GetIgnoredStopSignal() && t.StopReason != "":
+		return t.StopReason + "; " + t.Status.Message
 	case t.Console != nil && !isStopping:
 		return "console of operator " + t.Console.Operator
 	case t.Status.GetReady() && !waitsDespiteReady:
