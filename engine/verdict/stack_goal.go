@@ -26,6 +26,9 @@ func Released(_ Standing, s *api.StackStatus, _ time.Time) Standing {
 	return out
 }
 
+// RunsAsDeclared is the goal that one service runs what is declared, whatever has become of its stack's release.
+func RunsAsDeclared(s *api.ServiceStatus) GoalResult { return resultOf(s.Converged, s.Failed) }
+
 // Started is the goal of a stack that was just started. If its newest release had failed or was rolled back before
 // that, only the tasks count. The stack still reports that outcome, which would otherwise fail the start at once.
 func Started(previous Standing, s *api.StackStatus, now time.Time) (out Standing) {

@@ -293,7 +293,7 @@ func (r *recovery) awaitStacks(ctx context.Context) error {
 		done := true
 		for _, s := range r.stacks {
 			svc := lateService(s)
-			if svc == nil || needsOperator(s, svc) || r.lacksData(s.Stack) {
+			if svc == nil || hasFailed(svc) || r.lacksData(s.Stack) {
 				continue
 			}
 			if text := fmt.Sprintf("Waiting for %s/%s: %s", s.Stack, svc.Name, whyLate(s, svc)); !said[text] {
@@ -312,30 +312,14 @@ func lateService(s *api.StackStatus) (found *api.ServiceStatus) {
 		return nil
 	}
 	for _, svc := range s.Services {
-		if !isBack(s, svc) && (found == nil || needsOperator(s, found)) {
+		if verdict.RunsAsDeclared(svc) != verdict.GoalMet && (found == nil || hasFailed(found)) {
 			found = svc
 		}
 	}
 	return found
 }
 
-// isBack reports whether a service has all the tasks that it should have now.
-func isBack(stack *api.StackStatus, svc *api.ServiceStatus) bool {
-	v := verdict.OfService(stack, svc)
-	if v.Change.State != api.ChangeNone {
-		return false
-	}
-	// The last run of a job may have failed before the backup, and a sleeping service has no task to wait for.
-	if svc.Mode == api.ModeJob || svc.NextStart != nil {
-		return true
-	}
-	return v.IsHealthy() || v.Health.State == api.HealthFailingClients
-}
-
-func needsOperator(stack *api.StackStatus, svc *api.ServiceStatus) bool {
-	v := verdict.OfService(stack, svc)
-	return v.HasFailed() || v.Change.State == api.ChangeAwaitingOperator
-}
+func hasFailed(svc *api.ServiceStatus) bool { return verdict.RunsAsDeclared(svc) == verdict.GoalFailed }
 
 func (r *recovery) lacksData(stack string) bool {
 	return slices.ContainsFunc(r.volumes, func(v *api.VolumeStatus) bool {

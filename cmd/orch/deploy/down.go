@@ -39,8 +39,7 @@ To stop one stack, as ` + "`docker compose down`" + ` does, use ` + "`orch stack
 		RunE: func(cmd *cobra.Command, _ []string) error { return down(cmd, yes, timeout) },
 	}
 	cli.YesFlag(cmd, &yes)
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute,
-		"give up if tasks still run after this `time`; 0 waits forever")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0, "give up if tasks still run after this `time` (default: no limit)")
 	return cmd
 }
 
