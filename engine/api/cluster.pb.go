@@ -1889,6 +1889,7 @@ type ServiceStatus struct {
 	// Engines up to 0.2.0 don't set them.
 	Health        *HealthVerdict `protobuf:"bytes,35,opt,name=health,proto3" json:"health,omitempty"`
 	Change        *ChangeVerdict `protobuf:"bytes,36,opt,name=change,proto3" json:"change,omitempty"`
+	UnlikeCompose bool           `protobuf:"varint,37,opt,name=unlike_compose,json=unlikeCompose,proto3" json:"unlike_compose,omitempty"` // it waits for a health check that Compose would ignore; `reason` ends with that hint
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2173,6 +2174,13 @@ func (x *ServiceStatus) GetChange() *ChangeVerdict {
 		return x.Change
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetUnlikeCompose() bool {
+	if x != nil {
+		return x.UnlikeCompose
+	}
+	return false
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -7574,6 +7582,7 @@ type Event struct {
 	Follows       *Event `protobuf:"bytes,17,opt,name=follows,proto3" json:"follows,omitempty"`
 	Routine       bool   `protobuf:"varint,18,opt,name=routine,proto3" json:"routine,omitempty"`           // it was planned, or repeats a recent one: a webhook only gets it if it names its type
 	Acknowledged  bool   `protobuf:"varint,19,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"` // it repeats a problem that is acknowledged: no webhook gets it
+	Hostname      string `protobuf:"bytes,20,opt,name=hostname,proto3" json:"hostname,omitempty"`          // of certificate.failed, if it is about one certificate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7739,6 +7748,13 @@ func (x *Event) GetAcknowledged() bool {
 		return x.Acknowledged
 	}
 	return false
+}
+
+func (x *Event) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
 }
 
 type PutSecretRequest struct {
@@ -12176,7 +12192,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"failed_log\x18\x0f \x01(\tR\tfailedLog\x12.\n" +
 	"\x06health\x18\x10 \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
-	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\x9d\v\n" +
+	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xc4\v\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -12216,7 +12232,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tfinishing\x18! \x03(\tR\tfinishing\x12*\n" +
 	"\x11only_surge_serves\x18\" \x01(\bR\x0fonlySurgeServes\x12.\n" +
 	"\x06health\x18# \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
-	"\x06change\x18$ \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\x1a<\n" +
+	"\x06change\x18$ \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\x12%\n" +
+	"\x0eunlike_compose\x18% \x01(\bR\runlikeCompose\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -12644,7 +12661,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\"=\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
-	"\x06follow\x18\x02 \x01(\bR\x06follow\"\x88\x04\n" +
+	"\x06follow\x18\x02 \x01(\bR\x06follow\"\xa4\x04\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
@@ -12665,7 +12682,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x03fix\x18\x10 \x01(\tR\x03fix\x12(\n" +
 	"\afollows\x18\x11 \x01(\v2\x0e.orch.v1.EventR\afollows\x12\x18\n" +
 	"\aroutine\x18\x12 \x01(\bR\aroutine\x12\"\n" +
-	"\facknowledged\x18\x13 \x01(\bR\facknowledged\"V\n" +
+	"\facknowledged\x18\x13 \x01(\bR\facknowledged\x12\x1a\n" +
+	"\bhostname\x18\x14 \x01(\tR\bhostname\"V\n" +
 	"\x10PutSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +

@@ -66,13 +66,11 @@ func withHints(s *api.ServiceStatus, text string) string {
 
 // ComposeHint returns the note on how orch differs from Compose, if a service needs it and a text lacks it, or else "".
 func ComposeHint(s *api.ServiceStatus, text string) string {
-	if hasComposeHint(s.Reason) && !hasComposeHint(text) {
+	if s.UnlikeCompose && !strings.Contains(text, rollout.UnlikeCompose) {
 		return rollout.UnlikeCompose
 	}
 	return ""
 }
-
-func hasComposeHint(text string) bool { return strings.Contains(text, rollout.UnlikeCompose) }
 
 // whyOf returns the cause of the answer that the column STATE shows, or "". describe words that cause.
 func whyOf(v verdict.Verdict, describe func(*api.VerdictCause) string) string {

@@ -61,7 +61,7 @@ func TestStatusShowsTheVerdict(t *testing.T) {
 
 func TestTheComposeHintOutlivesAnotherCause(t *testing.T) {
 	s := &api.ServiceStatus{
-		Reason: "web.1 is starting" + rollout.UnlikeCompose,
+		Reason: "web.1 is starting" + rollout.UnlikeCompose, UnlikeCompose: true,
 		Health: &api.HealthVerdict{State: api.HealthDown, Cause: &api.VerdictCause{Text: "its check fails"}},
 		Change: &api.ChangeVerdict{State: api.ChangeNone},
 	}

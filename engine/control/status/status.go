@@ -15,6 +15,7 @@ import (
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s := summarize(v, svc, now)
 	if s.needsComposeHint() {
+		s.UnlikeCompose = true
 		s.Reason += rollout.UnlikeCompose
 	}
 	s.Conflicts = conflicts(v, svc)

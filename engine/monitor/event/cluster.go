@@ -51,6 +51,7 @@ func certificateEvent(before, after *api.Certificate) []*api.Event {
 	case n > 0 && after.Failures[n-1].At.AsTime().After(lastFailure(before)):
 		f := after.Failures[n-1]
 		e.Type, e.Message = "certificate.failed", fmt.Sprintf("%s: %s: %s", after.Name, certs.CA(f.Issuer), f.Reason)
+		e.Hostname = after.Name
 	default:
 		return nil
 	}

@@ -98,3 +98,13 @@ func TestWebhooksGetNoRepeatsOfAnAcknowledgedProblem(t *testing.T) {
 	require.True(t, isSent("job.failed", "shop", time.Hour))
 	require.True(t, isSent("alert.raised", "shop", time.Minute))
 }
+
+func TestAnAcknowledgedCertificateSilencesNoOther(t *testing.T) {
+	stored := func() []*api.Acknowledgement {
+		return []*api.Acknowledgement{{
+			Code: string(problem.CodeCertificateNotRenewed), SubjectKind: string(problem.KindRoute), Subject: "a.test",
+		}}
+	}
+	require.True(t, problem.RepeatsAcknowledged(&api.Event{Type: "certificate.failed", Hostname: "a.test"}, stored))
+	require.False(t, problem.RepeatsAcknowledged(&api.Event{Type: "certificate.failed", Hostname: "b.test"}, stored))
+}

@@ -79,7 +79,7 @@ func subjectID(e *api.Event) string {
 // newest returns the newest event of a type about a subject, or nil.
 func (index eventIndex) newest(eventType string, kind Kind, id string) *api.Event {
 	isStateBackup := kind == KindBackup && id == api.ClusterSubject
-	if kind == KindRoute || isStateBackup { // their events have no field for the id
+	if kind == KindRoute || isStateBackup { // their events aren't indexed by an id
 		id = ""
 	}
 	return index[eventKey{eventType, id}]

@@ -7,10 +7,10 @@ import (
 )
 
 // repeatingTypes has the announcingTypes that come again while their problem lasts: daily, or with each attempt. The
-// others, such as release.failed, are news each time. certificate.failed does repeat, but no field names its route.
+// others, such as release.failed, are news each time.
 var repeatingTypes = []string{
 	"job.failed", "service.wake_failed", "webhook.failed", "backup.late", "backup.other_writer",
-	"volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",
+	"volume.stranded", "volume.split", "volume.outdated", "volume.mismatched", "certificate.failed",
 }
 
 // RepeatsAcknowledged reports whether an event only repeats a problem that is acknowledged. If the event turns out to
@@ -33,6 +33,9 @@ func RepeatsAcknowledged(e *api.Event, stored func() []*api.Acknowledgement) boo
 func hasSameSubject(e *api.Event, a *api.Acknowledgement) bool {
 	if Kind(a.SubjectKind) == KindBackup && a.Subject == api.ClusterSubject {
 		return e.Volume == ""
+	}
+	if Kind(a.SubjectKind) == KindRoute {
+		return e.Hostname == a.Subject
 	}
 	return subjectID(e) == a.Subject
 }
