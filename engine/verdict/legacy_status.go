@@ -13,8 +13,8 @@ import (
 
 func inferForStack(s *api.StackStatus) Verdict { return InferWithRelease(s, nil) }
 
-// InferWithRelease is OfStack for the response of an older engine. With the stack's newest release, which may be nil, it
-// can also tell whether the stack has recovered from the failure of that.
+// InferWithRelease is OfStack for the response of an older engine. With the stack's newest release, which may be nil,
+// it can also tell whether the stack has recovered from the failure of that.
 func InferWithRelease(s *api.StackStatus, newest *api.Release) Verdict {
 	if s.GetConverged() && !s.Failed {
 		return Verdict{stackHealth(s), noChange()}

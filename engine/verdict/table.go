@@ -135,8 +135,8 @@ func (e Entry) matches(v Verdict) bool {
 	return e.Causes == nil || slices.Contains(e.Causes, cause.GetCode())
 }
 
-// ServiceState returns the column STATE of a service. Bad health comes first. Otherwise it is the service's own word for
-// what it is doing, such as "updating" or "scheduled", which is more exact than the table's.
+// ServiceState returns the column STATE of a service. Bad health comes first. Otherwise it is the service's own word
+// for what it is doing, such as "updating" or "scheduled", which is more exact than the table's.
 func ServiceState(stack *api.StackStatus, s *api.ServiceStatus) string {
 	e := OfService(stack, s).Entry()
 	if e.IsAboutBadHealth() && s.Mode != api.ModeJob {

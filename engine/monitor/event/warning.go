@@ -83,7 +83,7 @@ func QuorumAtRisk(v state.View, now time.Time) []*api.Event {
 			down = append(down, n.Name)
 			allPlanned = allPlanned && drain.IsPlannedStop(n, n.LastOutage)
 		}
-		if hasJustRaisedAlarm(n, now) { // a default webhook gets the risk as a part of that alarm
+		if hasJustRaisedAlarm(n, now) { // a chat gets the risk as a part of that alarm
 			follows = &api.Event{Type: "node.down"}
 		}
 	}

@@ -40,8 +40,7 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 		return matchesAny(releaseEnds, e.Type)
 	}
 	// Follows has the type and stack of an earlier event, such as node.down for the problem of that node.
-	// A webhook that names its types gets each such event, except for problems, which are bundled.
-	maySkip := len(h.On) == 0 || isProblem(e)
+	maySkip := isProblem(e) || isDefaultChat(h)
 	if maySkip && e.Follows != nil && Wants(h, e.Follows) {
 		return false // it gets another event that tells the same news
 	}
@@ -69,6 +68,13 @@ func isInScope(h *api.Webhook, e *api.Event) bool {
 	// problems of the cluster, because their messages may list the problems of other stacks.
 	playbookNamesTypes := h.Declared && len(h.On) > 0
 	return playbookNamesTypes && e.Stack == "" && !isProblem(e)
+}
+
+// isDefaultChat reports whether people read a webhook's messages, and haven't asked for any types. They want one
+// message for one cause, whereas a program may act on each event by its type.
+func isDefaultChat(h *api.Webhook) bool {
+	isChat := h.Format == api.FormatSlack || h.Format == api.FormatDiscord
+	return isChat && len(h.On) == 0
 }
 
 func isProblem(e *api.Event) bool { return e.Type == api.ProblemRaised || e.Type == api.ProblemEnded }

@@ -48,9 +48,9 @@ func withAffectedServices(v state.View, h *api.Webhook, e *api.Event) *api.Event
 }
 
 // withQuorumRisk adds to the alarm about an engine that the cluster can't lose another, if that is so. A default
-// webhook gets no other message about it.
+// chat gets no other message about it.
 func withQuorumRisk(v state.View, h *api.Webhook, e *api.Event) *api.Event {
-	if e.Type != "node.down" || len(h.On) > 0 || v.NodeNamed(e.Node).GetRole() != api.RoleEngine {
+	if e.Type != "node.down" || !isDefaultChat(h) || v.NodeNamed(e.Node).GetRole() != api.RoleEngine {
 		return e
 	}
 	e = proto.CloneOf(e)
