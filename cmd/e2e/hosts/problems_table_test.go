@@ -26,6 +26,8 @@ type fault struct {
 	code, cause string
 	// first is the type of the first message to a default webhook. Without one, there must be no message.
 	first string
+	// also is the type of a message about another risk that the fault brings, if any.
+	also string
 	// mayRepeat is set if its node may have had an outage within 10 minutes. Its first message is then problem.raised.
 	mayRepeat bool
 	// isHarmless is set if no request may fail.
@@ -224,7 +226,7 @@ var faults = []fault{
 	{
 		name: "node-crash", round: ofOutages, on: spare,
 		inject: (*trial).crash, heal: func(f *trial) { f.boot(); f.Start(f.host) },
-		code: "node_down", cause: "it has been down", first: "node.down",
+		code: "node_down", cause: "it has been down", first: "node.down", also: "quorum.at_risk",
 	},
 	{
 		name: "docker-stopped", round: ofOutages, on: firstLeader,

@@ -424,14 +424,14 @@ func (f *trial) owns(m message) bool {
 	}
 	if m.Stack == "" && m.Code == "" {
 		return isDuring && (m.Node == "" || m.Node == f.host.Name) &&
-			slices.Contains([]string{f.first, endings[f.first]}, m.Type)
+			slices.Contains([]string{f.first, endings[f.first], f.also}, m.Type)
 	}
 	return f.isAbout(m.Stack, m.Code) && (m.Stack != "" || isDuring && f.first != "")
 }
 
-// own returns the default webhook's messages about the fault.
+// own returns the default webhook's messages about the fault, without those about another risk.
 func (f *trial) own() []message {
-	return slices.DeleteFunc(f.messages(defaultHook), func(m message) bool { return !f.owns(m) })
+	return slices.DeleteFunc(f.messages(defaultHook), func(m message) bool { return !f.owns(m) || m.Type == f.also })
 }
 
 func (f *trial) isEnding(m message) bool {
@@ -527,6 +527,10 @@ func (f *trial) checkMessages() {
 	}
 	for _, m := range limited {
 		assert.Equal(f.T, f.name, m.Stack, "the webhook of the stack got %s", m)
+	}
+	if f.also != "" {
+		others := slices.DeleteFunc(f.messages(defaultHook), func(m message) bool { return m.Type != f.also })
+		assert.Len(f.T, others, 1, f.also)
 	}
 }
 

@@ -113,9 +113,8 @@ func TestDoctorAndWebhooksFollowTheVerdict(t *testing.T) {
 	}
 }
 
-func TestADeadEngineIsOneMessageUnlessAWebhookNamesBoth(t *testing.T) {
+func TestADeadEngineIsOneMessageOnlyInAChat(t *testing.T) {
 	e := engineAfter(t, "engine down 20s")
-	require.Equal(t, []string{"node.down"}, sent(e.events(), ""))
-	require.Contains(t, e.deliverNewest(t, &api.Webhook{}), "2 of 3 engines are up")
-	require.Regexp(t, "^2 of 3", e.deliverNewest(t, &api.Webhook{On: []string{"node.down", "quorum.at_risk"}}))
+	require.Equal(t, []string{"node.down", "quorum.at_risk"}, sent(e.events(), ""))
+	require.Regexp(t, "heartbeats.*2 of 3 engines are up", e.deliverNewest(t, &api.Webhook{Format: api.FormatSlack}))
 }

@@ -1,6 +1,7 @@
 package examiner_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -112,7 +113,7 @@ func TestWhatWebhooksHearOfAnOutage(t *testing.T) {
 		{"database 1m drain 1m down 2m", "node.down", "problem.raised"},
 		{"database 1m drain 1m docker-down 2m", "node.runtime_down", "problem.raised"},
 		{"database 1m drain 1m docker-down 20s down", "node.runtime_down node.down", ""},
-		{"database 1m engine drain 1m down 20s", "node.down", ""},
+		{"database 1m engine drain 1m down 20s", "node.down quorum.at_risk", ""},
 		{"database 1m down drain-stop 2m", "node.down", "problem.raised"},
 		{"database 1m engine drain-stop 1m down 5m up activate 5m", "", ""},
 		{"database 1m drain-stop 1m docker-down 5m docker-up activate 5m", "", ""},
@@ -122,7 +123,7 @@ func TestWhatWebhooksHearOfAnOutage(t *testing.T) {
 		{"drain down 1m up activate 1m down", "node.down", ""},
 
 		// Each alarm gets its end.
-		{"engine down 20s up 3m down 20s up", "node.down node.up quorum.at_risk node.up", ""},
+		{"engine down 20s up 3m down 20s up", "node.down quorum.at_risk node.up quorum.at_risk node.up", ""},
 		{"down 20s up 3m down 20s up 5m", "node.down node.up", ""},
 		{"down 20s up 3m down 2m up 2m", "node.down node.up problem.raised problem.ended", ""},
 		{"down drain-stop 20s up", "node.down node.up", ""},
@@ -168,7 +169,7 @@ func TestEveryAlarmGetsItsEnd(t *testing.T) {
 }
 
 // receiver is the site of a webhook. It keeps the message of the last request.
-type receiver struct{ Message string }
+type receiver struct{ Message, Text string }
 
 func (site *receiver) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, json.NewDecoder(r.Body).Decode(site)
@@ -185,7 +186,7 @@ func (e *engine) deliverNewest(t *testing.T, h *api.Webhook) string {
 	for _, one := range slices.Backward(e.events()) {
 		if webhook.Wants(h, one) {
 			require.NoError(t, l.Send(t.Context(), h, one))
-			return site.Message
+			return cmp.Or(site.Message, site.Text) // a chat only gets the latter
 		}
 	}
 	t.Fatal("the webhook wants no event")
