@@ -49,7 +49,9 @@ func endOf(r *api.Rollout, code string) fact {
 // shutdown returns the change of a service that is removed, or whose stack is stopped.
 func (s service) shutdown() *api.ChangeVerdict {
 	tasks := s.view.TasksOf(s.row.Id)
-	if !s.row.Removed && !slices.ContainsFunc(tasks, state.Live) {
+	// A service that a release removes is kept until that ends, which it can't while the stack is stopped.
+	isKept := !s.row.Removed || (s.view.Underway(s.row.Stack) != nil && !s.view.Stack(s.row.Stack).GetRemoved())
+	if isKept && !slices.ContainsFunc(tasks, state.Live) {
 		return noChange()
 	}
 	for _, t := range tasks {
@@ -58,7 +60,8 @@ func (s service) shutdown() *api.ChangeVerdict {
 			return newChange(api.ChangeBlocked, why)
 		}
 	}
-	return newChange(api.ChangeProgressing, fact{because(api.CauseTasks, s.status.Reason), s.status.Health.Since})
+	text := cmp.Or(s.status.Reason, "removing it") // its last task has ended
+	return newChange(api.ChangeProgressing, fact{because(api.CauseTasks, text), s.status.Health.Since})
 }
 
 func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
@@ -99,23 +102,32 @@ func (s service) obstacleOfOp(op *api.Op) fact {
 			if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
 				return why
 			}
+			// The slot gets no task while the stuck replacements of others use up max_surge.
+			if len(tasks) == 0 {
+				return s.obstacle()
+			}
 			if slices.ContainsFunc(tasks, isKeptForAvailability) && hasFault(s.status.Health) {
 				return fact{s.status.Health.Cause, s.status.Health.Since}
 			}
 		}
 		return fact{}
 	case api.OpRun:
-		job := s.view.Service(s.row.Stack + "/" + op.Text)
-		if job == nil {
-			return fact{}
-		}
-		if health := s.healthOf(job); health != nil && hasFault(health) {
-			return fact{dueTo(job, health, s.status.Reason+": "+health.Cause.Text), health.Since}
-		}
-		return fact{}
+		return s.obstacleOfJob(op.Text)
 	default: // the others end by time or by a result
 		return fact{}
 	}
+}
+
+// obstacleOfJob returns the fault of a job that the service's rollout waits for, or the zero value.
+func (s service) obstacleOfJob(name string) fact {
+	job := s.view.Service(s.row.Stack + "/" + name)
+	if job == nil {
+		return fact{}
+	}
+	if health := s.healthOf(job); health != nil && hasFault(health) {
+		return fact{dueTo(job, health, s.status.Reason+": "+health.Cause.Text), health.Since}
+	}
+	return fact{}
 }
 
 // isKeptForAvailability reports whether a task serves on although it should make way, as min_available may demand.
@@ -133,11 +145,19 @@ func (s service) openStep() *api.ChangeVerdict {
 			release.Number, rollout.DescribePrerequisites(release, s.row.Name))
 		return newChange(api.ChangeQueued, fact{because(api.CauseRelease, text), release.CreatedAt})
 	case step.State == api.StepBegun:
-		return s.unlessBlocked(fact{because(api.CauseRelease, s.status.Reason), release.CreatedAt})
+		return s.unlessBlocked(fact{because(api.CauseRelease, s.awaited()), release.CreatedAt})
 	case step.State == api.StepRestoring:
-		return s.unlessBlocked(fact{because(api.CauseRollback, s.status.Reason), release.CreatedAt})
+		return s.unlessBlocked(fact{because(api.CauseRollback, s.awaited()), release.CreatedAt})
 	}
 	return nil
+}
+
+// awaited returns what a change without a rollout waits for. The status has no reason once the tasks run.
+func (s service) awaited() string {
+	if s.row.Spec.Mode == api.ModeJob {
+		return cmp.Or(s.status.Reason, "waiting for its run to end")
+	}
+	return cmp.Or(s.status.Reason, "checking that it stays healthy")
 }
 
 // unlessBlocked returns a change that waits for all tasks of the service. It progresses unless one has a fault.
@@ -145,6 +165,10 @@ func (s service) unlessBlocked(progress fact) *api.ChangeVerdict {
 	why := s.obstacle()
 	if health := s.status.Health; health.Cause.GetCode() == api.CauseUnreachable {
 		why = fact{health.Cause, health.Since}
+	}
+	// A global service that runs near another one wants no task until that has one.
+	if why.cause == nil && s.status.Want == 0 && s.status.State == api.ServiceWaiting {
+		why = s.blameWait(s.status.Reason, nil)
 	}
 	if why.cause == nil {
 		return newChange(api.ChangeProgressing, progress)
@@ -157,10 +181,26 @@ func (s service) openOperation() *api.ChangeVerdict {
 	isOwn := func(slot string) bool { return strings.HasPrefix(slot, s.row.Id+".") }
 	for _, row := range s.view.BusyVolumes() {
 		if slices.ContainsFunc(row.Operation.Slots, isOwn) {
-			return newChange(api.ChangeProgressing, fact{operationCause(row), row.Operation.StartedAt})
+			return s.changeOfOperation(row)
 		}
 	}
 	return nil
+}
+
+// changeOfOperation returns how the operation on a volume is going. A fault of the tasks only blocks it while it waits
+// for them, because the operation may be their repair.
+func (s service) changeOfOperation(row *api.Volume) *api.ChangeVerdict {
+	op := row.Operation
+	health := s.status.Health
+	cause := operationCause(row)
+	switch {
+	case hasFault(health) && op.Step == api.VolumeStart:
+		return newChange(api.ChangeBlocked, fact{health.Cause, later(op.StepAt, health.Since)})
+	case hasFault(health) && op.Wait != nil: // it stops no task while other replicas are missing
+		cause.Text += ": " + phrase.Reason(op.Wait)
+		return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, health.Since)})
+	}
+	return newChange(api.ChangeProgressing, fact{cause, op.StartedAt})
 }
 
 // failure returns the change of a service that has failed in the stack's newest release, or nil. After a later release,
@@ -198,5 +238,9 @@ func (s service) changeOfTasks() *api.ChangeVerdict {
 	case hasFault(s.status.Health):
 		return noChange() // tasks that are restarted after a fault are a matter of health
 	}
-	return s.unlessBlocked(fact{because(api.CauseTasks, s.status.Reason), s.status.Since})
+	progress := fact{cause: because(api.CauseTasks, s.awaited())}
+	if !isHealthy(s.status.Health) { // otherwise tasks move or stop, and nothing says since when
+		progress.since = s.status.Health.Since
+	}
+	return s.unlessBlocked(progress)
 }

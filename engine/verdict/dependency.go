@@ -67,7 +67,10 @@ func (s service) findService(
 	all []*api.Service, matches func(*api.HealthVerdict) bool,
 ) (*api.Service, *api.HealthVerdict) {
 	for _, other := range all {
-		if health := s.healthOf(other); health != nil && matches(health) {
+		health := s.healthOf(other)
+		// In a cycle, one service has to keep its own cause.
+		leadsBack := health == nil || health.Cause.GetDependency() == s.row.Id
+		if !leadsBack && matches(health) {
 			return other, health
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"orch/engine/state/phrase"
 )
 
-// health returns whether the service serves. It reads tasks, nodes and symptoms, but no rollout and no release.
+// health returns whether the service serves. Tasks, nodes and symptoms decide that; a rollout can only be its cause.
 func (s service) health() *api.HealthVerdict {
 	if s.row.Spec.Mode == api.ModeJob {
 		return cmp.Or(s.stopped(), s.jobHealth())

@@ -27,7 +27,11 @@ func (v Verdict) isHealthProblem(stack *api.StackStatus, s *api.ServiceStatus, n
 	if stack.GetOutcome() != "" && !isAutoscaling {
 		return true
 	}
-	return hasLasted(v.Health.Since.AsTime(), v.noteFor(func(e Entry) bool { return e.Health != "" }), now)
+	since := now // tasks that have yet to be created have no start
+	if v.Health.Since != nil {
+		since = v.Health.Since.AsTime()
+	}
+	return hasLasted(since, v.noteFor(func(e Entry) bool { return e.Health != "" }), now)
 }
 
 // IsChangeProblem reports whether doctor counts the change as a problem, and not just as a note.

@@ -45,11 +45,11 @@ func (s service) countSlots() slotCounts {
 		}
 		c.hasSlowTask = c.hasSlowTask || slices.ContainsFunc(tasks, isSlow)
 		if state.IsRegular(slot) {
-			c.addLoss(s.whyNotServing(slot, tasks))
+			c.addLoss(sinceLastServed(s.whyNotServing(slot, tasks), tasks))
 		}
 	}
 	if c.worst.cause == nil { // if it lacks tasks, their slots have yet to be created
-		c.addLoss(s.starting("creating tasks", s.row.UpdatedAt))
+		c.addLoss(s.whyNoTask())
 	}
 	return c
 }
@@ -98,7 +98,41 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 	if why := status.WhyNotRestarted(s.row, slot, tasks); why != "" {
 		return fact{because(api.CauseTaskFailing, why), cmp.Or(latest.FailingSince, latest.Status.StateSince)}
 	}
-	return s.starting("creating tasks", cmp.Or(latest.GetStatus().GetStateSince(), s.row.UpdatedAt))
+	return s.whyNoTask()
+}
+
+// whyNoTask returns why a task has yet to be created. No row says since when it has been wanted: the stack may have
+// been stopped, or the service asleep, until a moment ago.
+func (s service) whyNoTask() fact {
+	r := s.view.Rollout(s.row.RolloutId)
+	if r == nil || !s.isNew() {
+		return s.starting("creating tasks", nil)
+	}
+	// A new service only gets its tasks after the first steps of its rollout, such as a migration.
+	if r.Outcome == api.OutcomeFailed || state.Halted(r) {
+		return fact{cause: endOf(r, api.CauseRelease).cause}
+	}
+	if op := openOp(r); op.GetKind() == api.OpRun {
+		if why := s.obstacleOfJob(op.Text); why.cause != nil {
+			return why
+		}
+	}
+	return s.starting(cmp.Or(s.status.Reason, "creating tasks"), nil)
+}
+
+// sinceLastServed moves the start of a slot's fault to when the slot stopped serving. A replacement may have been
+// waiting or failing for hours while the old task served.
+func sinceLastServed(why fact, tasks []*api.Task) fact {
+	latest := state.Latest(tasks)
+	for _, t := range tasks {
+		hasServed := t.Status.GetReadySince() != nil && !state.Live(t)
+		isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it was given up long after its node failed
+		isOfCrashLoop := t.Version == latest.GetVersion() && latest.GetFailures() > 1
+		if why.since != nil && hasServed && !isLost && !isOfCrashLoop {
+			why.since = later(why.since, t.Status.StateSince)
+		}
+	}
+	return why
 }
 
 // outSince returns since when a slot has been waiting for its latest task: that was created, and the others have ended.

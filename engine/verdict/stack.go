@@ -50,6 +50,13 @@ func isDueToOperation(s *api.StackStatus, health *api.HealthVerdict) bool {
 
 // compareHealth returns a positive number if a says more about a stack than b does.
 func compareHealth(a, b *api.HealthVerdict) int {
+	// A new service is down until its first start, which must not hide the fault of another one.
+	if hasFault(a) && b.Cause.GetCode() == api.CauseFirstStart {
+		return 1
+	}
+	if hasFault(b) && a.Cause.GetCode() == api.CauseFirstStart {
+		return -1
+	}
 	return cmp.Or(
 		cmp.Compare(slices.Index(Healths, a.State), slices.Index(Healths, b.State)),
 		cmp.Compare(weightOf(a.Cause), weightOf(b.Cause)),
@@ -95,6 +102,8 @@ func stackChange(s *api.StackStatus, r *api.Release) *api.ChangeVerdict {
 		return newChange(api.ChangeAwaitingOperator, end)
 	case hasRecovered(s, r):
 		return ofServices
+	case ofServices.State == api.ChangeFailedMixed && ofServices.Cause.GetCode() == api.CauseReload:
+		return ofServices // this wasn't undone, even if the release was
 	case isRestored(s):
 		return newChange(api.ChangeFailedRestored, end)
 	}
@@ -124,7 +133,7 @@ func mostPressingChange(s *api.StackStatus) *api.ChangeVerdict {
 
 // openRelease returns the change of a stack whose release hasn't ended.
 func openRelease(s *api.StackStatus, r *api.Release, ofServices *api.ChangeVerdict) *api.ChangeVerdict {
-	cause := because(api.CauseRelease, "")
+	cause := because(api.CauseRelease, fmt.Sprintf("release %d is under way", s.GetRelease()))
 	switch {
 	// This also holds up a release that is queued, so it says more.
 	case ofServices.State == api.ChangeBlocked || ofServices.State == api.ChangeAwaitingOperator:
