@@ -4,7 +4,10 @@ import "orch/engine/state"
 
 // Serving returns how many slots of a service have a ready task that clients can reach. It asks the agents, whatever
 // the state says.
-func (w *World) Serving(service string) int {
+func (w *World) Serving(service string) int { return len(w.ServingSlots(service)) }
+
+// ServingSlots returns the ids of the slots that Serving counts.
+func (w *World) ServingSlots(service string) map[string]bool {
 	slots := map[string]bool{}
 	for _, t := range w.State.View().TasksOf(service) {
 		if a := w.agents[t.NodeId]; a != nil && !a.isDisconnected {
@@ -13,5 +16,5 @@ func (w *World) Serving(service string) int {
 			}
 		}
 	}
-	return len(slots)
+	return slots
 }

@@ -54,6 +54,15 @@ type cluster struct {
 	fault      error // the first one
 
 	keptKeys map[string]bool // the stacks whose own value of "key" no preview has had
+
+	isAtRest      bool                 // the leader and the agents have reacted to all entries
+	areReportsDue bool                 // something has happened on a host, and its agent hasn't had a turn since
+	movedAt       map[string]time.Time // by stack; see noteMovement
+	lastHealthy   map[string]sighting  // by the id of a service or a stack
+
+	checksViews    bool
+	viewed         []*api.StackStatus // what the views had to show when they were last checked
+	viewedConcerns map[string]concern // the same for doctor, by stack
 }
 
 // The first host is the engine.
@@ -69,6 +78,7 @@ func newCluster() *cluster {
 		World: simulate.New(), key: seal.Key{}, history: event.NewRing(), playbooks: map[string][]string{},
 		watchers: map[*watcher]bool{}, rows: rows{}, previews: map[string]bool{}, rewinds: map[string]bool{},
 		disposable: map[string]bool{}, keptKeys: map[string]bool{},
+		movedAt: map[string]time.Time{}, lastHealthy: map[string]sighting{},
 		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
@@ -162,7 +172,11 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 		if row, is := d.After.(*api.Volume); is && d.Before == nil && c.previews[row.Stack()] {
 			c.disposable[row.Id] = true // its tasks may never become ready
 		}
+		if _, is := d.Before.(*api.Node); is && d.After == nil {
+			c.areReportsDue = true // a simulated agent vanishes with its node, and the next pass gives up its tasks
+		}
 		c.noteOwnKey(v, d)
+		c.noteMovement(d)
 		c.check(c.rows.apply(d))
 	}
 	c.check(c.oracle.Mistake)
@@ -172,6 +186,7 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 		c.check(checkGrants(c.before, v, c.caller.method, deltas))
 	}
 	c.before = v
+	c.isAtRest = false
 	change := state.Change{Index: v.Index(), Time: c.Now, Deltas: deltas}
 	c.history.Add([]state.Change{change})
 	c.checkEvents()
@@ -185,6 +200,8 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 func (c *cluster) advance(d time.Duration) {
 	synctest.Wait()
 	c.check(c.Advance(d))
+	c.isAtRest = true
+	c.areReportsDue = false
 	c.oracle.CheckAtRest()
 	c.check(c.oracle.Mistake)
 	time.Sleep(time.Until(c.Now)) // on the simulated clock

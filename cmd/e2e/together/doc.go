@@ -7,6 +7,9 @@
 //   - No two running stacks claim one port or hostname.
 //   - No task starts on empty data, and no copy is deleted early.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
+//   - After each line, health is what the agents run, once they have had a turn to report it. What isn't well has a
+//     cause, and what doesn't move isn't called progressing.
+//   - After each line, `orch status`, the web UI, doctor and the metrics show what verdict.Table says.
 //   - A slow Docker, slow health checks or a hanging disk make no good release fail, and no slot hop between nodes.
 //   - A limited operator changes nothing beyond its grants.
 //   - No release gives the cluster's secret to a stack that has its own value.
@@ -16,5 +19,6 @@
 // A failure prints the shortest script that still fails. Save it as testdata/NAME.txt, and TestScripts keeps running
 // it; with -v, that test prints all that happens.
 //
-// Raft, the data plane, certificates, alerts and the delivery of webhooks are not simulated.
+// Raft, the data plane, certificates, alerts and the delivery of webhooks are not simulated, so no service fails its
+// clients while its tasks are ready.
 package together

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
 	"orch/engine/state"
+	"orch/engine/verdict"
 )
 
 const (
@@ -30,8 +31,12 @@ func (c *cluster) checkServices() {
 		if c.fault != nil || c.isServing(svc.Id) {
 			continue
 		}
+		now := c.State.View()
+		health := verdict.NewJudge(now, c.Now).Service(now.Service(svc.Id)).Health
 		switch diagnosis := c.diagnosis(svc.Id); {
 		case c.responds(svc.Id):
+		case health.State == api.HealthAsleep:
+			c.failf("a service that can't wake counts as asleep: %s", svc.Id)
 		case diagnosis == "":
 			c.failf("doctor was silent: %s doesn't respond", svc.Id)
 		default:

@@ -32,6 +32,8 @@ const patience = 2 * time.Minute
 // unless the line starts with "team:". With "&" at its end, the cluster gets no time to act on it.
 func (c *cluster) run(line string) (output string, err error) {
 	c.tell("$ %s", line)
+	defer c.checkViews()
+	defer c.checkVerdicts()
 	line, isHasty := strings.CutSuffix(line, " &")
 	operator := admin
 	if rest, ok := strings.CutPrefix(line, team+": "); ok {
@@ -89,11 +91,13 @@ func (c *cluster) happen(event, arg string) bool {
 		}
 		c.check(c.DockerReturns(arg))
 		c.SetFree(arg, 1<<40)
+		c.areReportsDue = true
 	case "fill":
 		c.SetFree(arg, 0)
 	case "stop-docker":
 		if isKnown && !isDown {
 			c.check(c.DockerStops(arg))
+			c.areReportsDue = true
 		}
 	case "down":
 		if isKnown && !isDown {
@@ -102,9 +106,11 @@ func (c *cluster) happen(event, arg string) bool {
 	case "reboot":
 		if isKnown {
 			c.Reboot(arg)
+			c.areReportsDue = true
 		}
 	case "wipe":
 		c.oracle.Destroy(arg, "")
+		c.areReportsDue = true
 	case "target":
 		c.TargetFault("off", strings.TrimPrefix(arg, "works"))
 	case "add-target":

@@ -43,9 +43,12 @@ func TestMain(m *testing.M) {
 // TestEveryRuleHolds is the property that the package's comment describes.
 func TestEveryRuleHolds(t *testing.T) {
 	r := testseed.Rand(t)
+	clear(samples)
+	defer logSamples(t)
 	for range *cases {
 		var script []string
 		c := play(t, func(c *cluster) {
+			c.checksViews = true
 			d := newDrawer(rand.New(rand.NewPCG(r.Uint64(), 0)), c)
 			for n := 4 + d.IntN(maxLines-3); len(script) < n && c.fault == nil; {
 				s := pick(d, d.steps...)
@@ -136,6 +139,7 @@ func play(t *testing.T, script func(*cluster)) (c *cluster) {
 
 func replay(t *testing.T, script []string) *cluster {
 	return play(t, func(c *cluster) {
+		c.checksViews = true
 		for _, line := range script {
 			if c.fault == nil && !strings.HasPrefix(line, "#") {
 				_, _ = c.run(line) // the cluster may refuse it
