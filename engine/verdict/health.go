@@ -74,6 +74,9 @@ func (s service) hasJustWoken() bool {
 func (s service) whyNoNextStart() fact {
 	next := s.status.NextStart
 	if why, isOut := nodeOutage(s.view.NodeNamed(next.Node), next.Problem); isOut {
+		if why.since != nil { // it may have served on another node until it fell asleep
+			why.since = later(why.since, state.LastScaleChange(s.row).GetAt())
+		}
 		return why
 	}
 	return fact{cause: because(api.CauseNoNode, next.Problem)}

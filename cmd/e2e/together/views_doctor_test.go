@@ -31,6 +31,9 @@ func concernOfStack(stack *api.StackStatus, now time.Time) concern {
 		most = max(most, aNote) // it may have no service left
 	}
 	for _, s := range stack.Services {
+		if verdict.OfService(stack, s).NeedsOperator() {
+			return aProblem // even while the rest of its release is still being rolled back
+		}
 		most = max(most, concernOfHealth(stack, s, now))
 	}
 	return most
