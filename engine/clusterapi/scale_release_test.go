@@ -140,3 +140,52 @@ func TestAScaleUndoesAQueuedOne(t *testing.T) {
 	d.finish()
 	require.Equal(t, 1, d.world.Serving("s/web"))
 }
+
+func TestAWaitOutlastsAMigrationThatAScaleHasLeftRunning(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(awaitDesk)
+		want verdict.GoalResult
+	}{
+		"it runs on":    {func(awaitDesk) {}, verdict.GoalPending},
+		"it completes":  {func(d awaitDesk) { d.endMigration("") }, verdict.GoalMet},
+		"it fails":      {func(d awaitDesk) { d.endMigration("no such table") }, verdict.GoalFailed},
+		"another scale": {func(d awaitDesk) { d.scaleWeb(3) }, verdict.GoalPending},
+		"a deployment":  {func(d awaitDesk) { d.deployWeb("web:3") }, verdict.GoalFailed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := awaitDesk{desk: newDesk(t)}
+			d.deployWeb("web:1")
+			d.finish()
+			d.world.JobsEnd = false
+			migrate := container("migrate")
+			migrate.Mode = api.ModeJob
+			migrate.Job = &api.JobPolicy{Completions: 1, Parallelism: 1}
+			d.deployWeb("web:2", migrate)
+			d.scaleWeb(2)
+			require.NoError(t, d.world.Advance(5*time.Minute))
+			c.then(d)
+			require.NoError(t, d.world.Advance(2*time.Minute))
+			require.Equal(t, c.want, verdict.Released(verdict.Standing{}, d.awaited(2), d.world.Now).Result)
+		})
+	}
+}
+
+// endMigration ends each attempt of the job migrate, as a failure unless the message is empty.
+func (d awaitDesk) endMigration(message string) {
+	for range 10 {
+		for _, task := range d.View().TasksOf("s/migrate") {
+			d.world.EndTask(task.Id, message)
+		}
+		require.NoError(d, d.world.Advance(time.Minute))
+	}
+}
+
+func TestAScaleOfAServiceThatAQueuedReleaseRemovesKeepsThatRelease(t *testing.T) {
+	d := newAwaitDesk(t, api.SupersedeQueue)
+	d.must(stackOf("s", container("cache")))
+	_, err := d.scale(d.Context(), &api.ScaleServiceRequest{Service: "s/web", Replicas: 2})
+	d.finish()
+	require.Equal(t, 1, d.world.Serving("s/cache"))
+	require.Equal(t, api.OutcomeSucceeded, d.awaited(3).Outcome)
+	require.NoError(t, err)
+}
