@@ -118,17 +118,42 @@ func dueTo(other *api.Service, health *api.HealthVerdict, text string) *api.Verd
 
 // adviseOnDependency replaces the advice on requests that fail because of a dependency. A rollback wouldn't help.
 func (s service) adviseOnDependency() {
+	for _, p := range s.status.Problems {
+		if p.Code == api.SymptomRequestsFailing {
+			p.Advice = cmp.Or(s.adviceDuringOutage(), s.adviceAfterOutage(p.Since), p.Advice)
+		}
+	}
+}
+
+// adviceDuringOutage returns what to do about the dependency that the service's health blames, or "".
+func (s service) adviceDuringOutage() string {
 	cause := s.status.Health.Cause
 	if cause.GetDependency() == "" {
-		return
+		return ""
 	}
 	advice := "run `orch explain " + cause.Dependency + "`"
 	if s.view.NodeNamed(cause.Node).GetDrainStops() {
 		advice = "when you are done with its node, run `orch node activate " + cause.Node + "`"
 	}
-	for _, p := range s.status.Problems {
-		if p.Code == api.SymptomRequestsFailing {
-			p.Advice = "it needs " + cause.Dependency + ", which isn't working; " + advice
-		}
+	return "it needs " + cause.Dependency + ", which isn't working; " + advice
+}
+
+// symptomLag is how long nodes go on reporting failed requests if no new ones show that they work again.
+const symptomLag = 5 * time.Minute
+
+// adviceAfterOutage returns the advice on requests that began to fail before a dependency came back just now, or "".
+func (s service) adviceAfterOutage(failingSince *timestamppb.Timestamp) string {
+	if failingSince == nil {
+		return "" // its agents are too old to say
 	}
+	other, _ := s.findService(s.allNeeds(), func(health *api.HealthVerdict) bool {
+		since := health.Since.AsTime()
+		serves := health.State == api.HealthOK && health.Serving > 0
+		return serves && since.After(failingSince.AsTime()) && s.now.Sub(since) < symptomLag
+	})
+	if other == nil {
+		return ""
+	}
+	return fmt.Sprintf("it needs %s, which has only just become ready; if new requests still fail, "+
+		"read `orch logs %s --since 5m`", other.Id, s.row.Stack)
 }

@@ -2,6 +2,7 @@ package verdict_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -29,4 +30,22 @@ func TestHealthBeginsWithAFailedCheckOrASymptom(t *testing.T) {
 		s.then(nil)
 		require.Equal(t, start, s.status().Health.Since.AsTime(), name)
 	}
+}
+
+func TestFailuresFromBeforeADependencyRecoveredAdviseNoRollback(t *testing.T) {
+	s := newSite(t)
+	s.deploy()
+	s.update()
+	s.SetReady("shop/db.1#1", false)
+	facts := proto.CloneOf(s.State.View().NodeNamed("a").Facts)
+	facts.Symptoms = []*api.Symptom{{
+		Kind: api.SymptomRequestsFailing, Service: "shop/web", Version: s.status().Services[1].Version,
+		Since: timestamppb.New(s.Now), LastFailureAt: timestamppb.New(s.Now),
+	}}
+	s.then(s.NodeSet("a", &api.SetNode{Facts: facts}))
+	s.SetReady("shop/db.1#1", true)
+	s.then(nil)
+	require.NotContains(t, s.status().Services[1].Problems[0].Advice, "rollback")
+	s.then(s.Advance(5 * time.Minute))
+	require.Contains(t, s.status().Services[1].Problems[0].Advice, "rollback")
 }
