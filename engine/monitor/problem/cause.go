@@ -3,6 +3,7 @@ package problem
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"orch/engine/api"
 )
@@ -22,7 +23,8 @@ func fold(all []Finding) (folded []Finding) {
 			continue
 		}
 		// Every webhook that would hear of it also hears of a service of the same stack.
-		if f.cause.Stack != "" && f.cause.Stack == f.Subject.Stack && !f.outlastsCause() {
+		hasCauseInStack := f.cause.Stack != "" && f.cause.Stack == f.Subject.Stack
+		if hasCauseInStack && !f.outlastsCause() && !f.isNews {
 			f.hasNoEvent = true
 		}
 		consequences[roots[i]] = append(consequences[roots[i]], f)
@@ -89,15 +91,28 @@ func (f Finding) withConsequences(all []Finding) Finding {
 func (ev *Evidence) blame(f Finding, cause *api.VerdictCause) Finding {
 	switch {
 	case cause.GetDependency() != "":
+		dependency := subject(KindService, cause.Dependency)
 		// A dependency that an operator has stopped has no problem of its own, whose advice would say what to do.
-		if command := ev.startCommands()[cause.Dependency]; command != "" {
+		if command := startCommand(ev.stackOf(dependency), ev.serviceOf(dependency)); command != "" {
 			f.Fix = Fix{Advice: "run `" + command + "`"}
 		}
-		return f.causedBy(subject(KindService, cause.Dependency))
+		f.isNews = ev.hasFailedLongAfter(f.Subject, dependency)
+		return f.causedBy(dependency)
 	case cause.GetNode() != "" && !ev.isUnrelatedMisfit(cause):
 		return f.causedBy(subject(KindNode, cause.Node))
 	}
 	return f
+}
+
+// sameIncident is for how long after a dependency has failed its alarm also speaks for the services that need it.
+const sameIncident = 15 * time.Minute
+
+// hasFailedLongAfter reports whether a service is known to have worked for long without its dependency, as a site does
+// without its cache. Whoever got the first alarm may have decided that it can wait.
+func (ev *Evidence) hasFailedLongAfter(service, dependency Subject) bool {
+	own := ev.serviceOf(service).GetHealth().GetSince()
+	other := ev.serviceOf(dependency).GetHealth().GetSince()
+	return own != nil && other != nil && own.AsTime().Sub(other.AsTime()) > sameIncident
 }
 
 // isUnrelatedMisfit reports whether a task doesn't fit on a node that is up, as for lack of memory. No other problem of

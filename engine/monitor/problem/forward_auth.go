@@ -62,14 +62,22 @@ func (ev *Evidence) startCommands() map[string]string {
 	all := map[string]string{}
 	for _, s := range ev.Stacks {
 		for _, svc := range s.Services {
-			hasNoReplicas := verdict.OfService(s, svc).Health.Cause.GetCode() == api.CauseNoReplicas
-			switch id := spec.ServiceID(s.Stack, svc.Name); {
-			case s.Stopped:
-				all[id] = "orch stack start " + s.Stack
-			case hasNoReplicas && svc.Mode == api.ModeReplicated:
-				all[id] = "orch service scale " + id + "=1"
+			if command := startCommand(s, svc); command != "" {
+				all[spec.ServiceID(s.Stack, svc.Name)] = command
 			}
 		}
 	}
 	return all
+}
+
+// startCommand returns the command that starts a service if an operator has stopped it, or "". s and svc may be nil.
+func startCommand(s *api.StackStatus, svc *api.ServiceStatus) string {
+	hasNoReplicas := verdict.OfService(s, svc).Health.Cause.GetCode() == api.CauseNoReplicas
+	switch {
+	case s.GetStopped():
+		return "orch stack start " + s.Stack
+	case hasNoReplicas && svc.GetMode() == api.ModeReplicated:
+		return "orch service scale " + spec.ServiceID(s.GetStack(), svc.Name) + "=1"
+	}
+	return ""
 }

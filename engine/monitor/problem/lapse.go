@@ -39,11 +39,13 @@ func (w *Watch) Lapsed(
 		hasChanged := isPresent && f.Acknowledgement == nil
 		isOver := !isPresent && hasEnded(rows[problemID(a)], now.Sub(t.lastSeen))
 		hasLapsed := hasChanged || isOver || HasExpired(a, now)
-		if hasLapsed {
-			lapsed = append(lapsed, a)
-		}
 		if hasLapsed && !t.hasLapsed && !isOver {
 			w.raiseAgain(problemID(a), now)
+		}
+		// An expired row silences nothing, and is all that would tell a new leader of a reminder that is still due.
+		awaitsReminder := HasExpired(a, now) && !isOver && w.isDueAgain(problemID(a))
+		if hasLapsed && !awaitsReminder {
+			lapsed = append(lapsed, a)
 		}
 		t.hasLapsed = hasLapsed
 		w.acknowledged[a.Id] = t
@@ -58,6 +60,8 @@ func hasEnded(row *api.Problem, goneFor time.Duration) bool {
 	}
 	return row.Ended // which takes longer if it flaps
 }
+
+func (w *Watch) isDueAgain(id string) bool { return w.tracked[id] != nil && w.tracked[id].isDueAgain }
 
 // raiseAgain lets a problem count as new from now on.
 func (w *Watch) raiseAgain(id string, now time.Time) {

@@ -3,6 +3,7 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
@@ -46,11 +47,18 @@ func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v 
 	}
 	// A rollout keeps enough tasks serving, and has an event of its own if it fails.
 	f.Planned = f.Severity == Warning && hasOpenRollout(svc) && len(svc.Roles) == 0
-	// A service that has never served has no clients to lose. Missing data has the event of its volume.
-	isFirstStart := cause.GetCode() == api.CauseFirstStart && isReleasing(s)
-	f.hasNoEvent = isFirstStart || ev.lacksData(f.Subject.ID)
+	f.hasNoEvent = ev.mayOnlyBeSlow(s, v.Health) || ev.lacksData(f.Subject.ID) // the volume has its own event
 	f = ev.blame(f, cause)
 	return f.causedBy(cmp.Or(f.cause, ev.nodeInReason(svc)))
+}
+
+// firstStartNotice is how long a first start may take without an event. Its release has no deadline.
+const firstStartNotice = time.Hour
+
+// mayOnlyBeSlow reports whether a service is in its first start, and so has no clients to lose, and isn't overdue yet.
+func (ev *Evidence) mayOnlyBeSlow(s *api.StackStatus, health *api.HealthVerdict) bool {
+	isFirstStart := health.Cause.GetCode() == api.CauseFirstStart && isReleasing(s)
+	return isFirstStart && ev.Now.Sub(health.Since.AsTime()) < firstStartNotice
 }
 
 // serviceFinding returns a warning that a service is unready or failing.

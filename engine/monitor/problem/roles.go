@@ -10,7 +10,7 @@ import (
 )
 
 // examineRoles adds the roles of a service that no task has or that too many have, such as the primary of a database.
-func examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
+func (ev *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding)) {
 	health := verdict.OfService(s, svc).Health
 	if health.State == api.HealthStopped || health.State == api.HealthAsleep {
 		return
@@ -25,7 +25,7 @@ func examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add func(Finding))
 				withLink(service).criticalIf(r.Single).asCause()
 			if isReleasing(s) && health.Cause.GetCode() == api.CauseFirstStart {
 				f.Severity = Transient
-				f.hasNoEvent = true
+				f.hasNoEvent = ev.mayOnlyBeSlow(s, health)
 			}
 			add(f)
 		case len(r.Tasks) > 1 && r.Single:

@@ -57,14 +57,23 @@ func sightingsOf(found []Finding) sightings {
 			if f.Planned { // while a node reboots, its services get as much time as it does
 				consequence.Planned = true
 			}
-			isOfOtherStack := f.Subject.Stack != consequence.Subject.Stack
-			all.add(sighting{Finding: consequence, hasOutsideCause: isOfNode || isOfOtherStack})
+			all.add(sighting{Finding: consequence, hasOutsideCause: f.isOutsideCauseOf(consequence)})
 			if isOfNode && consequence.Subject.Kind == KindService {
 				affectedStacks[consequence.Subject.Stack] = true
 			}
 		}
 	}
 	return all
+}
+
+// isOutsideCauseOf reports whether a finding is about a node or another stack, and its alarm speaks for a consequence.
+func (f Finding) isOutsideCauseOf(consequence Finding) bool {
+	isOfNode := f.Subject.Kind == KindNode
+	if isOfNode && consequence.Code == CodeRequestsFailing {
+		return true // on a quiet site, that begins anew with each visit
+	}
+	isOfOtherStack := f.Subject.Stack != consequence.Subject.Stack
+	return (isOfNode || isOfOtherStack) && !consequence.isNews
 }
 
 // add keeps the worse of two sightings for the same row, or merges an outage with its reason.

@@ -20,7 +20,7 @@ func (ev *Evidence) examineStack(s *api.StackStatus, add func(Finding)) {
 	}
 	for _, svc := range s.Services {
 		ev.examineService(s, svc, add)
-		examineRoles(s, svc, add)
+		ev.examineRoles(s, svc, add)
 		ev.examineDeployNotes(s, svc, add)
 	}
 	if v.Change.State == api.ChangeBlocked {
