@@ -99,6 +99,19 @@ func (c *sidecars) status(s *sidecar) *api.TaskStatus {
 	return status
 }
 
+// whyKilled returns the message of the first sidecar that had to be killed after its grace period, or "".
+func (c *sidecars) whyKilled() string {
+	if c == nil {
+		return ""
+	}
+	for _, s := range c.all {
+		if status := c.status(s); isDeclared(s) && status.GetIgnoredStopSignal() {
+			return s.label() + ": " + status.Message
+		}
+	}
+	return ""
+}
+
 // staleFiles returns the stale files that the sidecars have found.
 func (c *sidecars) staleFiles() (all []*api.StaleFiles) {
 	if c != nil {

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 
 	"orch/agent/task"
@@ -30,13 +31,14 @@ func (a *actor) reportEnd(ctx context.Context, k task.Knowledge, seen task.Obser
 	a.finish(state, message, seen)
 }
 
-// reportStopped reports the end of a task that the engine wanted to stop, and whether it had to be killed.
+// reportStopped reports the end of a task that the engine wanted to stop, and whether it or a sidecar was killed.
 func (a *actor) reportStopped(seen task.Observed) {
 	a.update(func(s *api.TaskStatus) {
 		whyKilled := ""
 		if s.State == api.TaskState_TASK_STATE_STOPPING { // otherwise it has ended before it got the signal
 			whyKilled = task.ExplainKill(a.t.Spec, s.StateSince.AsTime(), seen)
 		}
+		whyKilled = cmp.Or(whyKilled, a.sidecars.whyKilled())
 		s.State = api.TaskState_TASK_STATE_STOPPED
 		s.Ready = false
 		s.Message = whyKilled

@@ -28,3 +28,19 @@ func TestAKillAfterTheGracePeriodIsReported(t *testing.T) {
 		assert.False(t, r.known["prompt"].IgnoredStopSignal)
 	})
 }
+
+func TestAKillOfASidecarIsReportedWithItsTask(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rt.grace = 11 * time.Second
+		r.assign(true, as(main, with("logs after alone")))
+		r.settle(time.Minute)
+		r.assign(false, as(main, func(a *api.Assignment) { a.Desired, a.Drained = stop, true }))
+		r.rt.exit(main, 0)
+		r.settle(21 * time.Second) // the fake's stop of the task takes its whole time
+		r.rt.exit(main+"/logs", 137)
+		r.settle(time.Minute)
+
+		assert.True(t, r.known[main].IgnoredStopSignal, r.known[main])
+		assert.Contains(t, r.known[main].Message, `sidecar "logs": killed after 10s`)
+	})
+}
