@@ -18,7 +18,7 @@ func (s *service) commonStopWait(t *api.Task) *api.Wait {
 	if len(s.view.DataOf(s.svc.Id, t.Version)) == 0 {
 		return nil
 	}
-	for _, slot := range slotsReplacedWith(s.view.VolumesOf(s.svc.Stack), t.SlotId) {
+	for _, slot := range slotsReplacedWith(s.replaced.get(s.findReplacedCopies), t.SlotId) {
 		for _, other := range s.view.TasksIn(slot) {
 			if s.isStoppingOnReplacedData(other) {
 				s.AwaitsWriter = true // it may belong to another service, so plan again when any task has ended
@@ -29,12 +29,22 @@ func (s *service) commonStopWait(t *api.Task) *api.Wait {
 	return nil
 }
 
+// findReplacedCopies returns the stack's copies that an operation has put into the trash. Usually there are none.
+func (s *service) findReplacedCopies() (rows []*api.Volume) {
+	for _, row := range s.view.VolumesOf(s.svc.Stack) {
+		if row.Trash.GetOperation() != "" {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
 // slotsReplacedWith returns the other slots whose data has gone to the trash together with a slot's data.
 func slotsReplacedWith(rows []*api.Volume, slot string) (others []string) {
 	isOwn := map[string]bool{} // by the ids of operations
 	for _, row := range rows {
-		if op := row.Trash.GetOperation(); op != "" && slices.Contains(row.Slots, slot) {
-			isOwn[op] = true
+		if slices.Contains(row.Slots, slot) {
+			isOwn[row.Trash.Operation] = true
 		}
 	}
 	for _, row := range rows {

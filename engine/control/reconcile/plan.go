@@ -113,6 +113,7 @@ type service struct {
 	ledger       *place.Ledger                 // homeOf
 	homes        map[string]*place.Home        // homeOf, by slot id
 	dataRollback lazy[dataRollback]            // rollbackOfData
+	replaced     lazy[[]*api.Volume]           // commonStopWait
 }
 
 // lazy is a value that is computed on first use.
