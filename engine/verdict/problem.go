@@ -84,7 +84,9 @@ func KeepsFailing(s *api.ServiceStatus) bool {
 }
 
 // OnlyLacksRoomToGrow reports whether a service is only degraded because the tasks that autoscale adds fit nowhere.
-func OnlyLacksRoomToGrow(s *api.ServiceStatus) bool { return s.Autoscale != nil && s.Converged && s.Ready < s.Want }
+func OnlyLacksRoomToGrow(s *api.ServiceStatus) bool {
+	return s.Autoscale != nil && s.Converged && s.Ready < s.Want
+}
 
 // NeedsOperator reports whether its last change has failed or halted.
 func (v Verdict) NeedsOperator() bool {
