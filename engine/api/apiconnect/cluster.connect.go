@@ -523,8 +523,8 @@ type ClusterServiceClient interface {
 	SetMaintenance(context.Context, *connect.Request[api.SetMaintenanceRequest]) (*connect.Response[api.SetMaintenanceResponse], error)
 	InspectNode(context.Context, *connect.Request[api.InspectNodeRequest]) (*connect.Response[api.InspectNodeResponse], error)
 	// GetNodeCleanup asks a node what it still has to remove after its tasks have ended. It fails with Unimplemented if
-	// the node's agent is too old to tell, with FailedPrecondition if the node or its runtime is down, and with Aborted if
-	// its drain can't finish without an operator.
+	// the node's agent is too old to tell, with FailedPrecondition if the node or its runtime is down, and with Aborted
+	// if its drain can't finish without an operator.
 	GetNodeCleanup(context.Context, *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error)
 	// UpdateNode changes availability, labels or role. A change that would lose the
 	// quorum is refused.
@@ -2131,8 +2131,8 @@ type ClusterServiceHandler interface {
 	SetMaintenance(context.Context, *connect.Request[api.SetMaintenanceRequest]) (*connect.Response[api.SetMaintenanceResponse], error)
 	InspectNode(context.Context, *connect.Request[api.InspectNodeRequest]) (*connect.Response[api.InspectNodeResponse], error)
 	// GetNodeCleanup asks a node what it still has to remove after its tasks have ended. It fails with Unimplemented if
-	// the node's agent is too old to tell, with FailedPrecondition if the node or its runtime is down, and with Aborted if
-	// its drain can't finish without an operator.
+	// the node's agent is too old to tell, with FailedPrecondition if the node or its runtime is down, and with Aborted
+	// if its drain can't finish without an operator.
 	GetNodeCleanup(context.Context, *connect.Request[api.GetNodeCleanupRequest]) (*connect.Response[api.GetNodeCleanupResponse], error)
 	// UpdateNode changes availability, labels or role. A change that would lose the
 	// quorum is refused.
