@@ -31,8 +31,8 @@ func (s *service) commonStopWait(t *api.Task) *api.Wait {
 
 // findReplacedCopies returns the stack's copies that an operation has put into the trash. Usually there are none.
 func (s *service) findReplacedCopies() (rows []*api.Volume) {
-	for _, row := range s.view.VolumesOf(s.svc.Stack) {
-		if row.Trash.GetOperation() != "" {
+	for _, row := range s.view.TrashedVolumes() {
+		if row.Stack() == s.svc.Stack && row.Trash.GetOperation() != "" {
 			rows = append(rows, row)
 		}
 	}
