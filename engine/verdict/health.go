@@ -53,8 +53,10 @@ func (s service) stopped() *api.HealthVerdict {
 
 // sleeping returns the health of a service that is asleep or is waking up as usual, or nil.
 func (s service) sleeping(slots slotCounts) *api.HealthVerdict {
-	// The nodes hold its requests while it wakes, so it isn't down.
-	isWaking := slots.serving == 0 && isOrdinary(slots.worst.cause) && s.hasJustWoken()
+	// The nodes hold its requests while it wakes, so it isn't down. Its task may have to wait for room that is being
+	// freed; if there will be none, the trial of its next start says so.
+	mayStart := isOrdinary(slots.worst.cause) || slots.worst.cause.Code == api.CauseNoNode
+	isWaking := slots.serving == 0 && mayStart && s.hasJustWoken()
 	if !state.IsAsleep(s.row) && !isWaking {
 		return nil
 	}

@@ -47,7 +47,7 @@ func (j *Judge) Stack(stack string) *api.StackStatus {
 	for _, svc := range s.Services {
 		j.complete(j.view.Service(spec.ServiceID(stack, svc.Name)), svc)
 	}
-	s.Health = stackHealth(s)
+	s.Health = stackHealth(s, j.view.Stack(stack).StableRelease != 0)
 	s.Change = stackChange(s, j.view.Release(stack, s.Release))
 	return s
 }

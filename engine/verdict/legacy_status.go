@@ -16,10 +16,11 @@ func inferForStack(s *api.StackStatus) Verdict { return InferWithRelease(s, nil)
 // InferWithRelease is OfStack for the response of an older engine. With the stack's newest release, which may be nil,
 // it can also tell whether the stack has recovered from the failure of that.
 func InferWithRelease(s *api.StackStatus, newest *api.Release) Verdict {
+	health := stackHealth(s, s.GetRelease() > 1)
 	if s.GetConverged() && !s.Failed {
-		return Verdict{stackHealth(s), noChange()}
+		return Verdict{health, noChange()}
 	}
-	return Verdict{stackHealth(s), stackChange(s, newest)}
+	return Verdict{health, stackChange(s, newest)}
 }
 
 func inferForService(stack *api.StackStatus, s *api.ServiceStatus) Verdict {

@@ -113,6 +113,15 @@ func TestSituationsOfARunningSite(t *testing.T) {
 			},
 			web: "paused: ok, awaiting_operator paused",
 		},
+		"a paused release is aborted": {
+			happens: func(s *site) {
+				s.web.Update = &api.RolloutPolicy{Order: api.OrderStartFirst, OnFailure: api.OnFailurePause}
+				s.Break("web:11", "it broke", -1, -1)
+				s.update()
+				s.then(s.Signal("shop/web", api.SignalAbort))
+			},
+			web: "rolled back: ok, failed_restored release",
+		},
 		"a rollout finds no node": {
 			happens: func(s *site) {
 				s.web.Update = &api.RolloutPolicy{Order: api.OrderStartFirst}
@@ -180,6 +189,17 @@ func TestASlowFirstDeploymentIsNoFault(t *testing.T) {
 	s.Hold("shop/db", api.TaskState_TASK_STATE_RUNNING)
 	s.deploy()
 	require.Equal(t, "starting: down first_start, progressing release", inBrief(verdict.OfStack(s.status())))
+}
+
+func TestASiteIsNotDownWhileAServiceIsAdded(t *testing.T) {
+	s := newSite(t)
+	s.deploy()
+	worker := proto.CloneOf(s.web)
+	worker.Name = "worker"
+	s.Hold("shop/worker", api.TaskState_TASK_STATE_RUNNING)
+	_, err := s.Apply(&api.StackSpec{Name: "shop", Services: []*api.ServiceSpec{s.db, s.web, worker}}, "run")
+	s.then(err)
+	require.Equal(t, "converging: degraded first_start, progressing release", inBrief(verdict.OfStack(s.status())))
 }
 
 func TestAnOutageKeepsItsStartAcrossRestarts(t *testing.T) {

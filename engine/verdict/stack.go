@@ -13,8 +13,8 @@ import (
 )
 
 // stackHealth returns the health of the stack's worst service. So a stack is down if any of its services is, and only
-// asleep if none is running.
-func stackHealth(s *api.StackStatus) *api.HealthVerdict {
+// asleep if none is running. isEstablished says that one of its releases has succeeded.
+func stackHealth(s *api.StackStatus, isEstablished bool) *api.HealthVerdict {
 	var worst *api.HealthVerdict
 	for _, svc := range s.GetServices() {
 		health := OfService(s, svc).Health
@@ -23,6 +23,10 @@ func stackHealth(s *api.StackStatus) *api.HealthVerdict {
 		}
 		if isDueToOperation(s, health) {
 			continue // the stack names the database that is being restored, and not its clients
+		}
+		// A site goes on serving while a release adds a service to it, which may wait behind a canary for hours.
+		if isEstablished && health.Cause.GetCode() == api.CauseFirstStart && servesAnything(s) {
+			health = newHealth(api.HealthDegraded, fact{health.Cause, health.Since})
 		}
 		if worst == nil || compareHealth(health, worst) > 0 {
 			worst = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
@@ -37,6 +41,11 @@ func stackHealth(s *api.StackStatus) *api.HealthVerdict {
 		return &api.HealthVerdict{State: api.HealthOK}
 	}
 	return worst
+}
+
+func servesAnything(s *api.StackStatus) bool {
+	serves := func(svc *api.ServiceStatus) bool { return OfService(s, svc).Health.Serving > 0 }
+	return slices.ContainsFunc(s.Services, serves)
 }
 
 // isDueToOperation reports whether a health blames a service of the stack that is down for an operation on its volume.
@@ -169,9 +178,13 @@ func isRestored(s *api.StackStatus) bool {
 	if s.Outcome == api.OutcomeRolledBack {
 		return true
 	}
-	// The release may itself have been an operator's rollback, which has failed and was undone.
-	isUndone := func(svc *api.ServiceStatus) bool {
-		return OfService(s, svc).Change.State == api.ChangeFailedRestored && rollout.IsRevert(svc.Rollout)
-	}
-	return s.StableRelease != 0 && slices.ContainsFunc(s.Services, isUndone)
+	// A release that isn't undone as a whole may have changed nothing else, as when its only rollout is aborted.
+	return s.StableRelease != 0 && hasChange(s, api.ChangeFailedRestored) && !hasChange(s, api.ChangeFailedMixed)
+}
+
+// hasChange reports whether the change of any service of a stack has a state.
+func hasChange(s *api.StackStatus, changeState string) bool {
+	return slices.ContainsFunc(s.Services, func(svc *api.ServiceStatus) bool {
+		return OfService(s, svc).Change.State == changeState
+	})
 }

@@ -102,15 +102,21 @@ func (c *cluster) countReplicas(slots map[string]bool) int {
 }
 
 // healthOfStack returns the health that a stack must have, given that of its services.
-func healthOfStack(stack *api.StackStatus) string {
+func (c *cluster) healthOfStack(stack *api.StackStatus) string {
 	if stack.Stopped || stack.Removed {
 		return api.HealthStopped
 	}
 	hasFault := slices.ContainsFunc(stack.Services, func(s *api.ServiceStatus) bool {
 		return verdict.OfService(stack, s).HasFault()
 	})
+	servesAlready := c.State.View().Stack(stack.Stack).StableRelease != 0 &&
+		slices.ContainsFunc(stack.Services, func(s *api.ServiceStatus) bool { return s.Health.Serving > 0 })
 	has := map[string]bool{}
 	for _, s := range stack.Services {
+		if servesAlready && s.Health.Cause.GetCode() == api.CauseFirstStart {
+			has[api.HealthDegraded] = true
+			continue
+		}
 		isQuietJob := s.Mode == api.ModeJob && s.Health.State == api.HealthOK
 		yieldsToFault := hasFault && s.Health.Cause.GetCode() == api.CauseFirstStart
 		if !isQuietJob && !yieldsToFault && s.Health.Cause.GetCode() != api.CauseRemoved {

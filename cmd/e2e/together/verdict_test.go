@@ -37,7 +37,7 @@ func (c *cluster) checkVerdicts() {
 			c.checkVerdict(svc.Id, verdict.OfService(stack, s))
 		}
 		c.checkVerdict(stack.Stack, verdict.OfStack(stack))
-		c.check(checkSummary(stack))
+		c.check(c.checkSummary(stack))
 	}
 }
 
@@ -107,8 +107,8 @@ func (c *cluster) checkCause(id, of string, cause *api.VerdictCause) error {
 }
 
 // checkSummary returns an error if a stack looks better than one of its services.
-func checkSummary(stack *api.StackStatus) error {
-	if want := healthOfStack(stack); stack.Health.State != want {
+func (c *cluster) checkSummary(stack *api.StackStatus) error {
+	if want := c.healthOfStack(stack); stack.Health.State != want {
 		return fmt.Errorf("a stack that is %s counts as %s: %s", want, stack.Health.State, stack.Stack)
 	}
 	alarm := map[verdict.Tone]int{verdict.Warn: 1, verdict.Bad: 2}

@@ -21,10 +21,14 @@ func verdictElement(health, change notice) *tree.Element {
 
 // healthNotice says whether a stack, or one of its services, serves.
 func (s *clusterState) healthNotice(stack string, v verdict.Verdict) notice {
+	since := sinceText(v.Health.Since)
+	if since != "" && v.Health.State == api.HealthOK {
+		since = "at least " + since // earlier tasks may have served without a gap
+	}
 	return notice{
 		Tone:   healthBadge(v).Tone,
 		Title:  link{Text: "Health: " + verdict.HealthWords(v.Health.State)},
-		Since:  sinceText(v.Health.Since),
+		Since:  since,
 		Text:   []string{causeText(v.Health.Cause)},
 		Causes: s.causeLinks(stack, v.Health.Cause),
 	}
