@@ -28,10 +28,11 @@ func OfProblem(row *api.Problem) *api.Event {
 	}
 	also := ". Also: "
 	if row.Ended {
-		also = ". Also over: "
+		also = ". Also cleared: "
 		e.Type = api.ProblemEnded
-		// The text is the alarm's, so that a reader can match the two. None of it need be true any more.
-		e.Message = "this is over: " + e.Message + " (quoted from its alarm)"
+		// The text is the alarm's, so that a reader can match the two. Parts of it may still be true, such as that
+		// the old release is serving, so only the alarm is said to be over.
+		e.Message = "the alarm is cleared. It had said: " + e.Message
 	} else {
 		e.Fix = row.Fix
 		e.Message += ". To fix it: " + row.Fix

@@ -203,7 +203,7 @@ func TestProblemsThatBeginTogetherAreOneMessage(t *testing.T) {
 	l.sent("", "node n1: problem raised … Also: node n2 … Also: service blog/web … Also: service shop/db … shop/web")
 	l.finds(10*time.Second, webFails)
 	l.finds(time.Hour)
-	l.sent("", "node n1: problem ended … Also over: service shop/web")
+	l.sent("", "node n1: problem ended … Also cleared: service shop/web")
 	l.sent("blog", "blog/web: problem raised", "blog/web: problem ended")
 	l.sent("shop", "shop/db: problem raised … Also: service shop/web", "shop/db: problem ended")
 	events, _, _ := l.history.Since(0)
@@ -392,7 +392,7 @@ func TestAnEndDoesNotPresentItsAlarmAsCurrent(t *testing.T) {
 	l.finds(time.Hour, disks...)
 	l.sent("", "1 more, which `orch doctor` lists")
 	l.finds(time.Hour)
-	l.sent("", "this is over: … (quoted from its alarm). Also over: node b: … 1 more, which `orch events` lists")
+	l.sent("", "the alarm is cleared. It had said: … Also cleared: node b: … 1 more, which `orch events` lists")
 }
 
 // Only the problem has a code and a fix, and receivers match its end with it.
