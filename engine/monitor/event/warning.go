@@ -77,20 +77,26 @@ func QuorumAtRisk(v state.View, now time.Time) []*api.Event {
 	engines := v.Engines()
 	var down []string
 	allPlanned := true
-	var follows *api.Event
+	var lastToFail *api.Node
 	for _, n := range engines {
-		if n.Status == api.NodeDown {
-			down = append(down, n.Name)
-			allPlanned = allPlanned && drain.IsPlannedStop(n, n.LastOutage)
+		if n.Status != api.NodeDown {
+			continue
 		}
-		if hasJustRaisedAlarm(n, now) { // a chat gets the risk as a part of that alarm
-			follows = &api.Event{Type: "node.down"}
+		down = append(down, n.Name)
+		allPlanned = allPlanned && drain.IsPlannedStop(n, n.LastOutage)
+		if lastToFail == nil || n.StatusSince.AsTime().After(lastToFail.StatusSince.AsTime()) {
+			lastToFail = n
 		}
 	}
 	up := len(engines) - len(down)
 	quorum := len(engines)/2 + 1
 	if len(down) == 0 || up > quorum {
 		return nil
+	}
+	// A chat gets the risk as a part of the alarm about the last engine. The earlier alarms came before the risk.
+	var follows *api.Event
+	if hasJustRaisedAlarm(lastToFail, now) {
+		follows = &api.Event{Type: "node.down"}
 	}
 	message := fmt.Sprintf(
 		"%d of %d engines are up (down: %s): if one more fails, no task is replaced; see `orch cluster info`",

@@ -65,3 +65,19 @@ func TestWarnings(t *testing.T) {
 	after(76*day, "certificate.expiring acme.test")
 	after(87*day, "certificate.expiring acme.test, certificate.expiring own.test")
 }
+
+func TestTheRiskOnlyFollowsTheAlarmThatCarriedIt(t *testing.T) {
+	for order, follows := range map[string]bool{"flapping b": true, "b flapping": false} {
+		w := simulate.New()
+		for name := range strings.FieldsSeq("flapping b c d e") {
+			require.NoError(t, w.NodeUp(&api.Node{Id: name, Role: api.RoleEngine}))
+		}
+		require.NoError(t, w.NodeDown("flapping"))
+		require.NoError(t, w.NodeUp(&api.Node{Id: "flapping", Role: api.RoleEngine}))
+		for name := range strings.FieldsSeq(order) {
+			require.NoError(t, w.Advance(20*time.Second))
+			require.NoError(t, w.NodeDown(name))
+		}
+		require.Equal(t, follows, event.QuorumAtRisk(w.State.View(), w.Now)[0].Follows != nil, order)
+	}
+}
