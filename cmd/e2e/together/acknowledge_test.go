@@ -114,8 +114,7 @@ func TestAnAcknowledgedNodeHidesNothingOfAStack(t *testing.T) {
 		const acknowledge = "orch problem acknowledge --reason known "
 		c.succeeds(t, acknowledge+"node_down "+node, "(?s)still count.*service_unready team-app/db")
 		c.fails(t, "orch doctor", "(?m)^service team-app/db")
-		c.do("team: "+acknowledge+"service_unready team-app/db", 0)
-		c.do("team: "+acknowledge+"volume_unusable team-app/data", 20*time.Minute)
+		c.do("team: "+acknowledge+"service_unready team-app/db", 20*time.Minute)
 		c.succeeds(t, "orch doctor", "Nothing else is wrong")
 
 		c.do("up "+node, 10*time.Second)

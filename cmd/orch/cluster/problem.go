@@ -61,7 +61,8 @@ node's, need an admin.`,
 				fmt.Fprintf(out, "Acknowledged %s %s.\n", problemArgs(a.Code, a.Subject), problem.Until(a))
 			}
 			if len(r.Remaining) > 0 {
-				fmt.Fprintln(out, "These consequences still count until they are acknowledged separately:")
+				fmt.Fprintln(out, "These problems still count, each with what `orch doctor` lists below it,\n"+
+					"until they are acknowledged too:")
 			}
 			for _, p := range r.Remaining {
 				fmt.Fprintf(out, "    %s\n", problemArgs(p.Code, p.Subject))

@@ -72,7 +72,7 @@ func Acknowledge(found []Finding, code Code, subjectID string) (rows []*api.Ackn
 			Extent: f.signature.extent, Cause: cause,
 		})
 	}
-	for _, f := range Unfold(found) {
+	for _, f := range unfoldAsShown(found) {
 		if f.Subject.ID != subjectID || rowCode(f.Code) != rowCode(code) {
 			continue
 		}
@@ -88,7 +88,7 @@ func Acknowledge(found []Finding, code Code, subjectID string) (rows []*api.Ackn
 			}
 		}
 	}
-	return rows, remaining
+	return rows, regroup(remaining)
 }
 
 // Withdraw returns the stored rows that acknowledge a problem, followed by those that were made with them.
@@ -108,8 +108,8 @@ func Withdraw(stored []*api.Acknowledgement, code Code, subjectID string) (rows 
 	return rows
 }
 
-// SplitAcknowledged separates the findings that count from those that are acknowledged. A consequence that counts is
-// taken out of a cause that doesn't.
+// SplitAcknowledged separates the findings that count from those that are acknowledged. The consequences that count
+// are taken out of a cause that doesn't, and regrouped.
 func SplitAcknowledged(found []Finding) (counting, acknowledged []Finding) {
 	for _, f := range found {
 		if f.Acknowledgement == nil {
@@ -118,7 +118,7 @@ func SplitAcknowledged(found []Finding) (counting, acknowledged []Finding) {
 		}
 		open, covered := SplitAcknowledged(f.Consequences)
 		f.Consequences = covered
-		counting = append(counting, open...)
+		counting = append(counting, regroup(open)...)
 		acknowledged = append(acknowledged, f)
 	}
 	return counting, acknowledged

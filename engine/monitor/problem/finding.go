@@ -31,6 +31,7 @@ type Finding struct {
 	isCause      bool    // findings that name its subject as their cause are folded into it; see fold
 	hasNoEvent   bool    // it is only listed, because another finding's event tells the same
 	cause        Subject // the node or service whose outage explains this finding, if any
+	usedBy       Subject // a service that uses the volume; see regroup
 	isNews       bool    // it began so long after its cause that the alarm for that can't speak for it
 	networkCheck string  // the kind of check that has failed; each is raised and ended on its own
 	failedChecks int     // how many of that kind

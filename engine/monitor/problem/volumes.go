@@ -42,6 +42,7 @@ func unusableVolume(v *api.VolumeStatus) Finding {
 	outlastsOutage := v.Row.Missing || v.Row.Unowned || v.Row.Outdated
 	if v.Condition == api.VolumeUnreachable && !outlastsOutage {
 		f.cause = subject(KindNode, v.Node)
+		f.usedBy = firstUser(v)
 		f.Advice = safeAdvice(v) // the node's finding has the other steps, once for all volumes
 	}
 	return f.criticalIf(v.Condition != api.VolumeUnowned) // its data is there, and only has to be adopted
