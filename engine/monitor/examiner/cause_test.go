@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -26,6 +27,10 @@ func (e *engine) doToSite(step string) error {
 		return e.deploySite(name)
 	case "slow": // by slot
 		w.Fate = func(t *api.Task) simulate.Fate { return simulate.Fate{NeverReady: t.SlotId == "shop/"+name} }
+	case "start": // how long it takes
+		d, err := time.ParseDuration(name)
+		w.Fate = func(*api.Task) simulate.Fate { return simulate.Fate{Start: d} }
+		return err
 	case "crash":
 		w.Break(name, "it broke", -1, -1)
 		for _, t := range w.State.View().TasksOf("shop/" + name) {

@@ -2,6 +2,7 @@ package problem
 
 import (
 	"strings"
+	"time"
 
 	"orch/engine/api"
 )
@@ -36,6 +37,11 @@ type Finding struct {
 	networkCheck string  // the kind of check that has failed; each is raised and ended on its own
 	failedChecks int     // how many of that kind
 	signature    signature
+
+	// These are for withPlannedRestarts.
+	isInPlannedOutage bool      // it is Planned because an operator has stopped a node
+	isStarting        bool      // the service only lacks tasks that are starting, and none of them has failed
+	lastFailure       time.Time // of failing requests; zero if it is unknown
 }
 
 // Title returns the heading under which Problem is shown.

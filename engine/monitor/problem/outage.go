@@ -48,6 +48,7 @@ func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v 
 	// A rollout keeps enough tasks serving, and has an event of its own if it fails.
 	f.Planned = f.Severity == Warning && hasOpenRollout(svc) && len(svc.Roles) == 0
 	f.hasNoEvent = ev.mayOnlyBeSlow(s, v.Health) || ev.lacksData(f.Subject.ID) // the volume has its own event
+	f.isStarting = cause.GetCode() == api.CauseStarting
 	f = ev.blame(f, cause)
 	return f.causedBy(cmp.Or(f.cause, ev.nodeInReason(svc)))
 }

@@ -33,6 +33,9 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 	cause := verdict.OfService(s, svc).Health.Cause
 	for _, symptom := range svc.Problems {
 		f := symptomFinding(service, symptom)
+		if f.Code == CodeRequestsFailing {
+			f.lastFailure = ev.lastFailedRequest(id)
+		}
 		// The other symptoms, such as a lack of memory, name their own cause.
 		if cause.GetDependency() != "" && (f.Code == CodeRequestsFailing || f.Code == CodeTaskRestarting) {
 			f = ev.blame(f, cause)

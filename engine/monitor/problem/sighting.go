@@ -56,6 +56,7 @@ func sightingsOf(found []Finding) sightings {
 		for _, consequence := range f.Consequences {
 			if f.Planned { // while a node reboots, its services get as much time as it does
 				consequence.Planned = true
+				consequence.isInPlannedOutage = isOfNode || f.isInPlannedOutage
 			}
 			all.add(sighting{Finding: consequence, hasOutsideCause: f.isOutsideCauseOf(consequence)})
 			if isOfNode && consequence.Subject.Kind == KindService {

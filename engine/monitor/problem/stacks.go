@@ -34,7 +34,7 @@ func addAsPlanned(add func(Finding)) func(Finding) {
 	return func(f Finding) {
 		// What a node's outage causes is only as planned as that outage, which may be another node's.
 		if f.cause.Kind != KindNode {
-			f.Planned = true
+			f = f.inPlannedOutage()
 		}
 		add(f)
 	}

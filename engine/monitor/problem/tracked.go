@@ -16,6 +16,8 @@ type trackedProblem struct {
 	lastSeen      time.Time
 	unreportedFor time.Duration // how long it has been there without a row, or worse than its row says
 	endDelay      time.Duration // how long it has to be gone to end; this grows if it flaps
+
+	lastInPlannedOutage time.Time // zero if it never was part of one, or has been gone since
 }
 
 // update records that a problem is there now. row is its open row or nil, and previous is the time of the examination

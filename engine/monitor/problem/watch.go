@@ -70,7 +70,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	if w.tracked == nil {
 		w.tracked = map[string]*trackedProblem{}
 	}
-	present := sightingsOf(found)
+	present := sightingsOf(w.withPlannedRestarts(found, now))
 	for id, current := range present {
 		if t := w.tracked[id]; t != nil {
 			t.update(current, t.told(open[id]), w.examinedAt, now)
@@ -87,6 +87,7 @@ func (w *Watch) observe(found []Finding, open map[string]*api.Problem, now time.
 	}
 	for id, t := range w.tracked {
 		_, t.isPresent = present[id]
+		t.notePlannedOutage(now)
 		// A problem that is gone is remembered for a while, in order to notice if it flaps.
 		if open[id] == nil && now.Sub(t.lastSeen) > maxEndDelay {
 			delete(w.tracked, id)
