@@ -38,10 +38,21 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 		return s.explainObstacle(fact{onNode(obstacle.Cause, obstacle.Node, text), t.Wait.Since}, slotTasks)
 	case t.Failures > 0:
 		return s.blameFailure(fact{because(api.CauseTaskFailing, status.WhyRestarting(t, slotTasks)), t.FailingSince})
+	case s.isOverdue(t):
+		return s.blameFailure(fact{because(api.CauseTaskUnready, text), outSince(slotTasks)})
 	case t.Wait != nil: // an ordinary wait, unless it is for a service that won't come
 		return s.blameWait(text, t.Wait.Since)
 	}
 	return fact{}
+}
+
+// isOverdue reports whether a task should have passed its first health check by now.
+func (s service) isOverdue(t *api.Task) bool {
+	// A first start may take much longer than later ones, as when a database is created, and has no clients to lose.
+	if s.isNew() || s.row.Spec.Mode == api.ModeJob {
+		return false
+	}
+	return status.HasNeverPassedCheck(s.row, t, s.now)
 }
 
 // explainObstacle traces the obstacle that a task's wait reports back to a dependency or a node, if it can.

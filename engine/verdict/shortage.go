@@ -91,14 +91,35 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 	latest := state.Latest(tasks)
 	switch {
 	case state.Wanted(latest):
-		return s.starting(status.Reason(latest), outSince(tasks))
+		return s.starting(describeStart(latest, tasks), outSince(tasks))
 	case state.Live(latest):
-		return s.starting(fmt.Sprintf("waiting for the old task %s to stop", latest.Id), latest.StopSince)
+		return s.starting(describeStop(latest), latest.StopSince)
 	}
 	if why := status.WhyNotRestarted(s.row, slot, tasks); why != "" {
 		return fact{because(api.CauseTaskFailing, why), cmp.Or(latest.FailingSince, latest.Status.StateSince)}
 	}
 	return s.whyNoTask()
+}
+
+// describeStart says why the latest of a slot's tasks isn't ready yet. The task before it may explain that better.
+func describeStart(latest *api.Task, tasks []*api.Task) string {
+	previous := state.Latest(tasks[:slices.Index(tasks, latest)])
+	isStopping := state.Live(previous) && !state.Wanted(previous)
+	hasCrashed := previous.GetStatus().GetState() == api.TaskState_TASK_STATE_FAILED
+	switch {
+	case latest.Wait != nil:
+		return status.Reason(latest)
+	case latest.Hold && isStopping:
+		return describeStop(previous)
+	// The first crash after a time of health isn't counted in Failures, so faultOf doesn't report it.
+	case hasCrashed && previous.Version == latest.Version:
+		return api.Failure(previous, latest.SlotId+" is restarting: "+status.Reason(latest))
+	}
+	return status.Reason(latest)
+}
+
+func describeStop(old *api.Task) string {
+	return fmt.Sprintf("waiting for the old task %s to stop", old.Id)
 }
 
 // whyNoTask returns why a task has yet to be created. No row says since when it has been wanted: the stack may have

@@ -18,15 +18,17 @@ func (s *summary) needsComposeHint() bool {
 	if s.svc.Spec.ComposeProject == "" || !isPending {
 		return false
 	}
-	return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), s.hasNeverPassedCheck)
+	return slices.ContainsFunc(s.view.TasksOf(s.svc.Id), func(t *api.Task) bool {
+		return HasNeverPassedCheck(s.svc, t, s.now)
+	})
 }
 
-// hasNeverPassedCheck reports whether a task is still starting, long after its start period. It has to be wanted and
+// HasNeverPassedCheck reports whether a task is still starting, long after its start period. It has to be wanted and
 // known to run, which IsUnready includes.
-func (s *summary) hasNeverPassedCheck(t *api.Task) bool {
+func HasNeverPassedCheck(svc *api.Service, t *api.Task, now time.Time) bool {
 	if !state.IsUnready(t) || t.Status.State != api.TaskState_TASK_STATE_STARTING || t.Status.StartedAt == nil {
 		return false
 	}
-	patience := s.svc.Spec.GetTask().GetHealth().GetStartPeriod().AsDuration() + unhealthyAfter
-	return s.now.Sub(t.Status.StartedAt.AsTime()) >= patience
+	patience := svc.Spec.GetTask().GetHealth().GetStartPeriod().AsDuration() + unhealthyAfter
+	return now.Sub(t.Status.StartedAt.AsTime()) >= patience
 }
