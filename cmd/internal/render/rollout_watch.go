@@ -63,15 +63,16 @@ type rolloutProgress struct {
 	json bool
 
 	// What print has written so far.
-	titled     *api.Rollout // the rollout as it was at the last title; nil before the first
-	printedOps int          // how many ops of the journal follow that title
-	announced  *position    // where the rollout was at the last call of printWaitOrOutcome, or nil
+	titled     *api.Rollout      // the rollout as it was at the last title; nil before the first
+	printedOps int               // how many ops of the journal follow that title
+	announced  map[position]bool // where the rollout was at the calls of printWaitOrOutcome
 }
 
 // position is how far a rollout has got. Many statuses have the same one, as each change of a slot sends a status.
 type position struct {
 	ops     int // the length of the journal
 	outcome string
+	wait    string // without digits, so that neither a countdown nor a crash loop repeats its lines
 }
 
 // status prints the status of the rollout.
@@ -99,7 +100,7 @@ func (p *rolloutProgress) print(s *api.RolloutStatus) {
 		fmt.Fprintln(p.out, rolloutTitle(s))
 		p.titled = s.Rollout
 		p.printedOps = 0
-		p.announced = nil
+		p.announced = map[position]bool{}
 	}
 	p.printEndedOps(s.Rollout)
 	p.printWaitOrOutcome(s)
@@ -138,10 +139,13 @@ func (p *rolloutProgress) printEndedOps(r *api.Rollout) {
 func (p *rolloutProgress) printWaitOrOutcome(s *api.RolloutStatus) {
 	r := s.Rollout
 	current := position{ops: len(r.Journal), outcome: r.Outcome}
-	if p.announced != nil && *p.announced == current {
+	if r.Outcome == "" {
+		current.wait = withoutDigits(s.WaitsFor)
+	}
+	if p.announced[current] {
 		return
 	}
-	p.announced = &current
+	p.announced[current] = true
 	if r.Outcome != "" {
 		fmt.Fprintln(p.out, withReason(r.Outcome, r.Reason)) // scripts read this line
 		return

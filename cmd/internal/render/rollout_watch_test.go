@@ -37,3 +37,12 @@ func TestASuccessorSaysWhatItWaitsFor(t *testing.T) {
 	successor := &api.RolloutStatus{Rollout: &api.Rollout{Id: "s/web~2"}, WaitsFor: "cache"}
 	require.Equal(t, watched(first)+watched(successor), watched(first, successor, successor))
 }
+
+func TestAWaitIsPrintedAgainForEachNewReason(t *testing.T) {
+	waits := func(text string) *api.RolloutStatus {
+		return &api.RolloutStatus{Rollout: &api.Rollout{Id: "s/web~1"}, WaitsFor: text}
+	}
+	out := watched(waits("preparing"), waits("check 1 failed"), waits("check 2 failed"), waits("preparing"))
+	_, lines, _ := strings.Cut(out, "\n")
+	require.Equal(t, "… preparing\n… check 1 failed\n", lines)
+}
