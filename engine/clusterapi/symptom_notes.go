@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -15,6 +16,7 @@ type symptomNotes struct {
 	view     state.View
 	now      time.Time
 	problems map[string][]*api.ServiceProblem // by service
+	failing  map[string][]string              // by service: the versions whose requests fail
 
 	// Tasks come sorted by service, so it is enough to remember the last result of hasSymptoms.
 	lastService     string
@@ -22,7 +24,9 @@ type symptomNotes struct {
 }
 
 func newSymptomNotes(v state.View, now time.Time) *symptomNotes {
-	return &symptomNotes{view: v, now: now, problems: map[string][]*api.ServiceProblem{}}
+	return &symptomNotes{
+		view: v, now: now, problems: map[string][]*api.ServiceProblem{}, failing: map[string][]string{},
+	}
 }
 
 // of returns what is wrong with a ready task on node n, which may be nil, or "".
@@ -36,7 +40,8 @@ func (s *symptomNotes) of(t *api.Task, n *api.Node) string {
 		}
 	}
 	for _, p := range s.serviceProblems(t) {
-		if p.Slot == t.SlotId || p.Code == api.SymptomRequestsFailing { // failing requests concern all slots
+		isOfVersion := p.Code == api.SymptomRequestsFailing && slices.Contains(s.failing[t.ServiceId], t.Version)
+		if p.Slot == t.SlotId || isOfVersion {
 			return p.Text
 		}
 	}
@@ -52,8 +57,10 @@ func (s *symptomNotes) serviceProblems(t *api.Task) []*api.ServiceProblem {
 	if t.Attempt <= status.RestartNotice && !s.hasSymptoms(t.ServiceId) {
 		return nil
 	}
-	all := status.Service(s.view, s.view.Service(t.ServiceId), s.now).Problems
+	svc := s.view.Service(t.ServiceId)
+	all := status.Service(s.view, svc, s.now).Problems
 	s.problems[t.ServiceId] = all
+	s.failing[t.ServiceId] = status.FailingVersions(s.view, svc)
 	return all
 }
 

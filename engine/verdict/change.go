@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/control/rollout"
+	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -73,6 +74,11 @@ func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
 	op := openOp(r)
 	if op.GetKind() == api.OpWaitSignal {
 		waits.cause.Code = api.CauseSignal
+		// The status only names the signal, which would give all clients a version that is known to fail.
+		abort := status.AbortAdvice(s.view, s.row)
+		if abort != "" && s.status.Health.Cause.GetCode() == api.CauseSymptom {
+			waits.cause.Text += "; " + abort
+		}
 		return newChange(api.ChangeAwaitingOperator, waits)
 	}
 	if why := s.obstacleOfOp(op); why.cause != nil {

@@ -93,10 +93,26 @@ func signals(r *api.Rollout) []*api.Signal {
 	if halted || r.Outcome == api.OutcomeFailed {
 		offer(api.SignalRetry, "restart it from the first step")
 	}
-	// From is nil in a service's first rollout.
-	canGoBack := r.Phase == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
-	if canGoBack && (isUnderway || halted) {
+	if CanAbort(r) {
 		offer(api.SignalAbort, fmt.Sprintf("roll it back to version %s", r.FromVersion))
 	}
 	return all
+}
+
+// CanAbort reports whether an operator can abort a rollout, which may be nil.
+func CanAbort(r *api.Rollout) bool {
+	// From is nil in a service's first rollout.
+	canGoBack := r.GetPhase() == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
+	return canGoBack && (r.Outcome == "" || state.Halted(r))
+}
+
+// ShouldResume reports whether resuming, and not a retry, is the way to continue a rollout: an operator has paused it,
+// or its rollback is halted, which a retry would turn around.
+func ShouldResume(r *api.Rollout) bool {
+	if !state.Halted(r) {
+		return false
+	}
+	hasFailed := len(r.Journal) > 0 && r.Journal[len(r.Journal)-1].Kind == api.OpFail
+	isPausedByOperator := r.Outcome == api.OutcomePaused && !hasFailed
+	return isPausedByOperator || r.Phase == api.PhaseRollback
 }

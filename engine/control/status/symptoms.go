@@ -34,7 +34,7 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if s.svc.Removed || s.view.Stack(s.svc.Stack).GetStopped() {
 		return nil
 	}
-	byKind, failingNodes := s.currentSymptoms()
+	byKind, failingNodes := currentSymptoms(s.view, s.svc)
 	failing := byKind[api.SymptomRequestsFailing]
 	for _, kind := range causes {
 		if byKind[kind] == nil {
@@ -50,6 +50,11 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if failing != nil && !isCauseKnown {
 		all = append(all, s.requestsProblem(failing, failingNodes))
 	}
+	for _, problem := range all {
+		if abort := AbortAdvice(s.view, s.svc); abort != "" {
+			problem.Advice += "; " + abort
+		}
+	}
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
 		all = append(all, TaskProblem(s.svc, warnings...))
 	}
@@ -60,11 +65,11 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 }
 
 // currentSymptoms returns the service's symptoms by kind, and the sorted names of the nodes that see its requests fail.
-func (s *summary) currentSymptoms() (byKind map[string][]*api.Symptom, failingNodes []string) {
+func currentSymptoms(v state.View, svc *api.Service) (byKind map[string][]*api.Symptom, failingNodes []string) {
 	byKind = map[string][]*api.Symptom{}
-	for _, n := range s.view.NodesWithSymptoms(s.svc.Id) {
+	for _, n := range v.NodesWithSymptoms(svc.Id) {
 		for _, symptom := range n.Facts.Symptoms {
-			if symptom.Service != s.svc.Id || !isUp(n) || !s.isCurrent(symptom) {
+			if symptom.Service != svc.Id || !isUp(n) || !isCurrent(v, symptom) {
 				continue
 			}
 			byKind[symptom.Kind] = append(byKind[symptom.Kind], symptom)
@@ -83,8 +88,8 @@ func (s *summary) requestsProblem(symptoms []*api.Symptom, nodes []string) *api.
 	requests := sum(symptoms, (*api.Symptom).GetRequests)
 	return &api.ServiceProblem{
 		Service: s.svc.Name, Code: api.SymptomRequestsFailing, Since: earliestStart(symptoms),
-		Text: fmt.Sprintf("%d of the last %d requests through %s have failed: %s",
-			failed, requests, prose.FirstFew(nodes), symptoms[0].LastFailure),
+		Text: fmt.Sprintf("%d of the last %d %s through %s have failed: %s",
+			failed, requests, countedRequests(s.view, s.svc), prose.FirstFew(nodes), symptoms[0].LastFailure),
 		Advice: FailureAdvice(s.view, s.svc, s.now),
 	}
 }
@@ -153,15 +158,15 @@ func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
 }
 
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say
-// nothing about a version if one of its tasks has become ready since.
-func (s *summary) isCurrent(symptom *api.Symptom) bool {
+// nothing about a version if one of its tasks has become ready since, or if all of them are being stopped.
+func isCurrent(v state.View, symptom *api.Symptom) bool {
 	if symptom.Task != "" {
-		return state.Wanted(s.view.Task(symptom.Task))
+		return state.Wanted(v.Task(symptom.Task))
 	}
 	// Failing requests belong to a version, not to a task.
 	var newest time.Time
-	for _, t := range s.view.TasksOf(s.svc.Id) {
-		if t.Version == symptom.Version && state.Ready(t) {
+	for _, t := range v.TasksOf(symptom.Service) {
+		if t.Version == symptom.Version && state.Serving(t) {
 			newest = span.Later(newest, t.Status.ReadySince.AsTime())
 		}
 	}
