@@ -58,3 +58,25 @@ func TestTheFormAcknowledgesEachProblemOfItsNotice(t *testing.T) {
 	require.Equal(t, "port_taken n1 known", c.got[1].Code+" "+c.got[1].Subject+" "+c.got[1].Comment)
 	require.Equal(t, 48*time.Hour, c.got[1].Duration.AsDuration())
 }
+
+func TestTheNoticeOfAPausedRolloutAcknowledgesItsProblem(t *testing.T) {
+	c := newRolloutCluster(t)
+	c.status.Rollout.Outcome = api.OutcomePaused
+	s, cs := overviewState(t, c)
+	cs.info.Cluster = &api.Cluster{Version: api.CommandSet}
+	cs.service("shop/web").Rollout = c.status.Rollout
+	f := problem.Finding{
+		Code: problem.CodeServiceFailing, About: "service shop/web", Problem: "as doctor says",
+		Subject: problem.Subject{Kind: problem.KindService, ID: "shop/web", Stack: "shop"},
+	}
+	render := func() string {
+		d := diagnosis{at: time.Now(), findings: []problem.Finding{f}}
+		return s.attention(t.Context(), cs, d, canaryTraffic{}, false).Render()
+	}
+	require.Contains(t, render(), `value="acknowledge"`)
+	require.NotContains(t, render(), "doctor says")
+
+	f.Acknowledgement = &api.Acknowledgement{By: "ann"}
+	require.Contains(t, render(), `value="withdraw"`)
+	require.NotContains(t, render(), `value="acknowledge"`)
+}

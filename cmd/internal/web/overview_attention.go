@@ -9,6 +9,8 @@ import (
 	"orch/engine/api"
 	"orch/engine/monitor/problem"
 	"orch/engine/spec"
+	"orch/engine/verdict"
+	"orch/internal/prose"
 )
 
 const (
@@ -28,7 +30,8 @@ func (s *session) attention(
 	}
 	fetched, _ := firstOf(open, maxFetchedRollouts, showAll, "")
 	rollouts := s.rolloutNotices(ctx, cs, fetched)
-	problems := cs.problems(cs.findingsToShow(d.findings, rollouts))
+	findings, covered := cs.splitFindings(d.findings, rollouts)
+	problems := cs.problems(findings)
 	if d.err != nil {
 		problems = append(problems, notice{
 			Tone: warn, Title: link{Text: "The cluster can't be checked for problems"},
@@ -41,6 +44,9 @@ func (s *session) attention(
 	first, _ := firstOf(byUrgency, shownNotices, showAll, "")
 	for _, r := range first {
 		r.Comparison = canaries.compare(ctx, s.client, cs.service(r.service).GetRollout())
+		if f, isCovered := covered[r.service]; isCovered {
+			r.Buttons = append(r.Buttons, cs.acknowledgeButton([]problem.Finding{f})...)
+		}
 		if r.Tone == busy {
 			advancing = append(advancing, r.element("rollout:"+r.service))
 		} else {
@@ -62,7 +68,7 @@ func (s *session) attention(
 	case d.at.IsZero():
 		items = append(items, element("attention:state", "overview-quiet", badge{"Checking for problems…", idle}))
 	case len(items) == 0 && !cs.hasBadStack() && cs.problem == "": // the diagnosis may be older than a failure
-		items = append(items, element("attention:state", "overview-quiet", badge{"Nothing needs you.", good}))
+		items = append(items, element("attention:state", "overview-quiet", cs.quietState()))
 	}
 	return element("attention", "overview-attention", nil, items...)
 }
@@ -83,27 +89,62 @@ func (s *session) rolloutNotices(ctx context.Context, cs *clusterState, rollouts
 	return all
 }
 
-// findingsToShow leaves out the findings that are transient, out of date, or covered by the notice of a rollout.
-func (s *clusterState) findingsToShow(findings []problem.Finding, rollouts []serviceNotice) (shown []problem.Finding) {
-	hasNotice := map[string]bool{} // by the id of a service or the name of its stack
-	for _, r := range rollouts {
-		stack, _ := spec.SplitServiceID(r.service)
-		hasNotice[r.service] = true
-		hasNotice[stack] = true
-	}
+// splitFindings returns the findings that need a notice of their own and, by service, the worst one that the notice of
+// its rollout covers. It leaves out the findings that are transient or out of date.
+func (s *clusterState) splitFindings(
+	findings []problem.Finding, rollouts []serviceNotice,
+) (shown []problem.Finding, covered map[string]problem.Finding) {
+	covered = map[string]problem.Finding{}
 	for _, f := range findings {
-		isAboutRollout := f.Code == problem.CodeReleaseHalted || f.Code == problem.CodeServiceFailing
-		if f.Code == problem.CodeChangeBlocked {
-			isAboutRollout = hasNotice[f.See.ID] // it may be another service of the stack that is blocked
-		}
-		// A finding with consequences stays, because they are only shown inside its notice.
-		repeatsNotice := isAboutRollout && hasNotice[f.Subject.ID] && len(f.Consequences) == 0
-		if repeatsNotice || f.Severity == problem.Transient || s.isGone(f.Subject) {
+		if f.Severity == problem.Transient || s.isGone(f.Subject) {
 			continue
 		}
-		shown = append(shown, f)
+		i := slices.IndexFunc(rollouts, func(r serviceNotice) bool { return r.covers(f) })
+		if i < 0 {
+			shown = append(shown, f)
+			continue
+		}
+		service := rollouts[i].service
+		if other, exists := covered[service]; !exists || f.Severity > other.Severity {
+			covered[service] = f
+		}
 	}
-	return shown
+	return shown, covered
+}
+
+// covers reports whether a finding would only repeat the notice of a rollout.
+func (r serviceNotice) covers(f problem.Finding) bool {
+	if len(f.Consequences) > 0 || f.Acknowledgement != nil {
+		return false // these are only shown inside the finding's own notice
+	}
+	stack, _ := spec.SplitServiceID(r.service)
+	switch f.Code {
+	case problem.CodeReleaseHalted:
+		return f.Subject.ID == stack
+	case problem.CodeServiceFailing:
+		return f.Subject.ID == r.service
+	case problem.CodeChangeBlocked:
+		return f.See.ID == r.service // it may be another service of the stack that is blocked
+	default:
+		return false
+	}
+}
+
+// quietState returns what the overview says if it has no notice.
+func (s *clusterState) quietState() badge {
+	var starting []string
+	for _, st := range s.stacks {
+		if verdict.OfStack(st).Health.Cause.GetCode() == api.CauseFirstStart {
+			starting = append(starting, st.Stack)
+		}
+	}
+	switch len(starting) {
+	case 0:
+		return badge{"Nothing needs you.", good}
+	case 1:
+		return badge{"Stack " + starting[0] + " is still starting. Nothing needs you so far.", busy}
+	}
+	return badge{"Stacks " + prose.FirstFew(starting) + " are still starting. Nothing needs you so far.", busy}
 }
 
 func (s *clusterState) hasBadStack() bool {

@@ -110,6 +110,14 @@ func TestOverviewAttention(t *testing.T) {
 			},
 			lacks: "Nothing needs you",
 		},
+		"first start": {
+			spoil: func(s *clusterState) {
+				cause := &api.VerdictCause{Code: api.CauseFirstStart}
+				s.stacks[0].Health = &api.HealthVerdict{State: api.HealthDown, Cause: cause}
+				s.stacks[0].Change = &api.ChangeVerdict{State: api.ChangeProgressing}
+			},
+			has: "Stack shop is still starting.", lacks: "notice",
+		},
 		"no leader": {
 			spoil: func(s *clusterState) { s.info.Leader = "" }, has: "no leader", lacks: "Nothing needs you",
 		},

@@ -5,7 +5,7 @@ import (
 
 	"orch/cmd/internal/render"
 	"orch/engine/api"
-	"orch/engine/state"
+	"orch/engine/control/status"
 )
 
 // rolloutButtons returns a button for each signal that the operator can send to a rollout. At most one is primary.
@@ -16,21 +16,11 @@ func rolloutButtons(cs *clusterState, r *api.RolloutStatus) []offered {
 	var all []button
 	for _, signal := range r.Signals {
 		// Resuming a rollout that a failure has halted restarts it, as retrying does.
-		if signal.Name != api.SignalResume || rolloutResumes(r.Rollout) {
+		if signal.Name != api.SignalResume || status.ShouldResume(r.Rollout) {
 			all = append(all, signalButton(r, signal))
 		}
 	}
 	return cs.offer(all...)
-}
-
-// rolloutResumes reports whether resuming is the way to continue a rollout: an operator has paused it, or its rollback
-// is halted, which a retry would turn around.
-func rolloutResumes(r *api.Rollout) bool {
-	if !state.Halted(r) {
-		return false
-	}
-	isPausedByOperator := r.Outcome == api.OutcomePaused && lastOp(r).GetKind() != api.OpFail
-	return isPausedByOperator || r.Phase == api.PhaseRollback
 }
 
 func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
@@ -46,7 +36,7 @@ func signalButton(r *api.RolloutStatus, signal *api.Signal) button {
 	case api.SignalResume:
 		b.Style = primary
 	case api.SignalRetry:
-		if !rolloutResumes(r.Rollout) {
+		if !status.ShouldResume(r.Rollout) {
 			b.Style = primary
 		}
 		b.Dialog = &question{Title: "Retry " + subject + "?", Confirm: "Retry", Text: []string{
