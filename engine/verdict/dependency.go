@@ -10,7 +10,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/control/reconcile"
 	"orch/engine/spec"
+	"orch/engine/state"
 )
 
 // A known cause comes first. If web depends on api, api depends on db, and the node of db is down, then the causes of
@@ -60,6 +62,42 @@ func (s service) blameWait(text string, since *timestamppb.Timestamp) fact {
 		return fact{}
 	}
 	return fact{dueTo(other, health, text), since}
+}
+
+// awaitedStart returns the id of the starting service at the end of the dependencies that this one waits for, or "".
+func (s service) awaitedStart() string {
+	isStarting := func(health *api.HealthVerdict) bool {
+		code := health.Cause.GetCode()
+		return health.State == api.HealthDown && (code == api.CauseFirstStart || code == api.CauseStarting)
+	}
+	// A job is never down, so the search goes on to what a migration is waiting for.
+	waiting := []*api.Service{s.row}
+	for i := 0; i < len(waiting); i++ {
+		awaited := s.awaitedBy(waiting[i])
+		if other, health := s.findService(awaited, isStarting); other != nil {
+			return cmp.Or(health.Cause.Dependency, other.Id)
+		}
+		for _, other := range awaited {
+			if other.Spec.Mode == api.ModeJob && !slices.Contains(waiting, other) {
+				waiting = append(waiting, other)
+			}
+		}
+	}
+	return ""
+}
+
+// awaitedBy returns the dependencies that keep all tasks of a service from starting.
+func (s service) awaitedBy(row *api.Service) (all []*api.Service) {
+	if slices.ContainsFunc(s.view.TasksOf(row.Id), state.MayRun) {
+		return nil
+	}
+	for _, d := range reconcile.Dependencies(s.view, row, s.now) {
+		other := s.view.Service(spec.ServiceID(row.Stack, d.Service))
+		if other != nil && d.Missing != "" {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // findService returns the first of some services whose health matches, or nil.

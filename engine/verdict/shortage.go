@@ -51,6 +51,9 @@ func (s service) countSlots() slotCounts {
 	if c.worst.cause == nil { // if it lacks tasks, their slots have yet to be created
 		c.addLoss(s.whyNoTask())
 	}
+	if c.worst.cause.Code == api.CauseFirstStart {
+		c.worst.cause.Dependency = s.awaitedStart()
+	}
 	return c
 }
 

@@ -92,7 +92,7 @@ func TestDoctorAndWebhooksFollowTheVerdict(t *testing.T) {
 		{"slow:web.2 site:web 20m", "warning service_unready shop/web;note stack_changing shop;", "", ""},
 		{
 			"slow:api.1 site:web 4m",
-			"transient service_unready shop/api;transient service_unready shop/web;note stack_changing shop;", "", "",
+			"transient service_unready shop/api;note stack_changing shop;", "", "",
 		},
 	} {
 		t.Run(c.steps, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"orch/engine/control/status"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/phrase"
 	"orch/engine/verdict"
 )
 
@@ -31,7 +32,7 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, ad
 		}
 		add(f)
 	case hasOwnFailure:
-		f := ev.serviceFinding(s, svc, v, v.Change.Cause.GetText())
+		f := ev.serviceFinding(s, svc, v, describeFailure(s, svc))
 		add(f.criticalIf(verdict.KeepsFailing(svc)))
 	}
 }
@@ -68,6 +69,9 @@ func (ev *Evidence) serviceFinding(
 ) Finding {
 	id := spec.ServiceID(s.Stack, svc.Name)
 	service := subject(KindService, id)
+	if state.Halted(svc.Rollout) {
+		problem = "its rollout " + phrase.Outcome(svc.Rollout.Outcome) + ", and " + problem
+	}
 	f := service.finding(CodeServiceUnready, problem, "run `orch explain "+id+"`").withLink(service).asCause()
 	if v.HasServingTask() && (v.NeedsOperator() || verdict.KeepsFailing(svc)) {
 		f.Code = CodeServiceFailing
@@ -79,6 +83,20 @@ func (ev *Evidence) serviceFinding(
 		f.See = Subject{} // a link can't replace this advice
 	}
 	return f
+}
+
+// describeFailure says why the change of a service has failed or halted. After a halt, it first says whether the
+// service serves, since the failure of a new task reads like an outage.
+func describeFailure(s *api.StackStatus, svc *api.ServiceStatus) string {
+	v := verdict.OfService(s, svc)
+	why := v.Change.Cause.GetText()
+	switch {
+	case !state.Halted(svc.Rollout):
+		return why
+	case v.Health.State == api.HealthOK:
+		return "it is still serving: " + why
+	}
+	return "it is " + verdict.HealthWords(v.Health.State) + ": " + why
 }
 
 func describeOutage(svc *api.ServiceStatus, v verdict.Verdict) string {
@@ -124,11 +142,7 @@ func hasOpenRollout(svc *api.ServiceStatus) bool {
 func (ev *Evidence) continuationAdvice(s *api.StackStatus, svc *api.ServiceStatus) string {
 	id := spec.ServiceID(s.Stack, svc.Name)
 	if state.Halted(svc.Rollout) {
-		advice := "`orch rollout resume " + id + "` continues its rollout"
-		if mayHaveRefusedOp(svc.Rollout) {
-			advice += "; if the cause is in its playbook, change that and deploy it again"
-		}
-		return advice
+		return haltAdvice(s, id, svc.Rollout)
 	}
 	if ev.hasReleaseFinding(s) {
 		return "" // the release's finding has that advice
@@ -141,6 +155,22 @@ func (ev *Evidence) continuationAdvice(s *api.StackStatus, svc *api.ServiceStatu
 		return "deploy the version that should run"
 	}
 	return "`orch rollout retry " + id + "` starts its rollout again"
+}
+
+// haltAdvice names the ways on for the halted rollout of a service.
+func haltAdvice(s *api.StackStatus, id string, r *api.Rollout) string {
+	advice := "`orch rollout retry " + id + "` starts its rollout again"
+	isRetryRefused := r.Release != s.Release || s.Phase == api.PhaseRollback
+	if status.ShouldResume(r) || isRetryRefused {
+		advice = "`orch rollout resume " + id + "` continues its rollout"
+	}
+	if mayHaveRefusedOp(r) {
+		advice += "; if the cause is in its playbook, change that and deploy it again"
+	}
+	if status.CanAbort(r) {
+		advice += "; to roll it back instead, run `orch rollout abort " + id + "`"
+	}
+	return advice
 }
 
 // mayHaveRefusedOp reports whether a rollout has halted right after a failed op that isn't a wait or a job. Its policy
