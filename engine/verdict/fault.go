@@ -5,6 +5,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/control/status"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -19,11 +20,12 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 	if status.IsKnownToServe(t, node) {
 		return fact{}
 	}
+	if node.GetStatus() == api.NodeDown {
+		return fact{onNode(api.CauseNodeDown, node.Name, s.describeLoss(t, node)), node.StatusSince}
+	}
 	text := status.Reason(status.TaskAsShown(t, node))
 	hasBeenReady := t.Status.GetReadySince() != nil
 	switch obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase()); {
-	case node.GetStatus() == api.NodeDown:
-		return fact{onNode(api.CauseNodeDown, node.Name, text), node.StatusSince}
 	case t.Status.GetUnobservedSince() != nil:
 		return fact{onNode(api.CauseNodeFaulty, node.GetName(), text), t.Status.UnobservedSince}
 	case !state.Wanted(t):
@@ -44,6 +46,15 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 		return s.blameWait(text, t.Wait.Since)
 	}
 	return fact{}
+}
+
+// describeLoss returns that the node of a task is down.
+func (s service) describeLoss(t *api.Task, node *api.Node) string {
+	// The service must not run twice, so the task's wait explains why no other one starts.
+	if t.Unreachable && t.Wait != nil && spec.AtMostOne(s.row.Spec) {
+		return phrase.Reason(t.Wait)
+	}
+	return phrase.Text(phrase.AwaitsNode(node.Name))
 }
 
 // isOverdue reports whether a task should have passed its first health check by now.
