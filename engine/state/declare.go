@@ -90,36 +90,11 @@ func (w *writer) updateJob(d declaredService, old, job *api.Service) (action str
 			setRunVersion(job, noVersion) // no run has its version now, so the control loop starts one
 			return api.ActionRun
 		}
-		// A service is scaled in the middle of a migration. Without a step, no rollout would wait for the run, and its
-		// failure would roll nothing back [release_joins_a_run].
-		if w.joinsRun(d.release, old) {
-			if isUnproven(old) {
-				return api.ActionCreate // as in the release that has added the job, so the steps keep their order
-			}
-			return api.ActionRun
-		}
 	}
 	if isSameSpec(old.Spec, d.spec) {
 		return noStep
 	}
 	return api.ActionChange
-}
-
-// joinsRuns is the command set since which a release has a step for a run that an earlier one has left unfinished.
-const joinsRuns = 14
-
-// joinsRun reports whether r takes over the run of a job's version, because that is in progress or still due.
-func (w *writer) joinsRun(r *api.Release, job *api.Service) bool {
-	if w.set < joinsRuns {
-		return false
-	}
-	// No job may hold up an operator's rollback, nor undo it by failing in a later release.
-	if isOperatorRollback(r) || job.Tolerated {
-		return false
-	}
-	run := DeclaredRun(job)
-	isDue := run.GetVersion() != job.Version
-	return isDue || run.GetOutcome() == ""
 }
 
 // updateService changes svc, a copy of the row old. A new image needs a rollout, for example, and the service keeps its

@@ -14,7 +14,7 @@ import (
 // policy is to queue newer ones: r then has to wait for it. A queued release is always superseded, so at most one
 // waits.
 func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool) {
-	isRollback := isOperatorRollback(r) // a rollback overtakes everything
+	isRollback := TakesDataBack(r) || r.Pace != "" // a rollback overtakes everything
 	// A release makes no progress in a stack that is stopped or being removed, so it isn't worth waiting for.
 	mayWait := !st.Stopped && !st.Removed && !isRollback
 	for _, other := range w.Releases(r.Stack) {
@@ -29,8 +29,6 @@ func (w *writer) supersedeReleases(st *api.Stack, r *api.Release) (mustWait bool
 	}
 	return mustWait
 }
-
-func isOperatorRollback(r *api.Release) bool { return TakesDataBack(r) || r.Pace != "" }
 
 // hasQueueingRollout reports whether a stack has a rollout in progress whose policy is to queue newer releases.
 func (w *writer) hasQueueingRollout(stack string) bool {

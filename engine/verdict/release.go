@@ -40,20 +40,40 @@ func (j *Judge) Release(stack string, number uint64) *api.StackStatus {
 // carrierOf returns the number of the release whose outcome decides about the changes of a release. That is its own
 // number, unless it was superseded by scales that carry those changes on.
 func carrierOf(v state.View, stack string, number uint64) uint64 {
-	if isScale(v.Release(stack, number)) {
+	awaited := v.Release(stack, number)
+	if isScale(awaited) {
 		return number // it only changes counts, which the next scale may overrule
 	}
-	for isCarriedOn(v.Release(stack, number), v.Release(stack, number+1)) {
-		number++
+	for carrier := number; ; carrier++ {
+		r := v.Release(stack, carrier)
+		next := v.Release(stack, carrier+1)
+		isInconclusive := hasSucceededEarly(r, awaited)
+		isOpen := isInconclusive || r.GetOutcome() == api.OutcomeSuperseded
+		if isOpen && isCarriedOn(r, next) {
+			continue
+		}
+		// The status of the newest release also waits for all services, but that of an older one only has its outcome.
+		if isInconclusive && next != nil {
+			return number
+		}
+		return carrier
 	}
-	return number
+}
+
+// hasSucceededEarly reports whether a scale has succeeded without a step that the awaited release had yet to finish.
+// For example, it has none for a migration that was already running. Both releases may be nil.
+func hasSucceededEarly(scale, awaited *api.Release) bool {
+	isLeftOut := func(step *api.ReleaseStep) bool {
+		return step.State != api.StepDone && state.Step(scale, step.Service) == nil
+	}
+	return scale.GetOutcome() == api.OutcomeSucceeded && slices.ContainsFunc(awaited.GetSteps(), isLeftOut)
 }
 
 func isScale(r *api.Release) bool { return phrase.CauseOf(r).GetCode() == phrase.Scale(nil).Code }
 
-// isCarriedOn reports whether the success of the next release would also be a success of r. Both may be nil.
+// isCarriedOn reports whether the success of the next release would also be a success of r. next may be nil.
 func isCarriedOn(r, next *api.Release) bool {
-	if r.GetOutcome() != api.OutcomeSuperseded || !isScale(next) {
+	if !isScale(next) {
 		return false
 	}
 	// A scale doesn't try again what has failed, so it can succeed where r couldn't any more.

@@ -82,8 +82,8 @@
 //	    release_changes_the_mode
 //	a release that superseded another is rolled back with the changes of both:
 //	    superseded_and_rolled_back
-//	a release takes over the rollouts and runs that it still wants, and ends the others:
-//	    release_joins_a_rollout release_joins_a_run superseded_before_its_turn
+//	a release takes over the rollouts that it still wants, and ends the others:
+//	    release_joins_a_rollout superseded_before_its_turn
 //	the stuck task of a superseded update makes room for a surge:
 //	    superseded_by_a_surge superseded_by_a_twin superseded_by_a_global_surge
 //	faults of a host (its runtime, disk, addresses) aren't failures of the version:
