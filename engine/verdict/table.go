@@ -142,7 +142,17 @@ func ServiceState(stack *api.StackStatus, s *api.ServiceStatus) string {
 	if e.IsAboutBadHealth() && s.Mode != api.ModeJob {
 		return e.State
 	}
+	if IsMoveBlocked(s) {
+		return api.ChangeBlocked
+	}
 	return s.GetState()
+}
+
+// IsMoveBlocked reports whether a service serves, while the tasks that should take over without a rollout can't start,
+// as after a change of its constraints. Its own word for that is "starting".
+func IsMoveBlocked(s *api.ServiceStatus) bool {
+	serves := s.GetHealth().GetState() == api.HealthOK
+	return serves && s.State == api.ServiceStarting && s.Change.GetState() == api.ChangeBlocked
 }
 
 // ServiceBadge returns the badge of a service. Where the table only says "converging" or "running", it has the

@@ -150,6 +150,9 @@ func stateText(s verdict.ServiceStanding) string {
 	if isJob && s.Activity == api.ServiceRunning && hasWaitingTask {
 		return api.ServiceWaiting // a run counts as running before its task has started
 	}
+	if verdict.IsMoveBlocked(s.Status) {
+		return api.ChangeBlocked
+	}
 	isFullyUpdated := s.Status.Want > 0 && s.Status.Updated == s.Status.Want
 	if !isJob && s.Activity == api.ServiceStarting && isFullyUpdated {
 		return "finishing" // only old tasks have yet to stop

@@ -55,3 +55,15 @@ func TestAServiceMayRecoverAfterARollback(t *testing.T) {
 		require.Regexp(t, want, failureText(released(s), ""))
 	}
 }
+
+func TestTasksThatCannotMoveAreBlockedInEveryView(t *testing.T) {
+	web := &api.ServiceStatus{
+		Name: "web", State: api.ServiceStarting, Want: 2, Ready: 2, Updated: 2, Reason: "no node fits",
+		Health: &api.HealthVerdict{State: api.HealthOK},
+		Change: &api.ChangeVerdict{State: api.ChangeBlocked, Cause: &api.VerdictCause{Text: "no node fits"}},
+	}
+	s := &api.StackStatus{Services: []*api.ServiceStatus{web}}
+	require.Equal(t, "web: blocked 2/2: no node fits", statusLineOf(released(s).Services[0]).text)
+	require.Equal(t, "blocked", verdict.ServiceState(s, web))
+	require.Equal(t, "no node fits", ServiceWhy(s, web))
+}

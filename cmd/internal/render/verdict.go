@@ -50,13 +50,18 @@ func ServiceWhy(stack *api.StackStatus, s *api.ServiceStatus) string {
 	v := verdict.OfService(stack, s)
 	// If the verdict has no cause, the reason may still have a remark, such as the time of a job's next run.
 	why := cmp.Or(whyOf(v, (*api.VerdictCause).GetText), s.Reason)
+	if verdict.IsMoveBlocked(s) {
+		why = v.Change.Cause.GetText() // STATE already says "blocked"
+	}
 	if v.HasFault() && v.Change.State == api.ChangeFailedRestored && !repeats(v.Change.Cause, v.Health.Cause) {
 		why += "; its last rollout was rolled back: " + v.Change.Cause.GetText()
 	}
 	if why == status.Symptom(s) || why == s.NextStart.GetProblem() {
-		return cmp.Or(s.Warning, why) // the warning starts with these, and may have more to say
+		why = cmp.Or(s.Warning, why) // the warning starts with these, and may have more to say
+	} else {
+		why = withHints(s, why)
 	}
-	return withHints(s, why)
+	return verdict.WithClosedRoutes(why, s)
 }
 
 // withHints adds to the text of a cause what else the user of a service needs to understand it.

@@ -56,6 +56,7 @@ func stackCardOf(st *api.StackStatus) stackCard {
 	if a := verdict.AftermathOf(st); a != nil && v.HasFailed() && v.IsHealthy() {
 		c.Why = asSentence(a.Failure) // a notice has the reason
 	}
+	c.Why = verdict.WithClosedRoutes(c.Why, st.Services...)
 	for _, svc := range st.Services {
 		for _, address := range svc.Urls {
 			l := urlLink(address)

@@ -32,7 +32,7 @@ func (s *session) loadExplanation(ctx context.Context, e *recent[api.Explanation
 func serviceVerdict(cs *clusterState, id string, e *api.Explanation) *tree.Element {
 	stack, _ := spec.SplitServiceID(id)
 	v := cs.verdictOf(id)
-	health := cs.healthNotice(stack, v)
+	health := cs.healthNotice(stack, v, cs.service(id))
 	if !v.IsHealthy() {
 		health.Text = withDetails(health.Text, cs.service(id), e)
 	}
@@ -69,7 +69,7 @@ func serviceWarnings(svc *api.ServiceStatus, v verdict.Verdict) *tree.Element {
 		return nil // they are among the details of its health
 	}
 	texts := mapped(svc.Problems, func(p *api.ServiceProblem) string { return p.Text + ". " + asSentence(p.Advice) })
-	if svc.Warning != "" {
+	if svc.Warning != "" && svc.Warning != svc.Maintenance { // the notice on its health has the maintenance
 		texts = append(texts, svc.Warning)
 	}
 	if len(texts) == 0 {

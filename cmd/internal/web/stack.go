@@ -122,9 +122,9 @@ func stackServices(st *api.StackStatus) *tree.Element {
 func serviceNote(st *api.StackStatus, svc *api.ServiceStatus) string {
 	v := verdict.OfService(st, svc)
 	if v.IsHealthy() && v.Change.State == api.ChangeFailedRestored {
-		return svc.Warning // the stack's verdict says why the release has failed
+		return verdict.WithClosedRoutes(svc.Warning, svc) // the stack's verdict says why the release has failed
 	}
-	return cmp.Or(whyText(v), svc.Warning)
+	return verdict.WithClosedRoutes(cmp.Or(whyText(v), svc.Warning), svc)
 }
 
 // readyCell returns the ready tasks of a service, and what decides their count if the playbook doesn't.

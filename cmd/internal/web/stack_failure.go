@@ -15,7 +15,7 @@ func stackVerdict(cs *clusterState, st *api.StackStatus) *tree.Element {
 	if hasFailedOrPaused(v) {
 		change = withAftermath(change, st)
 	}
-	return verdictElement(cs.healthNotice(st.Stack, v), change)
+	return verdictElement(cs.healthNotice(st.Stack, v, st.Services...), change)
 }
 
 func hasFailedOrPaused(v verdict.Verdict) bool {

@@ -19,8 +19,8 @@ func verdictElement(health, change notice) *tree.Element {
 	return group("verdict", "verdict", health.element("verdict:health"), change.element("verdict:change"))
 }
 
-// healthNotice says whether a stack, or one of its services, serves.
-func (s *clusterState) healthNotice(stack string, v verdict.Verdict) notice {
+// healthNotice says whether a stack, or one of its services, serves. v is the verdict on the given services.
+func (s *clusterState) healthNotice(stack string, v verdict.Verdict, services ...*api.ServiceStatus) notice {
 	since := sinceText(v.Health.Since)
 	if since != "" && v.Health.State == api.HealthOK {
 		since = "at least " + since // earlier tasks may have served without a gap
@@ -29,7 +29,7 @@ func (s *clusterState) healthNotice(stack string, v verdict.Verdict) notice {
 		Tone:   healthBadge(v).Tone,
 		Title:  link{Text: "Health: " + verdict.HealthWords(v.Health.State)},
 		Since:  since,
-		Text:   []string{causeText(v.Health.Cause)},
+		Text:   []string{verdict.WithClosedRoutes(causeText(v.Health.Cause), services...)},
 		Causes: s.causeLinks(stack, v.Health.Cause),
 	}
 }

@@ -71,3 +71,13 @@ func TestRoutesOnlyShowHealth(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesSayWhichRoutesAreClosed(t *testing.T) {
+	const maintenance = "shop.test is in maintenance"
+	cs := clusterWithVerdict(&api.HealthVerdict{State: api.HealthOK}, &api.ChangeVerdict{State: api.ChangeNone})
+	cs.service("shop/web").Maintenance = maintenance
+	require.Contains(t, stackVerdict(cs, cs.stack("shop")).Render(), maintenance)
+	require.Contains(t, serviceVerdict(cs, "shop/web", nil).Render(), maintenance)
+	require.Equal(t, maintenance, stackCardOf(cs.stack("shop")).Why)
+	require.Equal(t, maintenance, serviceNote(cs.stack("shop"), cs.service("shop/web")))
+}

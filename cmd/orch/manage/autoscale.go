@@ -38,9 +38,10 @@ func stackWhy(stack *api.StackStatus) (state, why string) {
 	state, why = render.StackState(stack)
 	if a := verdict.AftermathOf(stack); a != nil && a.Serving != "" {
 		if verdict.OfStack(stack).Entry().IsAboutBadHealth() { // then why isn't the reason of the release
-			return state, why + "; " + a.Summary()
+			why += "; " + a.Summary()
+		} else {
+			why = a.Summary() + ": " + why
 		}
-		why = a.Summary() + ": " + why
 	}
 	var names []string
 	for _, s := range stack.Services {
@@ -51,7 +52,7 @@ func stackWhy(stack *api.StackStatus) (state, why string) {
 	if why == "" && len(names) > 0 {
 		why = "asleep: " + strings.Join(names, ", ")
 	}
-	return state, why
+	return state, verdict.WithClosedRoutes(why, stack.Services...)
 }
 
 // printAsleep prints the asleepNote below a table, on standard error.

@@ -48,7 +48,7 @@ would let it start.`,
 			return err
 		}
 		for _, slot := range r.Slots {
-			if t := failedTask(slot); t != nil {
+			if t := failedTask(r.Status, slot, args[0]); t != nil {
 				render.PrintLastOutput(cmd.Context(), out, client, t)
 				break // mostly, all fail for the same reason
 			}
@@ -71,9 +71,10 @@ func printServiceState(out io.Writer, e *api.Explanation) {
 	if whyHealth == "" && whyChange == "" {
 		remark = s.Reason // such as the time of a job's next run
 	}
+	whyHealth = verdict.WithClosedRoutes(whyHealth, s)
 	// The other parts of the warning are the cause of its health, or among the problems below.
 	lines := []string{
-		render.HealthLine(v, whyHealth), render.ChangeLine(v, whyChange), remark, status.OtherWarning(s), s.Maintenance,
+		render.HealthLine(v, whyHealth), render.ChangeLine(v, whyChange), remark, status.OtherWarning(s),
 	}
 	for _, line := range lines {
 		if line != "" {
@@ -163,9 +164,22 @@ func printSlot(out io.Writer, slot *api.SlotExplanation) error {
 }
 
 // failedTask returns the newest attempt of a slot that failed after its start, or that runs and isn't ready, or nil.
-func failedTask(slot *api.SlotExplanation) *api.Task {
+// It skips those of past releases, unless the user has asked about that very task.
+func failedTask(svc *api.ServiceStatus, slot *api.SlotExplanation, askedID string) *api.Task {
 	return cli.First(slot.Tasks, func(t *api.Task) bool {
 		s := t.Status
-		return s.GetStartedAt() != nil && !s.Ready && s.State != api.TaskState_TASK_STATE_STOPPED
+		hasFailed := s.GetStartedAt() != nil && !s.Ready && s.State != api.TaskState_TASK_STATE_STOPPED
+		return hasFailed && (t.Id == askedID || !isOfPastRelease(svc, t))
 	})
+}
+
+// isOfPastRelease reports whether a task has ended with a version that says nothing about its service any more.
+func isOfPastRelease(svc *api.ServiceStatus, t *api.Task) bool {
+	hasEnded := t.Status.GetState() >= api.TaskState_TASK_STATE_COMPLETE
+	if !hasEnded || t.Version == svc.Version {
+		return false
+	}
+	// The service may have left that version because of this very failure.
+	isRollingBack := svc.Rollout.GetPhase() == api.PhaseRollback && svc.Rollout.Outcome == ""
+	return !isRollingBack && !verdict.OfService(nil, svc).NeedsOperator()
 }

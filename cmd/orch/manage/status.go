@@ -171,7 +171,8 @@ func printStackVerdict(out io.Writer, s *api.StackStatus) {
 		whyChange = "" // it would repeat the first line
 	}
 	fmt.Fprintln(out, term.Line(head))
-	fmt.Fprintln(out, term.Line(render.HealthLine(v, verdict.Describe(v.Health.Cause))))
+	whyHealth := verdict.WithClosedRoutes(verdict.Describe(v.Health.Cause), s.Services...)
+	fmt.Fprintln(out, term.Line(render.HealthLine(v, whyHealth)))
 	fmt.Fprintln(out, term.Line(render.ChangeLine(v, whyChange)))
 	for _, line := range aftermath {
 		fmt.Fprintln(out, line)
@@ -183,7 +184,7 @@ func ownWhy(s *api.StackStatus, svc *api.ServiceStatus) string {
 	why := render.ServiceWhy(s, svc)
 	repeatsRelease := svc.Reason != "" && verdict.OwnReason(s, svc) == ""
 	if repeatsRelease && !verdict.OfService(s, svc).Entry().IsAboutBadHealth() {
-		why = svc.Warning
+		why = verdict.WithClosedRoutes(svc.Warning, svc)
 	}
 	for _, p := range svc.Problems {
 		why = cmp.Or(why, p.Text)

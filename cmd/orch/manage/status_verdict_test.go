@@ -71,3 +71,31 @@ func TestTheComposeHintOutlivesAnotherCause(t *testing.T) {
 	printServiceState(&out, &api.Explanation{Status: s})
 	require.Equal(t, 1, strings.Count(out.String(), "unlike Compose"))
 }
+
+func TestStatusSaysWhichRoutesAreClosed(t *testing.T) {
+	ok := &api.HealthVerdict{State: api.HealthOK}
+	none := &api.ChangeVerdict{State: api.ChangeNone}
+	noReplicas := &api.HealthVerdict{State: api.HealthStopped, Cause: &api.VerdictCause{Code: api.CauseNoReplicas}}
+	const maintenance = "shop.test is in maintenance"
+	for want, web := range map[string]*api.ServiceStatus{
+		"web has no replicas to serve http://shop.test": {Health: noReplicas, Urls: []string{"http://shop.test"}},
+
+		maintenance: {Health: ok, Maintenance: maintenance, Warning: maintenance},
+	} {
+		web.Name = "web"
+		web.Change = none
+		worker := &api.ServiceStatus{Name: "worker", Health: noReplicas, Change: none}
+		s := &api.StackStatus{Health: ok, Change: none, Services: []*api.ServiceStatus{web, worker}}
+		state, why := stackWhy(s)
+		require.Equal(t, "running|"+want, state+"|"+why)
+		require.Equal(t, want, ownWhy(s, web))
+
+		var out strings.Builder
+		printStackVerdict(&out, s)
+		require.Contains(t, out.String(), "Health: ok: "+want+"\n")
+
+		out.Reset()
+		printServiceState(&out, &api.Explanation{Status: web})
+		require.Equal(t, 1, strings.Count(out.String(), want))
+	}
+}
