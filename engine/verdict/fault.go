@@ -63,6 +63,11 @@ func (s service) isOverdue(t *api.Task) bool {
 	if s.isNew() || s.row.Spec.Mode == api.ModeJob {
 		return false
 	}
+	// Outside a release, a version that is known to work may be recovering its data, as after a planned reboot. Doctor
+	// counts its missing task as a problem anyway.
+	if t.Version == s.row.StableVersion && s.view.Underway(s.row.Stack) == nil {
+		return false
+	}
 	return status.HasNeverPassedCheck(s.row, t, s.now)
 }
 
