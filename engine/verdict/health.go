@@ -55,7 +55,8 @@ func (s service) stopped() *api.HealthVerdict {
 func (s service) sleeping(slots slotCounts) *api.HealthVerdict {
 	// The nodes hold its requests while it wakes, so it isn't down. Its task may have to wait for room that is being
 	// freed; if there will be none, the trial of its next start says so.
-	mayStart := isOrdinary(slots.worst.cause) || slots.worst.cause.Code == api.CauseNoNode
+	awaitsRoom := slots.worst.cause.Code == api.CauseNoNode && !s.hasCrashedSinceScaling()
+	mayStart := isOrdinary(slots.worst.cause) || awaitsRoom
 	isWaking := slots.serving == 0 && mayStart && s.hasJustWoken()
 	if !state.IsAsleep(s.row) && !isWaking {
 		return nil
@@ -64,6 +65,14 @@ func (s service) sleeping(slots slotCounts) *api.HealthVerdict {
 		return newHealth(api.HealthDown, s.whyNoNextStart())
 	}
 	return newHealth(api.HealthAsleep, fact{because(api.CauseIdle, ""), state.LastScaleChange(s.row).GetAt()})
+}
+
+// hasCrashedSinceScaling reports whether a task has failed since the service last woke or was scaled.
+func (s service) hasCrashedSinceScaling() bool {
+	scaledAt := state.LastScaleChange(s.row).GetAt().AsTime()
+	return slices.ContainsFunc(s.view.TasksOf(s.row.Id), func(t *api.Task) bool {
+		return t.Status.GetState() == api.TaskState_TASK_STATE_FAILED && !t.Status.StateSince.AsTime().Before(scaledAt)
+	})
 }
 
 func (s service) hasJustWoken() bool {
