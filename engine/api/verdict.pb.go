@@ -28,7 +28,7 @@ const (
 type HealthVerdict struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`      // ok | degraded | down | failing_clients | asleep | stopped
-	Since         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`      // it has been so at least since then; unset: unknown
+	Since         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`      // with ok: when its last task became ready; unset: unknown
 	Cause         *VerdictCause          `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`      // unset if it is ok
 	Serving       int32                  `protobuf:"varint,4,opt,name=serving,proto3" json:"serving,omitempty"` // of a service: the slots with a task that serves, canaries and twins included
 	unknownFields protoimpl.UnknownFields
@@ -164,7 +164,7 @@ type VerdictCause struct {
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`             // it may quote a task, so it has to be escaped
 	Service       string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`       // in a stack's verdict: name of the service that decides it, if one does
 	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`             // name of the node that is at fault, if one is
-	Dependency    string `protobuf:"bytes,5,opt,name=dependency,proto3" json:"dependency,omitempty"` // id of the service at the end of depends_on that is at fault, if one is
+	Dependency    string `protobuf:"bytes,5,opt,name=dependency,proto3" json:"dependency,omitempty"` // id of the service at the end of depends_on that is at fault or is awaited, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -77,7 +77,7 @@ func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
 		// The status only names the signal, which would give all clients a version that is known to fail.
 		abort := status.AbortAdvice(s.view, s.row)
 		if abort != "" && s.status.Health.Cause.GetCode() == api.CauseSymptom {
-			waits.cause.Text += "; " + abort
+			waits.cause.Text = "its rollout is waiting; " + abort
 		}
 		return newChange(api.ChangeAwaitingOperator, waits)
 	}

@@ -60,7 +60,7 @@ func (s service) describeLoss(t *api.Task, node *api.Node) string {
 // isOverdue reports whether a task should have passed its first health check by now.
 func (s service) isOverdue(t *api.Task) bool {
 	// A first start may take much longer than later ones, as when a database is created, and has no clients to lose.
-	if s.isNew() || s.row.Spec.Mode == api.ModeJob {
+	if s.isNew || s.row.Spec.Mode == api.ModeJob {
 		return false
 	}
 	// Outside a release, a version that is known to work may be recovering its data, as after a planned reboot. Doctor

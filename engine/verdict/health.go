@@ -111,7 +111,7 @@ func (s service) healthOfRunning(slots slotCounts) *api.HealthVerdict {
 	lacksTasks := s.status.Ready < s.status.Want || s.status.OnlySurgeServes
 	vacant := vacantRole(s.status)
 	switch {
-	case vacant.GetSingle() && !s.isNew(): // such as the primary of a database, which takes all writes
+	case vacant.GetSingle() && !s.isNew: // such as the primary of a database, which takes all writes
 		return newHealth(api.HealthFailingClients, s.whyVacant(vacant, slots))
 	case lacksTasks:
 		return newHealth(api.HealthDegraded, fact{slots.worst.cause, slots.firstLoss})
@@ -121,8 +121,15 @@ func (s service) healthOfRunning(slots slotCounts) *api.HealthVerdict {
 	return newHealth(api.HealthOK, fact{since: slots.lastReady})
 }
 
-// isNew reports whether the service has yet to complete its first start.
-func (s service) isNew() bool { return s.row.StableSpec == nil }
+// isOnFirstStart reports whether a service has yet to complete its first start.
+func isOnFirstStart(v state.View, svc *api.Service) bool {
+	if svc.StableSpec != nil {
+		return false
+	}
+	// It may have had clients although no release has confirmed it, as when its first one was superseded.
+	hasServedAndLeft := func(t *api.Task) bool { return t.Status.GetReadySince() != nil && !state.Wanted(t) }
+	return !slices.ContainsFunc(v.TasksOf(svc.Id), hasServedAndLeft)
+}
 
 // symptom returns why the clients of the service fail although it has ready tasks, or the zero value.
 func (s service) symptom() fact {

@@ -57,6 +57,7 @@ type service struct {
 	*Judge
 	row    *api.Service
 	status *api.ServiceStatus // with the counts of its tasks, its roles and its symptoms
+	isNew  bool
 }
 
 // complete adds the verdict to the status of a service.
@@ -68,7 +69,7 @@ func (j *Judge) complete(row *api.Service, out *api.ServiceStatus) {
 		out.Warning = strings.TrimSuffix(out.NextStart.Problem+"; "+out.Warning, "; ")
 	}
 
-	s := service{Judge: j, row: row, status: out}
+	s := service{Judge: j, row: row, status: out, isNew: isOnFirstStart(j.view, row)}
 	j.healths[row.Id] = nil
 	out.Health = s.health()
 	j.healths[row.Id] = out.Health

@@ -129,7 +129,7 @@ func describeStop(old *api.Task) string {
 // been stopped, or the service asleep, until a moment ago.
 func (s service) whyNoTask() fact {
 	r := s.view.Rollout(s.row.RolloutId)
-	if r == nil || !s.isNew() {
+	if r == nil || s.row.StableSpec != nil {
 		return s.starting("creating tasks", nil)
 	}
 	// A new service only gets its tasks after the first steps of its rollout, such as a migration.
@@ -170,7 +170,7 @@ func outSince(tasks []*api.Task) *timestamppb.Timestamp {
 
 // starting returns that a slot doesn't serve yet, and that nothing has gone wrong.
 func (s service) starting(text string, since *timestamppb.Timestamp) fact {
-	if s.isNew() {
+	if s.isNew {
 		return fact{because(api.CauseFirstStart, text), since}
 	}
 	return fact{because(api.CauseStarting, text), since}

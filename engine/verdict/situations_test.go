@@ -219,3 +219,15 @@ func TestAnOlderFaultIsNotBlamedOnADependency(t *testing.T) {
 	s.then(s.NodeDown("b"))
 	require.Equal(t, api.CauseTaskFailing, s.status().Services[1].Health.Cause.Code)
 }
+
+func TestAServiceThatHasServedIsNotStartingForTheFirstTime(t *testing.T) {
+	s := newSite(t)
+	// Its first release is still monitoring it when the second one takes it down.
+	s.db.Update = &api.RolloutPolicy{Order: api.OrderStopFirst, Monitor: simulate.Duration(time.Hour)}
+	s.deploy()
+	s.Hold("shop/db.1#2", api.TaskState_TASK_STATE_RUNNING)
+	s.db.Task.Image = "db:2"
+	s.deploy()
+	s.then(nil)
+	require.Equal(t, "down: down task_unready, blocked task_unready", inBrief(verdict.OfStack(s.status())))
+}

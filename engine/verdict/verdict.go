@@ -10,6 +10,8 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 )
 
@@ -41,6 +43,15 @@ func (v Verdict) IsHealthy() bool { return isHealthy(v.Health) }
 
 func isHealthy(h *api.HealthVerdict) bool {
 	return h.State == api.HealthOK || h.State == api.HealthAsleep || h.State == api.HealthStopped
+}
+
+// ShownStart returns the start of its health for people to read, or nil. That of "ok" only dates its tasks, and would
+// be taken for an uptime: failed requests leave no trace once they are over.
+func (v Verdict) ShownStart() *timestamppb.Timestamp {
+	if v.Health.State == api.HealthOK {
+		return nil
+	}
+	return v.Health.Since
 }
 
 // HasFault reports whether something has gone wrong with its health, as opposed to tasks that are still starting.

@@ -105,11 +105,8 @@ func whyOf(v verdict.Verdict, describe func(*api.VerdictCause) string) string {
 // HealthLine returns a line such as "Health: down for 3m", followed by why unless that is "".
 func HealthLine(v verdict.Verdict, why string) string {
 	line := "Health: " + verdict.HealthWords(v.Health.State)
-	switch {
-	case v.Health.Since != nil && v.Health.State == api.HealthOK: // earlier tasks may have served without a gap
-		line += " for at least " + cli.Ago(v.Health.Since)
-	case v.Health.Since != nil:
-		line += " for " + cli.Ago(v.Health.Since)
+	if since := v.ShownStart(); since != nil {
+		line += " for " + cli.Ago(since)
 	}
 	return strings.TrimSuffix(line+": "+why, ": ")
 }

@@ -21,14 +21,10 @@ func verdictElement(health, change notice) *tree.Element {
 
 // healthNotice says whether a stack, or one of its services, serves. v is the verdict on the given services.
 func (s *clusterState) healthNotice(stack string, v verdict.Verdict, services ...*api.ServiceStatus) notice {
-	since := sinceText(v.Health.Since)
-	if since != "" && v.Health.State == api.HealthOK {
-		since = "at least " + since // earlier tasks may have served without a gap
-	}
 	return notice{
 		Tone:   healthBadge(v).Tone,
 		Title:  link{Text: "Health: " + verdict.HealthWords(v.Health.State)},
-		Since:  since,
+		Since:  sinceText(v.ShownStart()),
 		Text:   []string{verdict.WithClosedRoutes(causeText(v.Health.Cause), services...)},
 		Causes: s.causeLinks(stack, v.Health.Cause),
 	}

@@ -32,7 +32,7 @@ func OfProblem(row *api.Problem) *api.Event {
 		e.Type = api.ProblemEnded
 		// The text is the alarm's, so that a reader can match the two. Parts of it may still be true, such as that
 		// the old release is serving, so only the alarm is said to be over.
-		e.Message = "the alarm is cleared. It had said: " + e.Message
+		e.Message = "the alarm is cleared. The finding was: " + e.Message
 	} else {
 		e.Fix = row.Fix
 		e.Message += ". To fix it: " + row.Fix

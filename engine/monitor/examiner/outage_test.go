@@ -195,7 +195,7 @@ func (e *engine) deliverNewest(t *testing.T, h *api.Webhook) string {
 
 func TestTheEndOfAnOutageOnlyQuotesThatTheNodeWasDrained(t *testing.T) {
 	e := engineAfter(t, "database 1m drain-stop 1m down 20m up activate 5m")
-	const want = `^the alarm is cleared\. It had said: .*drained`
+	const want = `^the alarm is cleared\. The finding was: .*drained`
 	require.Regexp(t, want, e.deliverNewest(t, &api.Webhook{}))
 }
 

@@ -50,8 +50,9 @@ func (ev *Evidence) hasReleaseFinding(s *api.StackStatus) bool {
 func (ev *Evidence) releaseFinding(s *api.StackStatus, v verdict.Verdict) Finding {
 	stack := subject(KindStack, s.Stack)
 	// After a rollback, the earlier release runs again, so that is only a warning.
+	isUndone := s.Outcome == api.OutcomeRolledBack || v.Change.State == api.ChangeFailedRestored
 	f := stack.finding(CodeReleaseFailed, cmp.Or(s.Reason, "its newest release failed"),
-		"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(s.Outcome != api.OutcomeRolledBack)
+		"run `orch status "+s.Stack+"`").withLink(stack).criticalIf(!isUndone)
 	if v.Change.State == api.ChangeAwaitingOperator {
 		f.Code = CodeReleaseHalted
 	}

@@ -392,7 +392,7 @@ func TestAnEndDoesNotPresentItsAlarmAsCurrent(t *testing.T) {
 	l.finds(time.Hour, disks...)
 	l.sent("", "1 more, which `orch doctor` lists")
 	l.finds(time.Hour)
-	l.sent("", "the alarm is cleared. It had said: … Also cleared: node b: … 1 more, which `orch events` lists")
+	l.sent("", "the alarm is cleared. The finding was: … Also cleared: node b: … 1 more, which `orch events` lists")
 }
 
 // Only the problem has a code and a fix, and receivers match its end with it.
