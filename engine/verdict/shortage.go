@@ -152,7 +152,8 @@ func sinceLastServed(why fact, tasks []*api.Task) fact {
 		hasServed := t.Status.GetReadySince() != nil && !state.Live(t)
 		isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it was given up long after its node failed
 		isOfCrashLoop := t.Version == latest.GetVersion() && latest.GetFailures() > 1
-		if why.since != nil && hasServed && !isLost && !isOfCrashLoop {
+		servedUntilItsEnd := hasServed && !isLost
+		if why.since != nil && servedUntilItsEnd && !isOfCrashLoop {
 			why.since = later(why.since, t.Status.StateSince)
 		}
 	}

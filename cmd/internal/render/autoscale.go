@@ -16,7 +16,9 @@ import (
 func IsAsleep(s *api.ServiceStatus) bool {
 	// One that is waking up has the health "asleep", but wants a task. One that no node could wake is down.
 	health := verdict.OfService(nil, s).Health.State
-	return s.Want == 0 && s.Running == 0 && (health == api.HealthAsleep || health == api.HealthDown)
+	hasNoTasks := s.Want == 0 && s.Running == 0
+	maySleep := health == api.HealthAsleep || health == api.HealthDown
+	return hasNoTasks && maySleep
 }
 
 // Bounds returns the counts that an autoscale allows: "0 to 20 tasks".

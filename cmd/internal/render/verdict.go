@@ -20,7 +20,7 @@ func StackState(s *api.StackStatus) (state, why string) {
 	if why == "" && v.Change.State == api.ChangeProgressing {
 		why = firstWarning(s)
 	}
-	if why == "" && s.Outcome == api.OutcomeSucceeded && !s.Stopped && !s.Removed {
+	if why == "" && s.Outcome == api.OutcomeSucceeded && isMeantToRun(s) {
 		why = s.Reason // such as a failed job that the release has tolerated
 	}
 	return v.Entry().State, why

@@ -19,7 +19,8 @@ func sameBackupFailure(e *api.Event, history []*api.Event) (follows *api.Event) 
 		if e.Time.AsTime().Sub(other.Time.AsTime()) > repeatedWithin {
 			break
 		}
-		if other.Type != e.Type || other.Volume == "" || other.Volume == e.Volume || cause(other) != cause(e) {
+		isOfOtherVolume := other.Volume != "" && other.Volume != e.Volume
+		if other.Type != e.Type || !isOfOtherVolume || cause(other) != cause(e) {
 			continue
 		}
 		follows = &api.Event{Type: other.Type, Stack: other.Stack}
