@@ -3963,8 +3963,9 @@ type TrafficQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // id
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Window        *durationpb.Duration   `protobuf:"bytes,3,opt,name=window,proto3" json:"window,omitempty"`      // ends now; a few minutes at most
-	Mirrored      bool                   `protobuf:"varint,4,opt,name=mirrored,proto3" json:"mirrored,omitempty"` // copies of requests instead of requests; older agents count requests
+	Window        *durationpb.Duration   `protobuf:"bytes,3,opt,name=window,proto3" json:"window,omitempty"`                // ends now; a few minutes at most
+	Mirrored      bool                   `protobuf:"varint,4,opt,name=mirrored,proto3" json:"mirrored,omitempty"`           // copies of requests instead of requests; older agents count requests
+	ByTask        bool                   `protobuf:"varint,5,opt,name=by_task,json=byTask,proto3" json:"by_task,omitempty"` // fills TrafficCount.tasks, unless the requests are mirrored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4027,6 +4028,13 @@ func (x *TrafficQuery) GetMirrored() bool {
 	return false
 }
 
+func (x *TrafficQuery) GetByTask() bool {
+	if x != nil {
+		return x.ByTask
+	}
+	return false
+}
+
 type TrafficCount struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Requests uint64                 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"` // http: requests; tcp: connections
@@ -4038,7 +4046,10 @@ type TrafficCount struct {
 	Dropped  uint64   `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`                   // mirrored: copies that were not sent, as too many were unanswered
 	TooLarge uint64   `protobuf:"varint,5,opt,name=too_large,json=tooLarge,proto3" json:"too_large,omitempty"` // mirrored: copies that were not sent, as the request's body is too large
 	// Requests whose clients gave up after waiting for at least a second. The other fields don't include them.
-	Abandoned     uint64 `protobuf:"varint,6,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	Abandoned uint64 `protobuf:"varint,6,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	// With TrafficQuery.by_task: the requests that began within the window, and a baseline of earlier ones, however old
+	// they are. Older proxies leave it empty.
+	Tasks         []*TaskTraffic `protobuf:"bytes,7,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4115,6 +4126,184 @@ func (x *TrafficCount) GetAbandoned() uint64 {
 	return 0
 }
 
+func (x *TrafficCount) GetTasks() []*TaskTraffic {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+// TaskTraffic is the latest requests that one proxy has sent to one task.
+type TaskTraffic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // id
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Task          string                 `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`                                  // id
+	Seconds       []*TrafficSecond       `protobuf:"bytes,4,rep,name=seconds,proto3" json:"seconds,omitempty"`                            // oldest first; only seconds with requests
+	LastFailure   string                 `protobuf:"bytes,5,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"` // why a request last failed for its client
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskTraffic) Reset() {
+	*x = TaskTraffic{}
+	mi := &file_engine_api_agent_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskTraffic) ProtoMessage() {}
+
+func (x *TaskTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskTraffic.ProtoReflect.Descriptor instead.
+func (*TaskTraffic) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *TaskTraffic) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *TaskTraffic) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TaskTraffic) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *TaskTraffic) GetSeconds() []*TrafficSecond {
+	if x != nil {
+		return x.Seconds
+	}
+	return nil
+}
+
+func (x *TaskTraffic) GetLastFailure() string {
+	if x != nil {
+		return x.LastFailure
+	}
+	return ""
+}
+
+// TrafficSecond says what has become of the requests that began within one second. Each is in exactly one field.
+type TrafficSecond struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	AgeMs  int64                  `protobuf:"varint,1,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // since the second began; an age needs no agreement between clocks
+	Open   uint32                 `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`                // the response hasn't begun yet
+	Served uint32                 `protobuf:"varint,3,opt,name=served,proto3" json:"served,omitempty"`
+	Slow   uint32                 `protobuf:"varint,4,opt,name=slow,proto3" json:"slow,omitempty"`     // served, but after so long that they had counted as hanging
+	Failed uint32                 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"` // for their clients
+	// The task didn't serve them, but their clients got no failure: they were retried, or got a maintenance page.
+	Refused       uint32 `protobuf:"varint,6,opt,name=refused,proto3" json:"refused,omitempty"`
+	Abandoned     uint32 `protobuf:"varint,7,opt,name=abandoned,proto3" json:"abandoned,omitempty"` // their clients gave up after waiting for at least a second
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficSecond) Reset() {
+	*x = TrafficSecond{}
+	mi := &file_engine_api_agent_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficSecond) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficSecond) ProtoMessage() {}
+
+func (x *TrafficSecond) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_agent_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficSecond.ProtoReflect.Descriptor instead.
+func (*TrafficSecond) Descriptor() ([]byte, []int) {
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *TrafficSecond) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetOpen() uint32 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetServed() uint32 {
+	if x != nil {
+		return x.Served
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetSlow() uint32 {
+	if x != nil {
+		return x.Slow
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetRefused() uint32 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+func (x *TrafficSecond) GetAbandoned() uint32 {
+	if x != nil {
+		return x.Abandoned
+	}
+	return 0
+}
+
 // UsageQuery returns what a node and its tasks use, and the requests to services that it forwarded.
 type UsageQuery struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -4128,7 +4317,7 @@ type UsageQuery struct {
 
 func (x *UsageQuery) Reset() {
 	*x = UsageQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4140,7 +4329,7 @@ func (x *UsageQuery) String() string {
 func (*UsageQuery) ProtoMessage() {}
 
 func (x *UsageQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[39]
+	mi := &file_engine_api_agent_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4153,7 +4342,7 @@ func (x *UsageQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageQuery.ProtoReflect.Descriptor instead.
 func (*UsageQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UsageQuery) GetHistory() bool {
@@ -4190,7 +4379,7 @@ type UsageHistory struct {
 
 func (x *UsageHistory) Reset() {
 	*x = UsageHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4391,7 @@ func (x *UsageHistory) String() string {
 func (*UsageHistory) ProtoMessage() {}
 
 func (x *UsageHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[40]
+	mi := &file_engine_api_agent_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4404,7 @@ func (x *UsageHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageHistory.ProtoReflect.Descriptor instead.
 func (*UsageHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UsageHistory) GetInterval() *durationpb.Duration {
@@ -4259,7 +4448,7 @@ type TrafficHistory struct {
 
 func (x *TrafficHistory) Reset() {
 	*x = TrafficHistory{}
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4460,7 @@ func (x *TrafficHistory) String() string {
 func (*TrafficHistory) ProtoMessage() {}
 
 func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[41]
+	mi := &file_engine_api_agent_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4473,7 @@ func (x *TrafficHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficHistory.ProtoReflect.Descriptor instead.
 func (*TrafficHistory) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TrafficHistory) GetInterval() *durationpb.Duration {
@@ -4327,7 +4516,7 @@ type VersionTraffic struct {
 
 func (x *VersionTraffic) Reset() {
 	*x = VersionTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4528,7 @@ func (x *VersionTraffic) String() string {
 func (*VersionTraffic) ProtoMessage() {}
 
 func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[42]
+	mi := &file_engine_api_agent_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4541,7 @@ func (x *VersionTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionTraffic.ProtoReflect.Descriptor instead.
 func (*VersionTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VersionTraffic) GetService() string {
@@ -4390,7 +4579,7 @@ type TrafficInterval struct {
 
 func (x *TrafficInterval) Reset() {
 	*x = TrafficInterval{}
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4591,7 @@ func (x *TrafficInterval) String() string {
 func (*TrafficInterval) ProtoMessage() {}
 
 func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[43]
+	mi := &file_engine_api_agent_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4604,7 @@ func (x *TrafficInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficInterval.ProtoReflect.Descriptor instead.
 func (*TrafficInterval) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TrafficInterval) GetAge() uint32 {
@@ -4477,7 +4666,7 @@ type NodeUsage struct {
 
 func (x *NodeUsage) Reset() {
 	*x = NodeUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4489,7 +4678,7 @@ func (x *NodeUsage) String() string {
 func (*NodeUsage) ProtoMessage() {}
 
 func (x *NodeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[44]
+	mi := &file_engine_api_agent_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4502,7 +4691,7 @@ func (x *NodeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUsage.ProtoReflect.Descriptor instead.
 func (*NodeUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeUsage) GetTime() *timestamppb.Timestamp {
@@ -4613,7 +4802,7 @@ type TaskUsage struct {
 
 func (x *TaskUsage) Reset() {
 	*x = TaskUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4814,7 @@ func (x *TaskUsage) String() string {
 func (*TaskUsage) ProtoMessage() {}
 
 func (x *TaskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[45]
+	mi := &file_engine_api_agent_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4827,7 @@ func (x *TaskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUsage.ProtoReflect.Descriptor instead.
 func (*TaskUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TaskUsage) GetTaskId() string {
@@ -4708,7 +4897,7 @@ type NetworkUsage struct {
 
 func (x *NetworkUsage) Reset() {
 	*x = NetworkUsage{}
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4720,7 +4909,7 @@ func (x *NetworkUsage) String() string {
 func (*NetworkUsage) ProtoMessage() {}
 
 func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[46]
+	mi := &file_engine_api_agent_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4733,7 +4922,7 @@ func (x *NetworkUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkUsage.ProtoReflect.Descriptor instead.
 func (*NetworkUsage) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NetworkUsage) GetReceived() uint64 {
@@ -4771,7 +4960,7 @@ type ServiceTraffic struct {
 
 func (x *ServiceTraffic) Reset() {
 	*x = ServiceTraffic{}
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +4972,7 @@ func (x *ServiceTraffic) String() string {
 func (*ServiceTraffic) ProtoMessage() {}
 
 func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[47]
+	mi := &file_engine_api_agent_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +4985,7 @@ func (x *ServiceTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceTraffic.ProtoReflect.Descriptor instead.
 func (*ServiceTraffic) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ServiceTraffic) GetService() string {
@@ -4875,7 +5064,7 @@ type RuntimeCalls struct {
 
 func (x *RuntimeCalls) Reset() {
 	*x = RuntimeCalls{}
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4887,7 +5076,7 @@ func (x *RuntimeCalls) String() string {
 func (*RuntimeCalls) ProtoMessage() {}
 
 func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[48]
+	mi := &file_engine_api_agent_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4900,7 +5089,7 @@ func (x *RuntimeCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeCalls.ProtoReflect.Descriptor instead.
 func (*RuntimeCalls) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RuntimeCalls) GetRuntime() string {
@@ -4941,7 +5130,7 @@ type CheckQuery struct {
 
 func (x *CheckQuery) Reset() {
 	*x = CheckQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4953,7 +5142,7 @@ func (x *CheckQuery) String() string {
 func (*CheckQuery) ProtoMessage() {}
 
 func (x *CheckQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[49]
+	mi := &file_engine_api_agent_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4966,7 +5155,7 @@ func (x *CheckQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckQuery.ProtoReflect.Descriptor instead.
 func (*CheckQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CheckQuery) GetNow() *timestamppb.Timestamp {
@@ -4990,7 +5179,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5191,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[50]
+	mi := &file_engine_api_agent_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5204,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Finding) GetNode() string {
@@ -5073,7 +5262,7 @@ type TaskFile struct {
 
 func (x *TaskFile) Reset() {
 	*x = TaskFile{}
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5274,7 @@ func (x *TaskFile) String() string {
 func (*TaskFile) ProtoMessage() {}
 
 func (x *TaskFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[51]
+	mi := &file_engine_api_agent_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5287,7 @@ func (x *TaskFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFile.ProtoReflect.Descriptor instead.
 func (*TaskFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TaskFile) GetName() string {
@@ -5193,7 +5382,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5205,7 +5394,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[52]
+	mi := &file_engine_api_agent_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5218,7 +5407,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExecRequest) GetId() string {
@@ -5263,7 +5452,7 @@ type ExecResult struct {
 
 func (x *ExecResult) Reset() {
 	*x = ExecResult{}
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5275,7 +5464,7 @@ func (x *ExecResult) String() string {
 func (*ExecResult) ProtoMessage() {}
 
 func (x *ExecResult) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[53]
+	mi := &file_engine_api_agent_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5288,7 +5477,7 @@ func (x *ExecResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResult.ProtoReflect.Descriptor instead.
 func (*ExecResult) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExecResult) GetId() string {
@@ -5338,7 +5527,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5539,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[54]
+	mi := &file_engine_api_agent_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5552,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LogRequest) GetSubscription() string {
@@ -5435,7 +5624,7 @@ type LogsQuery struct {
 
 func (x *LogsQuery) Reset() {
 	*x = LogsQuery{}
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5636,7 @@ func (x *LogsQuery) String() string {
 func (*LogsQuery) ProtoMessage() {}
 
 func (x *LogsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[55]
+	mi := &file_engine_api_agent_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5649,7 @@ func (x *LogsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuery.ProtoReflect.Descriptor instead.
 func (*LogsQuery) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LogsQuery) GetOf() string {
@@ -5503,7 +5692,7 @@ type LoggedTask struct {
 
 func (x *LoggedTask) Reset() {
 	*x = LoggedTask{}
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5704,7 @@ func (x *LoggedTask) String() string {
 func (*LoggedTask) ProtoMessage() {}
 
 func (x *LoggedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[56]
+	mi := &file_engine_api_agent_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5717,7 @@ func (x *LoggedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedTask.ProtoReflect.Descriptor instead.
 func (*LoggedTask) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LoggedTask) GetId() string {
@@ -5564,7 +5753,7 @@ type LogFilter struct {
 
 func (x *LogFilter) Reset() {
 	*x = LogFilter{}
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5576,7 +5765,7 @@ func (x *LogFilter) String() string {
 func (*LogFilter) ProtoMessage() {}
 
 func (x *LogFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[57]
+	mi := &file_engine_api_agent_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +5778,7 @@ func (x *LogFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFilter.ProtoReflect.Descriptor instead.
 func (*LogFilter) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LogFilter) GetUntil() *timestamppb.Timestamp {
@@ -5622,7 +5811,7 @@ type LogCancel struct {
 
 func (x *LogCancel) Reset() {
 	*x = LogCancel{}
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +5823,7 @@ func (x *LogCancel) String() string {
 func (*LogCancel) ProtoMessage() {}
 
 func (x *LogCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[58]
+	mi := &file_engine_api_agent_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +5836,7 @@ func (x *LogCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCancel.ProtoReflect.Descriptor instead.
 func (*LogCancel) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{58}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LogCancel) GetSubscription() string {
@@ -5671,7 +5860,7 @@ type LogBatch struct {
 
 func (x *LogBatch) Reset() {
 	*x = LogBatch{}
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5683,7 +5872,7 @@ func (x *LogBatch) String() string {
 func (*LogBatch) ProtoMessage() {}
 
 func (x *LogBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[59]
+	mi := &file_engine_api_agent_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5696,7 +5885,7 @@ func (x *LogBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
 func (*LogBatch) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{59}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LogBatch) GetSubscription() string {
@@ -5753,7 +5942,7 @@ type LogLine struct {
 
 func (x *LogLine) Reset() {
 	*x = LogLine{}
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5954,7 @@ func (x *LogLine) String() string {
 func (*LogLine) ProtoMessage() {}
 
 func (x *LogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[60]
+	mi := &file_engine_api_agent_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5967,7 @@ func (x *LogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
 func (*LogLine) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{60}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LogLine) GetTaskId() string {
@@ -5817,7 +6006,7 @@ type PublishLogsResponse struct {
 
 func (x *PublishLogsResponse) Reset() {
 	*x = PublishLogsResponse{}
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5829,7 +6018,7 @@ func (x *PublishLogsResponse) String() string {
 func (*PublishLogsResponse) ProtoMessage() {}
 
 func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_agent_proto_msgTypes[61]
+	mi := &file_engine_api_agent_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5842,7 +6031,7 @@ func (x *PublishLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishLogsResponse.ProtoReflect.Descriptor instead.
 func (*PublishLogsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_agent_proto_rawDescGZIP(), []int{61}
+	return file_engine_api_agent_proto_rawDescGZIP(), []int{63}
 }
 
 var File_engine_api_agent_proto protoreflect.FileDescriptor
@@ -6248,19 +6437,35 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\ametered\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\ametered\x12\"\n" +
 	"\tdescribed\x18\a \x01(\bB\x04\x88\xb5\x18\fR\tdescribed\x12\x1c\n" +
 	"\x06absent\x18\b \x01(\bB\x04\x88\xb5\x18\fR\x06absent\x12\x1c\n" +
-	"\x06silent\x18\t \x01(\bB\x04\x88\xb5\x18\rR\x06silent\"\x97\x01\n" +
+	"\x06silent\x18\t \x01(\bB\x04\x88\xb5\x18\rR\x06silent\"\xb6\x01\n" +
 	"\fTrafficQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x121\n" +
 	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12 \n" +
-	"\bmirrored\x18\x04 \x01(\bB\x04\x88\xb5\x18\x05R\bmirrored\"\xc7\x01\n" +
+	"\bmirrored\x18\x04 \x01(\bB\x04\x88\xb5\x18\x05R\bmirrored\x12\x1d\n" +
+	"\aby_task\x18\x05 \x01(\bB\x04\x88\xb5\x18\x0eR\x06byTask\"\xf9\x01\n" +
 	"\fTrafficCount\x12\x1a\n" +
 	"\brequests\x18\x01 \x01(\x04R\brequests\x12\x1a\n" +
 	"\bfailures\x18\x02 \x01(\x04R\bfailures\x12\x18\n" +
 	"\alatency\x18\x03 \x03(\x04R\alatency\x12\x1e\n" +
 	"\adropped\x18\x04 \x01(\x04B\x04\x88\xb5\x18\x05R\adropped\x12!\n" +
 	"\ttoo_large\x18\x05 \x01(\x04B\x04\x88\xb5\x18\x05R\btooLarge\x12\"\n" +
-	"\tabandoned\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\tabandoned\"b\n" +
+	"\tabandoned\x18\x06 \x01(\x04B\x04\x88\xb5\x18\rR\tabandoned\x120\n" +
+	"\x05tasks\x18\a \x03(\v2\x14.orch.v1.TaskTrafficB\x04\x88\xb5\x18\x0eR\x05tasks\"\xc8\x01\n" +
+	"\vTaskTraffic\x12\x1e\n" +
+	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aservice\x12\x1e\n" +
+	"\aversion\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\aversion\x12\x18\n" +
+	"\x04task\x18\x03 \x01(\tB\x04\x88\xb5\x18\x0eR\x04task\x126\n" +
+	"\aseconds\x18\x04 \x03(\v2\x16.orch.v1.TrafficSecondB\x04\x88\xb5\x18\x0eR\aseconds\x12'\n" +
+	"\flast_failure\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\vlastFailure\"\xe0\x01\n" +
+	"\rTrafficSecond\x12\x1b\n" +
+	"\x06age_ms\x18\x01 \x01(\x03B\x04\x88\xb5\x18\x0eR\x05ageMs\x12\x18\n" +
+	"\x04open\x18\x02 \x01(\rB\x04\x88\xb5\x18\x0eR\x04open\x12\x1c\n" +
+	"\x06served\x18\x03 \x01(\rB\x04\x88\xb5\x18\x0eR\x06served\x12\x18\n" +
+	"\x04slow\x18\x04 \x01(\rB\x04\x88\xb5\x18\x0eR\x04slow\x12\x1c\n" +
+	"\x06failed\x18\x05 \x01(\rB\x04\x88\xb5\x18\x0eR\x06failed\x12\x1e\n" +
+	"\arefused\x18\x06 \x01(\rB\x04\x88\xb5\x18\x0eR\arefused\x12\"\n" +
+	"\tabandoned\x18\a \x01(\rB\x04\x88\xb5\x18\x0eR\tabandoned\"b\n" +
 	"\n" +
 	"UsageQuery\x12\x18\n" +
 	"\ahistory\x18\x01 \x01(\bR\ahistory\x12\x1a\n" +
@@ -6425,7 +6630,7 @@ func file_engine_api_agent_proto_rawDescGZIP() []byte {
 	return file_engine_api_agent_proto_rawDescData
 }
 
-var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_engine_api_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_engine_api_agent_proto_goTypes = []any{
 	(*AgentMessage)(nil),          // 0: orch.v1.AgentMessage
 	(*Hello)(nil),                 // 1: orch.v1.Hello
@@ -6466,227 +6671,231 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*ImageDigest)(nil),           // 36: orch.v1.ImageDigest
 	(*TrafficQuery)(nil),          // 37: orch.v1.TrafficQuery
 	(*TrafficCount)(nil),          // 38: orch.v1.TrafficCount
-	(*UsageQuery)(nil),            // 39: orch.v1.UsageQuery
-	(*UsageHistory)(nil),          // 40: orch.v1.UsageHistory
-	(*TrafficHistory)(nil),        // 41: orch.v1.TrafficHistory
-	(*VersionTraffic)(nil),        // 42: orch.v1.VersionTraffic
-	(*TrafficInterval)(nil),       // 43: orch.v1.TrafficInterval
-	(*NodeUsage)(nil),             // 44: orch.v1.NodeUsage
-	(*TaskUsage)(nil),             // 45: orch.v1.TaskUsage
-	(*NetworkUsage)(nil),          // 46: orch.v1.NetworkUsage
-	(*ServiceTraffic)(nil),        // 47: orch.v1.ServiceTraffic
-	(*RuntimeCalls)(nil),          // 48: orch.v1.RuntimeCalls
-	(*CheckQuery)(nil),            // 49: orch.v1.CheckQuery
-	(*Finding)(nil),               // 50: orch.v1.Finding
-	(*TaskFile)(nil),              // 51: orch.v1.TaskFile
-	(*ExecRequest)(nil),           // 52: orch.v1.ExecRequest
-	(*ExecResult)(nil),            // 53: orch.v1.ExecResult
-	(*LogRequest)(nil),            // 54: orch.v1.LogRequest
-	(*LogsQuery)(nil),             // 55: orch.v1.LogsQuery
-	(*LoggedTask)(nil),            // 56: orch.v1.LoggedTask
-	(*LogFilter)(nil),             // 57: orch.v1.LogFilter
-	(*LogCancel)(nil),             // 58: orch.v1.LogCancel
-	(*LogBatch)(nil),              // 59: orch.v1.LogBatch
-	(*LogLine)(nil),               // 60: orch.v1.LogLine
-	(*PublishLogsResponse)(nil),   // 61: orch.v1.PublishLogsResponse
-	nil,                           // 62: orch.v1.Assignment.LabelsEntry
-	nil,                           // 63: orch.v1.Assignment.GenerationsEntry
-	nil,                           // 64: orch.v1.Assignment.SecretValuesEntry
-	nil,                           // 65: orch.v1.EndpointService.AddressesEntry
-	nil,                           // 66: orch.v1.EndpointService.SecretsEntry
-	nil,                           // 67: orch.v1.EndpointService.ConfigsEntry
-	nil,                           // 68: orch.v1.EndpointService.NetworkNamesEntry
-	nil,                           // 69: orch.v1.EndpointService.NamedSinceEntry
-	nil,                           // 70: orch.v1.Endpoint.AddressesEntry
-	nil,                           // 71: orch.v1.Endpoint.RoleSinceEntry
-	nil,                           // 72: orch.v1.Followed.InFlightEntry
-	(*ReportStatus)(nil),          // 73: orch.v1.ReportStatus
-	(*NodeFacts)(nil),             // 74: orch.v1.NodeFacts
-	(*BackupReport)(nil),          // 75: orch.v1.BackupReport
-	(*Wake)(nil),                  // 76: orch.v1.Wake
-	(*TaskStatus)(nil),            // 77: orch.v1.TaskStatus
-	(*Membership)(nil),            // 78: orch.v1.Membership
-	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
-	(TaskDesired)(0),              // 80: orch.v1.TaskDesired
-	(*TaskSpec)(nil),              // 81: orch.v1.TaskSpec
-	(*VolumeSpec)(nil),            // 82: orch.v1.VolumeSpec
-	(*PortSpec)(nil),              // 83: orch.v1.PortSpec
-	(*timestamppb.Timestamp)(nil), // 84: google.protobuf.Timestamp
-	(*NetworkSpec)(nil),           // 85: orch.v1.NetworkSpec
-	(*NameCertificate)(nil),       // 86: orch.v1.NameCertificate
-	(*Tracing)(nil),               // 87: orch.v1.Tracing
-	(*Maintenance)(nil),           // 88: orch.v1.Maintenance
-	(*RouteSpec)(nil),             // 89: orch.v1.RouteSpec
-	(*ServiceRole)(nil),           // 90: orch.v1.ServiceRole
-	(*HostPort)(nil),              // 91: orch.v1.HostPort
-	(*TunnelRequest)(nil),         // 92: orch.v1.TunnelRequest
-	(*PrefetchQuery)(nil),         // 93: orch.v1.PrefetchQuery
-	(*SupplyQuery)(nil),           // 94: orch.v1.SupplyQuery
-	(*NodeImagesQuery)(nil),       // 95: orch.v1.NodeImagesQuery
-	(*BackupQuery)(nil),           // 96: orch.v1.BackupQuery
-	(*TargetQuery)(nil),           // 97: orch.v1.TargetQuery
-	(*LoadQuery)(nil),             // 98: orch.v1.LoadQuery
-	(*FileRef)(nil),               // 99: orch.v1.FileRef
-	(*Volume)(nil),                // 100: orch.v1.Volume
-	(*StaleFiles)(nil),            // 101: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 102: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 103: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 104: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 105: orch.v1.LoadReport
-	(*Symptom)(nil),               // 106: orch.v1.Symptom
-	(*BackupRun)(nil),             // 107: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 108: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 109: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 110: orch.v1.HealthCheck
+	(*TaskTraffic)(nil),           // 39: orch.v1.TaskTraffic
+	(*TrafficSecond)(nil),         // 40: orch.v1.TrafficSecond
+	(*UsageQuery)(nil),            // 41: orch.v1.UsageQuery
+	(*UsageHistory)(nil),          // 42: orch.v1.UsageHistory
+	(*TrafficHistory)(nil),        // 43: orch.v1.TrafficHistory
+	(*VersionTraffic)(nil),        // 44: orch.v1.VersionTraffic
+	(*TrafficInterval)(nil),       // 45: orch.v1.TrafficInterval
+	(*NodeUsage)(nil),             // 46: orch.v1.NodeUsage
+	(*TaskUsage)(nil),             // 47: orch.v1.TaskUsage
+	(*NetworkUsage)(nil),          // 48: orch.v1.NetworkUsage
+	(*ServiceTraffic)(nil),        // 49: orch.v1.ServiceTraffic
+	(*RuntimeCalls)(nil),          // 50: orch.v1.RuntimeCalls
+	(*CheckQuery)(nil),            // 51: orch.v1.CheckQuery
+	(*Finding)(nil),               // 52: orch.v1.Finding
+	(*TaskFile)(nil),              // 53: orch.v1.TaskFile
+	(*ExecRequest)(nil),           // 54: orch.v1.ExecRequest
+	(*ExecResult)(nil),            // 55: orch.v1.ExecResult
+	(*LogRequest)(nil),            // 56: orch.v1.LogRequest
+	(*LogsQuery)(nil),             // 57: orch.v1.LogsQuery
+	(*LoggedTask)(nil),            // 58: orch.v1.LoggedTask
+	(*LogFilter)(nil),             // 59: orch.v1.LogFilter
+	(*LogCancel)(nil),             // 60: orch.v1.LogCancel
+	(*LogBatch)(nil),              // 61: orch.v1.LogBatch
+	(*LogLine)(nil),               // 62: orch.v1.LogLine
+	(*PublishLogsResponse)(nil),   // 63: orch.v1.PublishLogsResponse
+	nil,                           // 64: orch.v1.Assignment.LabelsEntry
+	nil,                           // 65: orch.v1.Assignment.GenerationsEntry
+	nil,                           // 66: orch.v1.Assignment.SecretValuesEntry
+	nil,                           // 67: orch.v1.EndpointService.AddressesEntry
+	nil,                           // 68: orch.v1.EndpointService.SecretsEntry
+	nil,                           // 69: orch.v1.EndpointService.ConfigsEntry
+	nil,                           // 70: orch.v1.EndpointService.NetworkNamesEntry
+	nil,                           // 71: orch.v1.EndpointService.NamedSinceEntry
+	nil,                           // 72: orch.v1.Endpoint.AddressesEntry
+	nil,                           // 73: orch.v1.Endpoint.RoleSinceEntry
+	nil,                           // 74: orch.v1.Followed.InFlightEntry
+	(*ReportStatus)(nil),          // 75: orch.v1.ReportStatus
+	(*NodeFacts)(nil),             // 76: orch.v1.NodeFacts
+	(*BackupReport)(nil),          // 77: orch.v1.BackupReport
+	(*Wake)(nil),                  // 78: orch.v1.Wake
+	(*TaskStatus)(nil),            // 79: orch.v1.TaskStatus
+	(*Membership)(nil),            // 80: orch.v1.Membership
+	(*durationpb.Duration)(nil),   // 81: google.protobuf.Duration
+	(TaskDesired)(0),              // 82: orch.v1.TaskDesired
+	(*TaskSpec)(nil),              // 83: orch.v1.TaskSpec
+	(*VolumeSpec)(nil),            // 84: orch.v1.VolumeSpec
+	(*PortSpec)(nil),              // 85: orch.v1.PortSpec
+	(*timestamppb.Timestamp)(nil), // 86: google.protobuf.Timestamp
+	(*NetworkSpec)(nil),           // 87: orch.v1.NetworkSpec
+	(*NameCertificate)(nil),       // 88: orch.v1.NameCertificate
+	(*Tracing)(nil),               // 89: orch.v1.Tracing
+	(*Maintenance)(nil),           // 90: orch.v1.Maintenance
+	(*RouteSpec)(nil),             // 91: orch.v1.RouteSpec
+	(*ServiceRole)(nil),           // 92: orch.v1.ServiceRole
+	(*HostPort)(nil),              // 93: orch.v1.HostPort
+	(*TunnelRequest)(nil),         // 94: orch.v1.TunnelRequest
+	(*PrefetchQuery)(nil),         // 95: orch.v1.PrefetchQuery
+	(*SupplyQuery)(nil),           // 96: orch.v1.SupplyQuery
+	(*NodeImagesQuery)(nil),       // 97: orch.v1.NodeImagesQuery
+	(*BackupQuery)(nil),           // 98: orch.v1.BackupQuery
+	(*TargetQuery)(nil),           // 99: orch.v1.TargetQuery
+	(*LoadQuery)(nil),             // 100: orch.v1.LoadQuery
+	(*FileRef)(nil),               // 101: orch.v1.FileRef
+	(*Volume)(nil),                // 102: orch.v1.Volume
+	(*StaleFiles)(nil),            // 103: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 104: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 105: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 106: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 107: orch.v1.LoadReport
+	(*Symptom)(nil),               // 108: orch.v1.Symptom
+	(*BackupRun)(nil),             // 109: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 110: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 111: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 112: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
 	5,   // 1: orch.v1.AgentMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	73,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
-	74,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
-	53,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
+	75,  // 2: orch.v1.AgentMessage.report:type_name -> orch.v1.ReportStatus
+	76,  // 3: orch.v1.AgentMessage.facts:type_name -> orch.v1.NodeFacts
+	55,  // 4: orch.v1.AgentMessage.exec:type_name -> orch.v1.ExecResult
 	19,  // 5: orch.v1.AgentMessage.followed:type_name -> orch.v1.Followed
 	27,  // 6: orch.v1.AgentMessage.answer:type_name -> orch.v1.Answer
 	32,  // 7: orch.v1.AgentMessage.volumes:type_name -> orch.v1.VolumeReport
-	75,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
-	76,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
-	74,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
-	77,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
+	77,  // 8: orch.v1.AgentMessage.backups:type_name -> orch.v1.BackupReport
+	78,  // 9: orch.v1.AgentMessage.wake:type_name -> orch.v1.Wake
+	76,  // 10: orch.v1.Hello.facts:type_name -> orch.v1.NodeFacts
+	79,  // 11: orch.v1.Hello.running:type_name -> orch.v1.TaskStatus
 	2,   // 12: orch.v1.Hello.resume:type_name -> orch.v1.Resume
 	4,   // 13: orch.v1.Resume.stamps:type_name -> orch.v1.Stamp
 	7,   // 14: orch.v1.EngineMessage.welcome:type_name -> orch.v1.Welcome
 	8,   // 15: orch.v1.EngineMessage.assignments:type_name -> orch.v1.Assignments
-	54,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
-	58,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
+	56,  // 16: orch.v1.EngineMessage.logs:type_name -> orch.v1.LogRequest
+	60,  // 17: orch.v1.EngineMessage.log_cancel:type_name -> orch.v1.LogCancel
 	5,   // 18: orch.v1.EngineMessage.heartbeat:type_name -> orch.v1.Heartbeat
-	78,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
-	52,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
+	80,  // 19: orch.v1.EngineMessage.membership:type_name -> orch.v1.Membership
+	54,  // 20: orch.v1.EngineMessage.exec:type_name -> orch.v1.ExecRequest
 	20,  // 21: orch.v1.EngineMessage.ask:type_name -> orch.v1.Ask
 	12,  // 22: orch.v1.EngineMessage.endpoints:type_name -> orch.v1.Endpoints
 	31,  // 23: orch.v1.EngineMessage.volumes:type_name -> orch.v1.VolumeOrders
 	3,   // 24: orch.v1.EngineMessage.recall:type_name -> orch.v1.Recall
 	33,  // 25: orch.v1.EngineMessage.backups:type_name -> orch.v1.BackupOrders
-	79,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
+	81,  // 26: orch.v1.Welcome.heartbeat:type_name -> google.protobuf.Duration
 	9,   // 27: orch.v1.Assignments.tasks:type_name -> orch.v1.Assignment
-	80,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
-	81,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
-	51,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
+	82,  // 28: orch.v1.Assignment.desired:type_name -> orch.v1.TaskDesired
+	83,  // 29: orch.v1.Assignment.spec:type_name -> orch.v1.TaskSpec
+	53,  // 30: orch.v1.Assignment.files:type_name -> orch.v1.TaskFile
 	11,  // 31: orch.v1.Assignment.networks:type_name -> orch.v1.TaskNetwork
-	82,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
-	62,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
-	83,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
-	84,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
-	84,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	77,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
-	63,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
-	64,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
-	84,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
-	79,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
+	84,  // 32: orch.v1.Assignment.volumes:type_name -> orch.v1.VolumeSpec
+	64,  // 33: orch.v1.Assignment.labels:type_name -> orch.v1.Assignment.LabelsEntry
+	85,  // 34: orch.v1.Assignment.ports:type_name -> orch.v1.PortSpec
+	86,  // 35: orch.v1.Assignment.not_before:type_name -> google.protobuf.Timestamp
+	86,  // 36: orch.v1.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	79,  // 37: orch.v1.Assignment.status:type_name -> orch.v1.TaskStatus
+	65,  // 38: orch.v1.Assignment.generations:type_name -> orch.v1.Assignment.GenerationsEntry
+	66,  // 39: orch.v1.Assignment.secret_values:type_name -> orch.v1.Assignment.SecretValuesEntry
+	86,  // 40: orch.v1.Assignment.stack_created_at:type_name -> google.protobuf.Timestamp
+	81,  // 41: orch.v1.Assignment.time_left:type_name -> google.protobuf.Duration
 	10,  // 42: orch.v1.Assignment.image_rights:type_name -> orch.v1.ImageRights
-	85,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
+	87,  // 43: orch.v1.TaskNetwork.spec:type_name -> orch.v1.NetworkSpec
 	17,  // 44: orch.v1.Endpoints.services:type_name -> orch.v1.EndpointService
 	18,  // 45: orch.v1.Endpoints.endpoints:type_name -> orch.v1.Endpoint
 	16,  // 46: orch.v1.Endpoints.nodes:type_name -> orch.v1.EndpointNode
 	15,  // 47: orch.v1.Endpoints.networks:type_name -> orch.v1.EndpointNetwork
 	14,  // 48: orch.v1.Endpoints.routing:type_name -> orch.v1.EndpointRouting
-	86,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
+	88,  // 49: orch.v1.Endpoints.certificates:type_name -> orch.v1.NameCertificate
 	4,   // 50: orch.v1.Endpoints.stamps:type_name -> orch.v1.Stamp
 	13,  // 51: orch.v1.Endpoints.kept:type_name -> orch.v1.KeptRows
-	87,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
-	88,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
-	83,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
-	65,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
-	89,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
-	66,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
-	67,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
-	68,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
-	69,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
-	90,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
-	83,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
-	91,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
-	70,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
-	71,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
-	72,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
+	89,  // 52: orch.v1.EndpointRouting.tracing:type_name -> orch.v1.Tracing
+	90,  // 53: orch.v1.EndpointRouting.maintenance:type_name -> orch.v1.Maintenance
+	85,  // 54: orch.v1.EndpointService.ports:type_name -> orch.v1.PortSpec
+	67,  // 55: orch.v1.EndpointService.addresses:type_name -> orch.v1.EndpointService.AddressesEntry
+	91,  // 56: orch.v1.EndpointService.routes:type_name -> orch.v1.RouteSpec
+	68,  // 57: orch.v1.EndpointService.secrets:type_name -> orch.v1.EndpointService.SecretsEntry
+	69,  // 58: orch.v1.EndpointService.configs:type_name -> orch.v1.EndpointService.ConfigsEntry
+	70,  // 59: orch.v1.EndpointService.network_names:type_name -> orch.v1.EndpointService.NetworkNamesEntry
+	71,  // 60: orch.v1.EndpointService.named_since:type_name -> orch.v1.EndpointService.NamedSinceEntry
+	92,  // 61: orch.v1.EndpointService.roles:type_name -> orch.v1.ServiceRole
+	85,  // 62: orch.v1.EndpointService.role_ports:type_name -> orch.v1.PortSpec
+	93,  // 63: orch.v1.Endpoint.host_ports:type_name -> orch.v1.HostPort
+	72,  // 64: orch.v1.Endpoint.addresses:type_name -> orch.v1.Endpoint.AddressesEntry
+	73,  // 65: orch.v1.Endpoint.role_since:type_name -> orch.v1.Endpoint.RoleSinceEntry
+	74,  // 66: orch.v1.Followed.in_flight:type_name -> orch.v1.Followed.InFlightEntry
 	37,  // 67: orch.v1.Ask.traffic:type_name -> orch.v1.TrafficQuery
-	49,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
+	51,  // 68: orch.v1.Ask.check:type_name -> orch.v1.CheckQuery
 	35,  // 69: orch.v1.Ask.image:type_name -> orch.v1.ImageQuery
 	29,  // 70: orch.v1.Ask.volumes:type_name -> orch.v1.VolumeQuery
 	28,  // 71: orch.v1.Ask.address:type_name -> orch.v1.AddressQuery
-	92,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
-	39,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
-	93,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
-	94,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
-	95,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
-	96,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
-	97,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
-	98,  // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
-	55,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
+	94,  // 72: orch.v1.Ask.tunnel:type_name -> orch.v1.TunnelRequest
+	41,  // 73: orch.v1.Ask.usage:type_name -> orch.v1.UsageQuery
+	95,  // 74: orch.v1.Ask.prefetch:type_name -> orch.v1.PrefetchQuery
+	96,  // 75: orch.v1.Ask.supply:type_name -> orch.v1.SupplyQuery
+	97,  // 76: orch.v1.Ask.images:type_name -> orch.v1.NodeImagesQuery
+	98,  // 77: orch.v1.Ask.backups:type_name -> orch.v1.BackupQuery
+	99,  // 78: orch.v1.Ask.target:type_name -> orch.v1.TargetQuery
+	100, // 79: orch.v1.Ask.load:type_name -> orch.v1.LoadQuery
+	57,  // 80: orch.v1.Ask.logs:type_name -> orch.v1.LogsQuery
 	21,  // 81: orch.v1.Ask.ports:type_name -> orch.v1.PortsQuery
 	22,  // 82: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
 	25,  // 83: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
 	23,  // 84: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	99,  // 85: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	100, // 86: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	82,  // 87: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	101, // 88: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	101, // 85: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	102, // 86: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	84,  // 87: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	103, // 88: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
 	38,  // 89: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	50,  // 90: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	52,  // 90: orch.v1.Answer.findings:type_name -> orch.v1.Finding
 	36,  // 91: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
 	30,  // 92: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	44,  // 93: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	102, // 94: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	103, // 95: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	104, // 96: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	105, // 97: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	56,  // 98: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	106, // 99: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	46,  // 93: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	104, // 94: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	105, // 95: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	106, // 96: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	107, // 97: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	58,  // 98: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	108, // 99: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
 	26,  // 100: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
 	24,  // 101: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	100, // 102: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	84,  // 103: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	100, // 104: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	102, // 102: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	86,  // 103: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	102, // 104: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
 	30,  // 105: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	102, // 106: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	104, // 106: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
 	34,  // 107: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	107, // 108: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	108, // 109: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	109, // 108: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	110, // 109: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
 	9,   // 110: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
 	9,   // 111: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	79,  // 112: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	109, // 113: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	110, // 114: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	79,  // 115: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	79,  // 116: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	84,  // 117: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	79,  // 118: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	84,  // 119: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	42,  // 120: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	43,  // 121: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	84,  // 122: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	45,  // 123: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	47,  // 124: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	40,  // 125: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	48,  // 126: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	41,  // 127: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	46,  // 128: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	40,  // 129: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	84,  // 130: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	79,  // 131: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	84,  // 132: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	57,  // 133: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	84,  // 134: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	84,  // 135: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	60,  // 136: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	84,  // 137: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 138: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	59,  // 139: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 140: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	61,  // 141: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	140, // [140:142] is the sub-list for method output_type
-	138, // [138:140] is the sub-list for method input_type
-	138, // [138:138] is the sub-list for extension type_name
-	138, // [138:138] is the sub-list for extension extendee
-	0,   // [0:138] is the sub-list for field type_name
+	81,  // 112: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	111, // 113: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	112, // 114: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	81,  // 115: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	39,  // 116: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	40,  // 117: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	81,  // 118: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	86,  // 119: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	81,  // 120: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	86,  // 121: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	44,  // 122: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	45,  // 123: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	86,  // 124: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	47,  // 125: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	49,  // 126: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	42,  // 127: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	50,  // 128: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	43,  // 129: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	48,  // 130: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	42,  // 131: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	86,  // 132: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	81,  // 133: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	86,  // 134: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	59,  // 135: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	86,  // 136: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	86,  // 137: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	62,  // 138: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	86,  // 139: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 140: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	61,  // 141: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 142: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	63,  // 143: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	142, // [142:144] is the sub-list for method output_type
+	140, // [140:142] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6756,14 +6965,14 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Cleanup)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[30].OneofWrappers = []any{}
-	file_engine_api_agent_proto_msgTypes[51].OneofWrappers = []any{}
+	file_engine_api_agent_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_agent_proto_rawDesc), len(file_engine_api_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   73,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

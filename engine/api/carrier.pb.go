@@ -831,6 +831,7 @@ type TotalsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Services      []*ServiceTraffic      `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
 	InFlight      uint32                 `protobuf:"varint,2,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"` // as in NodeUsage
+	Troubled      []*TaskTraffic         `protobuf:"bytes,3,rep,name=troubled,proto3" json:"troubled,omitempty"`                  // all tasks of the services with requests that have lately failed or hung
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +878,13 @@ func (x *TotalsResponse) GetInFlight() uint32 {
 		return x.InFlight
 	}
 	return 0
+}
+
+func (x *TotalsResponse) GetTroubled() []*TaskTraffic {
+	if x != nil {
+		return x.Troubled
+	}
+	return nil
 }
 
 type InspectRequest struct {
@@ -1426,10 +1434,11 @@ const file_engine_api_carrier_proto_rawDesc = "" +
 	"TasksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x0f\n" +
-	"\rTotalsRequest\"b\n" +
+	"\rTotalsRequest\"\x94\x01\n" +
 	"\x0eTotalsResponse\x123\n" +
 	"\bservices\x18\x01 \x03(\v2\x17.orch.v1.ServiceTrafficR\bservices\x12\x1b\n" +
-	"\tin_flight\x18\x02 \x01(\rR\binFlight\"&\n" +
+	"\tin_flight\x18\x02 \x01(\rR\binFlight\x120\n" +
+	"\btroubled\x18\x03 \x03(\v2\x14.orch.v1.TaskTrafficR\btroubled\"&\n" +
 	"\x0eInspectRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\x88\x02\n" +
 	"\n" +
@@ -1526,13 +1535,14 @@ var file_engine_api_carrier_proto_goTypes = []any{
 	(*NameCertificate)(nil),  // 28: orch.v1.NameCertificate
 	(*Target)(nil),           // 29: orch.v1.Target
 	(*ServiceTraffic)(nil),   // 30: orch.v1.ServiceTraffic
-	(*Wake)(nil),             // 31: orch.v1.Wake
-	(*ClosedPort)(nil),       // 32: orch.v1.ClosedPort
-	(*Names)(nil),            // 33: orch.v1.Names
-	(*TrafficQuery)(nil),     // 34: orch.v1.TrafficQuery
-	(*LoadQuery)(nil),        // 35: orch.v1.LoadQuery
-	(*TrafficCount)(nil),     // 36: orch.v1.TrafficCount
-	(*LoadReport)(nil),       // 37: orch.v1.LoadReport
+	(*TaskTraffic)(nil),      // 31: orch.v1.TaskTraffic
+	(*Wake)(nil),             // 32: orch.v1.Wake
+	(*ClosedPort)(nil),       // 33: orch.v1.ClosedPort
+	(*Names)(nil),            // 34: orch.v1.Names
+	(*TrafficQuery)(nil),     // 35: orch.v1.TrafficQuery
+	(*LoadQuery)(nil),        // 36: orch.v1.LoadQuery
+	(*TrafficCount)(nil),     // 37: orch.v1.TrafficCount
+	(*LoadReport)(nil),       // 38: orch.v1.LoadReport
 }
 var file_engine_api_carrier_proto_depIdxs = []int32{
 	27, // 0: orch.v1.Published.routes:type_name -> orch.v1.Route
@@ -1547,41 +1557,42 @@ var file_engine_api_carrier_proto_depIdxs = []int32{
 	28, // 9: orch.v1.PublishRequest.certificates:type_name -> orch.v1.NameCertificate
 	24, // 10: orch.v1.InFlightResponse.tasks:type_name -> orch.v1.InFlightResponse.TasksEntry
 	30, // 11: orch.v1.TotalsResponse.services:type_name -> orch.v1.ServiceTraffic
-	25, // 12: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
-	19, // 13: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
-	18, // 14: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
-	26, // 15: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
-	31, // 16: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
-	32, // 17: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
-	0,  // 18: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
-	6,  // 19: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
-	33, // 20: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
-	5,  // 21: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
-	10, // 22: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
-	34, // 23: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
-	12, // 24: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
-	35, // 25: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
-	14, // 26: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
-	16, // 27: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
-	20, // 28: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
-	22, // 29: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
-	1,  // 30: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
-	7,  // 31: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
-	8,  // 32: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
-	9,  // 33: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
-	11, // 34: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
-	36, // 35: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
-	13, // 36: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
-	37, // 37: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
-	15, // 38: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
-	17, // 39: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
-	21, // 40: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
-	23, // 41: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
-	30, // [30:42] is the sub-list for method output_type
-	18, // [18:30] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	31, // 12: orch.v1.TotalsResponse.troubled:type_name -> orch.v1.TaskTraffic
+	25, // 13: orch.v1.Inspection.unreached:type_name -> orch.v1.Inspection.UnreachedEntry
+	19, // 14: orch.v1.CarrierEvent.records:type_name -> orch.v1.LogRecord
+	18, // 15: orch.v1.CarrierEvent.closed:type_name -> orch.v1.ClosedPorts
+	26, // 16: orch.v1.CarrierEvent.moved:type_name -> orch.v1.CarrierEvent.MovedEntry
+	32, // 17: orch.v1.CarrierEvent.wake:type_name -> orch.v1.Wake
+	33, // 18: orch.v1.ClosedPorts.ports:type_name -> orch.v1.ClosedPort
+	0,  // 19: orch.v1.CarrierService.Hello:input_type -> orch.v1.HelloRequest
+	6,  // 20: orch.v1.CarrierService.Publish:input_type -> orch.v1.PublishRequest
+	34, // 21: orch.v1.CarrierService.Resolve:input_type -> orch.v1.Names
+	5,  // 22: orch.v1.CarrierService.Admit:input_type -> orch.v1.Admission
+	10, // 23: orch.v1.CarrierService.InFlight:input_type -> orch.v1.InFlightRequest
+	35, // 24: orch.v1.CarrierService.Traffic:input_type -> orch.v1.TrafficQuery
+	12, // 25: orch.v1.CarrierService.Totals:input_type -> orch.v1.TotalsRequest
+	36, // 26: orch.v1.CarrierService.Load:input_type -> orch.v1.LoadQuery
+	14, // 27: orch.v1.CarrierService.Inspect:input_type -> orch.v1.InspectRequest
+	16, // 28: orch.v1.CarrierService.Watch:input_type -> orch.v1.WatchRequest
+	20, // 29: orch.v1.CarrierService.Retire:input_type -> orch.v1.RetireRequest
+	22, // 30: orch.v1.CarrierService.End:input_type -> orch.v1.EndRequest
+	1,  // 31: orch.v1.CarrierService.Hello:output_type -> orch.v1.HelloResponse
+	7,  // 32: orch.v1.CarrierService.Publish:output_type -> orch.v1.PublishResponse
+	8,  // 33: orch.v1.CarrierService.Resolve:output_type -> orch.v1.ResolveResponse
+	9,  // 34: orch.v1.CarrierService.Admit:output_type -> orch.v1.AdmitResponse
+	11, // 35: orch.v1.CarrierService.InFlight:output_type -> orch.v1.InFlightResponse
+	37, // 36: orch.v1.CarrierService.Traffic:output_type -> orch.v1.TrafficCount
+	13, // 37: orch.v1.CarrierService.Totals:output_type -> orch.v1.TotalsResponse
+	38, // 38: orch.v1.CarrierService.Load:output_type -> orch.v1.LoadReport
+	15, // 39: orch.v1.CarrierService.Inspect:output_type -> orch.v1.Inspection
+	17, // 40: orch.v1.CarrierService.Watch:output_type -> orch.v1.CarrierEvent
+	21, // 41: orch.v1.CarrierService.Retire:output_type -> orch.v1.RetireResponse
+	23, // 42: orch.v1.CarrierService.End:output_type -> orch.v1.EndResponse
+	31, // [31:43] is the sub-list for method output_type
+	19, // [19:31] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_carrier_proto_init() }

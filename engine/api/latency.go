@@ -48,6 +48,7 @@ func (c *TrafficCount) Add(o *TrafficCount) {
 	c.Dropped += o.GetDropped()
 	c.TooLarge += o.GetTooLarge()
 	c.Abandoned += o.GetAbandoned()
+	c.Tasks = append(c.Tasks, o.GetTasks()...)
 	for i := range min(len(o.GetLatency()), len(c.Latency)) {
 		c.Latency[i] += o.Latency[i]
 	}

@@ -4825,7 +4825,8 @@ type Op struct {
 	Methods      []string `protobuf:"bytes,31,rep,name=methods,proto3" json:"methods,omitempty"`
 	ReasonPhrase *Phrase  `protobuf:"bytes,32,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
 	// wait_healthy: id of the task in the first of the failed slots, if it was started. Its log outlives its row.
-	FailedTask    string `protobuf:"bytes,33,opt,name=failed_task,json=failedTask,proto3" json:"failed_task,omitempty"`
+	FailedTask    string         `protobuf:"bytes,33,opt,name=failed_task,json=failedTask,proto3" json:"failed_task,omitempty"`
+	Watch         *WatchProgress `protobuf:"bytes,34,opt,name=watch,proto3" json:"watch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5091,6 +5092,13 @@ func (x *Op) GetFailedTask() string {
 	return ""
 }
 
+func (x *Op) GetWatch() *WatchProgress {
+	if x != nil {
+		return x.Watch
+	}
+	return nil
+}
+
 // Sample is the result of one probe.
 type Sample struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -5099,10 +5107,14 @@ type Sample struct {
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Value  *float64               `protobuf:"fixed64,4,opt,name=value,proto3,oneof" json:"value,omitempty"` // the number that the probe measured; only for policies of autoscale
 	// What a probe of type count has found: the requests to the new and the old version, and how many of them failed.
-	Requests      uint64 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
-	Failures      uint64 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
-	OldRequests   uint64 `protobuf:"varint,7,opt,name=old_requests,json=oldRequests,proto3" json:"old_requests,omitempty"`
-	OldFailures   uint64 `protobuf:"varint,8,opt,name=old_failures,json=oldFailures,proto3" json:"old_failures,omitempty"`
+	Requests    uint64 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
+	Failures    uint64 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
+	OldRequests uint64 `protobuf:"varint,7,opt,name=old_requests,json=oldRequests,proto3" json:"old_requests,omitempty"`
+	OldFailures uint64 `protobuf:"varint,8,opt,name=old_failures,json=oldFailures,proto3" json:"old_failures,omitempty"`
+	// What the count says about the new version; empty: nothing speaks against it.
+	// unproven | suspicious | worse | broken | both_failing
+	Finding       string   `protobuf:"bytes,9,opt,name=finding,proto3" json:"finding,omitempty"`
+	SilentNodes   []string `protobuf:"bytes,10,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"` // ids of the nodes that the count lacks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5193,6 +5205,116 @@ func (x *Sample) GetOldFailures() uint64 {
 	return 0
 }
 
+func (x *Sample) GetFinding() string {
+	if x != nil {
+		return x.Finding
+	}
+	return ""
+}
+
+func (x *Sample) GetSilentNodes() []string {
+	if x != nil {
+		return x.SilentNodes
+	}
+	return nil
+}
+
+// WatchProgress is what an op of kind watch remembers between its counts.
+type WatchProgress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set during a recheck, in which tasks that stand by get requests again: when it began.
+	RecheckSince  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=recheck_since,json=recheckSince,proto3" json:"recheck_since,omitempty"`
+	RecheckReason string                 `protobuf:"bytes,2,opt,name=recheck_reason,json=recheckReason,proto3" json:"recheck_reason,omitempty"` // the count that has led to the latest recheck
+	ClearedAt     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=cleared_at,json=clearedAt,proto3" json:"cleared_at,omitempty"`             // when the latest recheck ended
+	Rechecks      uint32                 `protobuf:"varint,4,opt,name=rechecks,proto3" json:"rechecks,omitempty"`                               // in a row
+	// The dependency that was last down, by id, and the time up to which that excuses failures.
+	Dependency   string                 `protobuf:"bytes,5,opt,name=dependency,proto3" json:"dependency,omitempty"`
+	ExcusedUntil *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=excused_until,json=excusedUntil,proto3" json:"excused_until,omitempty"`
+	// When nodes last failed to report their requests, by id.
+	SilentAt      map[string]*timestamppb.Timestamp `protobuf:"bytes,7,rep,name=silent_at,json=silentAt,proto3" json:"silent_at,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchProgress) Reset() {
+	*x = WatchProgress{}
+	mi := &file_engine_api_state_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchProgress) ProtoMessage() {}
+
+func (x *WatchProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchProgress.ProtoReflect.Descriptor instead.
+func (*WatchProgress) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *WatchProgress) GetRecheckSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RecheckSince
+	}
+	return nil
+}
+
+func (x *WatchProgress) GetRecheckReason() string {
+	if x != nil {
+		return x.RecheckReason
+	}
+	return ""
+}
+
+func (x *WatchProgress) GetClearedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ClearedAt
+	}
+	return nil
+}
+
+func (x *WatchProgress) GetRechecks() uint32 {
+	if x != nil {
+		return x.Rechecks
+	}
+	return 0
+}
+
+func (x *WatchProgress) GetDependency() string {
+	if x != nil {
+		return x.Dependency
+	}
+	return ""
+}
+
+func (x *WatchProgress) GetExcusedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExcusedUntil
+	}
+	return nil
+}
+
+func (x *WatchProgress) GetSilentAt() map[string]*timestamppb.Timestamp {
+	if x != nil {
+		return x.SilentAt
+	}
+	return nil
+}
+
 // SecretValue is one value of a secret, encrypted with the cluster's data key.
 type SecretValue struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -5222,7 +5344,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5234,7 +5356,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5247,7 +5369,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SecretValue) GetId() string {
@@ -5393,7 +5515,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5405,7 +5527,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5418,7 +5540,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5530,7 +5652,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5664,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5677,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5626,7 +5748,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5638,7 +5760,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5651,7 +5773,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5740,7 +5862,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5752,7 +5874,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5765,7 +5887,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Webhook) GetName() string {
@@ -5887,7 +6009,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5899,7 +6021,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5912,7 +6034,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -6005,7 +6127,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6017,7 +6139,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6030,7 +6152,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -6073,7 +6195,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6085,7 +6207,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6098,7 +6220,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -6135,7 +6257,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6147,7 +6269,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6160,7 +6282,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -6208,7 +6330,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6220,7 +6342,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6233,7 +6355,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Issuer) GetId() string {
@@ -6310,7 +6432,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6322,7 +6444,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6335,7 +6457,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Certificate) GetName() string {
@@ -6451,7 +6573,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6463,7 +6585,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6476,7 +6598,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6522,7 +6644,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6534,7 +6656,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6669,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6641,7 +6763,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6653,7 +6775,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6666,7 +6788,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -7260,7 +7382,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ahurried\x18\x17 \x01(\bB\x04\x88\xb5\x18\fR\ahurried\x12\x1d\n" +
 	"\ahas_run\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\x06hasRun\x12\x18\n" +
 	"\x04kept\x18\x19 \x01(\bB\x04\x88\xb5\x18\fR\x04kept\x12'\n" +
-	"\ffrom_release\x18\x1a \x01(\x04B\x04\x88\xb5\x18\fR\vfromRelease\"\x9c\t\n" +
+	"\ffrom_release\x18\x1a \x01(\x04B\x04\x88\xb5\x18\fR\vfromRelease\"\xd4\t\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -7298,10 +7420,11 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\amethods\x18\x1f \x03(\tB\b\x88\xb5\x18\x05\x90\xb5\x18\x01R\amethods\x12:\n" +
 	"\rreason_phrase\x18  \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12)\n" +
 	"\vfailed_task\x18! \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\n" +
-	"failedTask\x1a9\n" +
+	"failedTask\x126\n" +
+	"\x05watch\x18\" \x01(\v2\x16.orch.v1.WatchProgressB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05watch\x1a9\n" +
 	"\vPlacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x02\n" +
 	"\x06Sample\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x0e\n" +
 	"\x02ok\x18\x02 \x01(\bR\x02ok\x12\x16\n" +
@@ -7310,8 +7433,25 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\brequests\x18\x05 \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\brequests\x12$\n" +
 	"\bfailures\x18\x06 \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\bfailures\x12+\n" +
 	"\fold_requests\x18\a \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\voldRequests\x12+\n" +
-	"\fold_failures\x18\b \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\voldFailuresB\b\n" +
-	"\x06_value\"\xf7\x04\n" +
+	"\fold_failures\x18\b \x01(\x04B\b\x88\xb5\x18\r\x90\xb5\x18\x01R\voldFailures\x12\"\n" +
+	"\afinding\x18\t \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\afinding\x12+\n" +
+	"\fsilent_nodes\x18\n" +
+	" \x03(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\vsilentNodesB\b\n" +
+	"\x06_value\"\x91\x04\n" +
+	"\rWatchProgress\x12I\n" +
+	"\rrecheck_since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\frecheckSince\x12/\n" +
+	"\x0erecheck_reason\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\rrecheckReason\x12C\n" +
+	"\n" +
+	"cleared_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\tclearedAt\x12$\n" +
+	"\brechecks\x18\x04 \x01(\rB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\brechecks\x12(\n" +
+	"\n" +
+	"dependency\x18\x05 \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\n" +
+	"dependency\x12I\n" +
+	"\rexcused_until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\fexcusedUntil\x12K\n" +
+	"\tsilent_at\x18\a \x03(\v2$.orch.v1.WatchProgress.SilentAtEntryB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bsilentAt\x1aW\n" +
+	"\rSilentAtEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01\"\xf7\x04\n" +
 	"\vSecretValue\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x16\n" +
@@ -7516,7 +7656,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7563,219 +7703,227 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Rollout)(nil),               // 42: orch.v1.Rollout
 	(*Op)(nil),                    // 43: orch.v1.Op
 	(*Sample)(nil),                // 44: orch.v1.Sample
-	(*SecretValue)(nil),           // 45: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 46: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 47: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 48: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 49: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 50: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 51: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 52: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 53: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 54: orch.v1.Issuer
-	(*Certificate)(nil),           // 55: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 56: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 57: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 58: orch.v1.CertificateFailure
-	nil,                           // 59: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 60: orch.v1.Node.LabelsEntry
-	nil,                           // 61: orch.v1.Stack.TakenOverEntry
-	nil,                           // 62: orch.v1.Release.OriginsEntry
-	nil,                           // 63: orch.v1.Source.ServicesEntry
-	nil,                           // 64: orch.v1.Service.AddressesEntry
-	nil,                           // 65: orch.v1.Service.NamedSinceEntry
-	nil,                           // 66: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 67: orch.v1.Task.AddressesEntry
-	nil,                           // 68: orch.v1.Task.GenerationsEntry
-	nil,                           // 69: orch.v1.Task.RoleSinceEntry
-	nil,                           // 70: orch.v1.Revision.DigestsEntry
-	nil,                           // 71: orch.v1.Op.PlacesEntry
-	(*timestamppb.Timestamp)(nil), // 72: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 73: google.protobuf.Duration
-	(*CiRun)(nil),                 // 74: orch.v1.CiRun
-	(*Symptom)(nil),               // 75: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 76: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 77: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 78: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 79: orch.v1.Load
-	(*TaskSpec)(nil),              // 80: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 81: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 82: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 83: orch.v1.Probe
-	(*Change)(nil),                // 84: orch.v1.Change
-	(*Tracing)(nil),               // 85: orch.v1.Tracing
-	(*Maintenance)(nil),           // 86: orch.v1.Maintenance
+	(*WatchProgress)(nil),         // 45: orch.v1.WatchProgress
+	(*SecretValue)(nil),           // 46: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 47: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 48: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 49: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 50: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 51: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 52: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 53: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 54: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 55: orch.v1.Issuer
+	(*Certificate)(nil),           // 56: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 57: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 58: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 59: orch.v1.CertificateFailure
+	nil,                           // 60: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 61: orch.v1.Node.LabelsEntry
+	nil,                           // 62: orch.v1.Stack.TakenOverEntry
+	nil,                           // 63: orch.v1.Release.OriginsEntry
+	nil,                           // 64: orch.v1.Source.ServicesEntry
+	nil,                           // 65: orch.v1.Service.AddressesEntry
+	nil,                           // 66: orch.v1.Service.NamedSinceEntry
+	nil,                           // 67: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 68: orch.v1.Task.AddressesEntry
+	nil,                           // 69: orch.v1.Task.GenerationsEntry
+	nil,                           // 70: orch.v1.Task.RoleSinceEntry
+	nil,                           // 71: orch.v1.Revision.DigestsEntry
+	nil,                           // 72: orch.v1.Op.PlacesEntry
+	nil,                           // 73: orch.v1.WatchProgress.SilentAtEntry
+	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
+	(*CiRun)(nil),                 // 76: orch.v1.CiRun
+	(*Symptom)(nil),               // 77: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 78: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 79: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 80: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 81: orch.v1.Load
+	(*TaskSpec)(nil),              // 82: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 83: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 84: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 85: orch.v1.Probe
+	(*Change)(nil),                // 86: orch.v1.Change
+	(*Tracing)(nil),               // 87: orch.v1.Tracing
+	(*Maintenance)(nil),           // 88: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	72,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	7,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	9,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	5,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	4,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	72,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	59,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	74,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	60,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	6,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	73,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	75,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	8,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	8,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	8,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	72,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	72,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	72,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	72,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	72,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	72,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	72,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	60,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	74,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	74,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	74,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	74,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	74,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	74,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	74,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	61,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	15,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	72,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	74,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
 	36,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	74,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
 	14,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
 	13,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
 	13,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
-	72,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	74,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
 	19,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	72,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	74,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	16,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	75,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	77,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
 	17,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	76,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	72,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	78,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	74,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	20,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	72,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	61,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	72,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	77,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	72,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	74,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	62,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	74,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	79,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	74,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
 	24,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	62,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	63,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
 	36,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
 	36,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
 	23,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
-	63,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	64,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
 	36,  // 51: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	78,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	78,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	72,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	80,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	80,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	74,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
 	30,  // 56: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	64,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	65,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
 	30,  // 58: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
 	30,  // 59: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
 	29,  // 60: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	72,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	74,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
 	27,  // 62: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	65,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	66,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
 	26,  // 64: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	66,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	67,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
 	28,  // 66: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	72,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	74,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
 	36,  // 68: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	79,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	72,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	72,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	72,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	72,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	72,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	81,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	74,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	74,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	74,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	74,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	74,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
 	36,  // 75: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	80,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	82,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
 	1,   // 77: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
 	37,  // 78: orch.v1.Task.wait:type_name -> orch.v1.Wait
 	38,  // 79: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	72,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	72,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	67,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	72,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	74,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	74,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	68,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	74,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
 	35,  // 85: orch.v1.Task.revision:type_name -> orch.v1.Revision
 	36,  // 86: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
 	36,  // 87: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
 	36,  // 88: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
 	36,  // 89: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	68,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	72,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	69,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	74,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
 	34,  // 92: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	69,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	70,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	72,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	70,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	71,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	74,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
 	36,  // 96: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	72,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	72,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	74,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	74,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
 	36,  // 99: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
 	0,   // 100: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	72,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	72,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	72,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	72,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	72,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	74,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	74,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	74,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	74,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	74,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
 	40,  // 106: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	81,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	72,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	83,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	74,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
 	36,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	72,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	74,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
 	39,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	72,  // 112: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	74,  // 112: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
 	2,   // 113: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
 	0,   // 114: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	72,  // 115: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	74,  // 115: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
 	38,  // 116: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	82,  // 117: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	72,  // 118: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 119: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	84,  // 117: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	74,  // 118: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 119: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
 	43,  // 120: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	72,  // 121: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	78,  // 122: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	78,  // 123: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	74,  // 121: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	80,  // 122: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	80,  // 123: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
 	36,  // 124: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	73,  // 125: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	72,  // 126: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	72,  // 127: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	72,  // 128: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	73,  // 129: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	83,  // 130: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	73,  // 131: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	75,  // 125: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	74,  // 126: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	74,  // 127: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	74,  // 128: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	75,  // 129: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	85,  // 130: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	75,  // 131: orch.v1.Op.interval:type_name -> google.protobuf.Duration
 	44,  // 132: orch.v1.Op.samples:type_name -> orch.v1.Sample
 	12,  // 133: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	71,  // 134: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	72,  // 134: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
 	36,  // 135: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	72,  // 136: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	72,  // 137: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 138: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	72,  // 139: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	47,  // 140: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	84,  // 141: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	72,  // 142: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	74,  // 143: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	72,  // 144: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	53,  // 145: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	51,  // 146: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	85,  // 147: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	86,  // 148: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	58,  // 149: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	58,  // 150: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	72,  // 151: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	72,  // 152: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	57,  // 153: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	58,  // 154: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	72,  // 155: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	52,  // 156: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	72,  // 157: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	72,  // 158: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	72,  // 159: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	72,  // 160: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	72,  // 161: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	72,  // 162: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	23,  // 163: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	164, // [164:164] is the sub-list for method output_type
-	164, // [164:164] is the sub-list for method input_type
-	164, // [164:164] is the sub-list for extension type_name
-	164, // [164:164] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	45,  // 136: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	74,  // 137: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	74,  // 138: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	74,  // 139: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	74,  // 140: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	73,  // 141: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	74,  // 142: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 143: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	74,  // 144: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	48,  // 145: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	86,  // 146: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	74,  // 147: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	76,  // 148: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	74,  // 149: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	54,  // 150: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	52,  // 151: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	87,  // 152: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	88,  // 153: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	59,  // 154: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	59,  // 155: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	74,  // 156: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	74,  // 157: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	58,  // 158: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	59,  // 159: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	74,  // 160: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	53,  // 161: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	74,  // 162: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	74,  // 163: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	74,  // 164: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	74,  // 165: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	74,  // 166: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	74,  // 167: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	23,  // 168: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	74,  // 169: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	170, // [170:170] is the sub-list for method output_type
+	170, // [170:170] is the sub-list for method input_type
+	170, // [170:170] is the sub-list for extension type_name
+	170, // [170:170] is the sub-list for extension extendee
+	0,   // [0:170] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7799,7 +7947,7 @@ func file_engine_api_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   69,
+			NumMessages:   71,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

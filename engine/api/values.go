@@ -656,3 +656,12 @@ const (
 
 	CauseUnknown = "unknown"
 )
+
+// Values of Sample.Finding.
+const (
+	FindingUnproven    = "unproven"     // it may be worse, so more requests are worth waiting for
+	FindingSuspicious  = "suspicious"   // it is probably worse
+	FindingWorse       = "worse"        // it clearly fails more requests than the old version
+	FindingBroken      = "broken"       // it fails nearly everything, and nothing shows that the old version did too
+	FindingBothFailing = "both_failing" // the old version has begun to fail as well
+)

@@ -289,6 +289,9 @@ var may = map[string][]string{
 		"engine/api", "agent/dataplane/sockets", "agent/dataplane/rules", "agent/dataplane/accesslog",
 		"agent/dataplane/tracing", "agent/dataplane/idle", "agent/dataplane/pump", "agent/dataplane/transparent",
 	},
+	"agent/dataplane/ledger":    {"engine/api", "internal/traffic"},
+	"agent/dataplane/split":     {},
+	"internal/traffic":          {"engine/api"},
 	"agent/dataplane/meshrelay": {"agent/dataplane/sockets"},
 	"agent/dataplane/nat":       {"engine/api"},
 	"agent/dataplane/overlay":   {"engine/api"},
@@ -487,6 +490,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"internal/credential":          nil,
 	"engine/volume/drain":          nil,
 	"agent/symptom":                nil,
+	"internal/traffic":             nil,
 	"engine/monitor/problem":       nil,
 	"cmd/internal/web/chart":       nil,
 }

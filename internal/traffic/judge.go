@@ -1,0 +1,134 @@
+package traffic
+
+import (
+	"time"
+
+	"orch/engine/api"
+	"orch/internal/span"
+)
+
+// Method is how two versions are compared.
+type Method int
+
+const (
+	// SideBySide compares the requests of the same period, which were split at random. Whatever else happens in that
+	// period hits both versions alike.
+	SideBySide Method = iota
+	// WithBaseline compares the new version with the old one's last requests, however long ago they were. A burst or an
+	// outage of a database then makes the new version look worse.
+	WithBaseline
+	// Recheck is SideBySide for a version that has looked worse than its baseline. It also finds whether that goes on,
+	// and whether the old version fails as well now.
+	Recheck
+)
+
+// Question says which requests to judge, and how.
+type Question struct {
+	Method Method
+	// Since is the start of the period that is compared.
+	Since time.Time
+	// RecordSince is when the new version's record starts, on which it may be found broken. That can be before Since,
+	// as each step of a rollout on a quiet site has too few requests. It is later if an outage excuses some failures.
+	RecordSince time.Time
+	// Margin is how much higher the new version's fraction of failed requests may be.
+	Margin float64
+}
+
+// Verdict is the answer to a Question.
+type Verdict struct {
+	Finding  string   // as in api.Sample
+	New, Old Tally    // the requests that the finding rests on
+	Tasks    []string // ids of the broken tasks, if the version's other tasks serve
+}
+
+// IsBad reports whether the new version is worse or broken.
+func (v Verdict) IsBad() bool { return v.Finding == api.FindingWorse || v.Finding == api.FindingBroken }
+
+// Judge compares the requests to a new version with the requests to an old one, which may have had none.
+func Judge(q Question, newVersion, oldVersion Version) Verdict {
+	requests := newVersion.Timeline()
+	c := comparison{
+		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince), old: oldVersion.Timeline(),
+	}
+	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum()}
+	if q.Method == WithBaseline {
+		verdict.Old = c.old.Sum()
+	}
+	if isBroken(c.record, c.old, q.Margin) {
+		return Verdict{Finding: api.FindingBroken, New: c.record.Sum(), Old: c.old.Sum()}
+	}
+	if share(verdict.New.Failures(), verdict.New.Decided()) > q.Margin {
+		verdict.Tasks = newVersion.Since(span.Later(q.Since, q.RecordSince)).BrokenTasks()
+	}
+	// A task may fail because of its node, and then an old task there has done the same.
+	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
+	switch {
+	case hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive:
+		verdict.Finding = api.FindingWorse
+	case q.Method == Recheck:
+		verdict.Finding = c.findOnRecheck(verdict.New, verdict.Old)
+	default:
+		verdict.Finding = c.findWithoutProof(verdict.New, verdict.Old)
+	}
+	return verdict
+}
+
+// comparison is the working set of one call of Judge.
+type comparison struct {
+	Question
+	current Timeline // the new version's requests since Question.Since
+	record  Timeline // and since Question.RecordSince
+	old     Timeline // all that is known of the old version
+}
+
+// hasOldFailedAsOften reports whether the old version has failed at least half as often as the new one.
+func (c comparison) hasOldFailedAsOften(current Tally) bool {
+	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
+}
+
+// findWithoutProof returns how much speaks against a version that is neither broken nor clearly worse.
+func (c comparison) findWithoutProof(current, old Tally) string {
+	evidence := max(doubt(current, old, c.Margin), byOutlook.evidence(current, old, c.Margin))
+	switch {
+	case evidence >= suspicious || c.hasOnlyFailed():
+		return api.FindingSuspicious
+	case evidence > neutral:
+		return api.FindingUnproven
+	}
+	return ""
+}
+
+// hasOnlyFailed reports whether the new version is on its way to being found broken.
+func (c comparison) hasOnlyFailed() bool {
+	sum := c.record.Sum()
+	if c.Margin >= 1 || byOutlook.against(sum) == 0 || sum.Served+sum.Slow > 0 {
+		return false
+	}
+	return !byOutlook.haveFailedToo(c.record, c.old)
+}
+
+// findOnRecheck returns what a recheck has found so far, if the comparison side by side isn't conclusive.
+func (c comparison) findOnRecheck(current, old Tally) string {
+	baseline := c.old.Before(c.Since)
+	if byOutlook.evidence(old, baseline.Sum(), c.Margin) >= suspicious {
+		return api.FindingBothFailing
+	}
+	// Sticky clients stay with the new version, so the old one may get no requests to compare with.
+	if len(c.current.spells()) > 1 && isBroken(c.current, c.old, c.Margin) {
+		return api.FindingWorse
+	}
+	if current.Decided() == 0 { // nothing has cleared it yet
+		if byFailures.areUsualBursts(c.record, baseline) {
+			return api.FindingUnproven
+		}
+		return api.FindingSuspicious
+	}
+	evidence := doubt(current, c.old.Sum(), c.Margin)
+	switch {
+	case evidence >= suspicious && !byFailures.areUsualBursts(c.current, baseline):
+		return api.FindingSuspicious
+	case evidence > neutral || current.Waiting > old.Waiting:
+		return api.FindingUnproven
+	}
+	return ""
+}
