@@ -81,6 +81,7 @@ type Command struct {
 	//	*Command_StartConsole
 	//	*Command_ChangeProblems
 	//	*Command_ChangeAcknowledgements
+	//	*Command_PutReview
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -576,6 +577,15 @@ func (x *Command) GetChangeAcknowledgements() *ChangeAcknowledgements {
 	return nil
 }
 
+func (x *Command) GetPutReview() *PutReview {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PutReview); ok {
+			return x.PutReview
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -773,6 +783,10 @@ type Command_ChangeAcknowledgements struct {
 	ChangeAcknowledgements *ChangeAcknowledgements `protobuf:"bytes,58,opt,name=change_acknowledgements,json=changeAcknowledgements,proto3,oneof"`
 }
 
+type Command_PutReview struct {
+	PutReview *PutReview `protobuf:"bytes,59,opt,name=put_review,json=putReview,proto3,oneof"`
+}
+
 func (*Command_PutCluster) isCommand_Kind() {}
 
 func (*Command_PutNode) isCommand_Kind() {}
@@ -868,6 +882,8 @@ func (*Command_StartConsole) isCommand_Kind() {}
 func (*Command_ChangeProblems) isCommand_Kind() {}
 
 func (*Command_ChangeAcknowledgements) isCommand_Kind() {}
+
+func (*Command_PutReview) isCommand_Kind() {}
 
 // PutSecretRotation starts or advances the rotation of a secret, in one entry with what that step does. It is refused
 // unless the rotation's generation is the stored one (0: there is none), and `expected` is the secret's current value.
@@ -1000,6 +1016,75 @@ func (x *SetAlert) GetEnded() bool {
 	return false
 }
 
+// PutReview stores what the requests to a service say about its version.
+type PutReview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId     string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Release       uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // number of the release to mark, unless it has a mark for the service
+	Mark          *Regression            `protobuf:"bytes,3,opt,name=mark,proto3" json:"mark,omitempty"`        // unset: no release is marked
+	Failing       *Regression            `protobuf:"bytes,4,opt,name=failing,proto3" json:"failing,omitempty"`  // replaces Service.failing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutReview) Reset() {
+	*x = PutReview{}
+	mi := &file_engine_api_command_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutReview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutReview) ProtoMessage() {}
+
+func (x *PutReview) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_command_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutReview.ProtoReflect.Descriptor instead.
+func (*PutReview) Descriptor() ([]byte, []int) {
+	return file_engine_api_command_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PutReview) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *PutReview) GetRelease() uint64 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
+func (x *PutReview) GetMark() *Regression {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
+func (x *PutReview) GetFailing() *Regression {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
 // SetScale changes the count of a service with autoscale. A decision of the engine that is outdated changes nothing.
 type SetScale struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1011,7 +1096,7 @@ type SetScale struct {
 
 func (x *SetScale) Reset() {
 	*x = SetScale{}
-	mi := &file_engine_api_command_proto_msgTypes[3]
+	mi := &file_engine_api_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1108,7 @@ func (x *SetScale) String() string {
 func (*SetScale) ProtoMessage() {}
 
 func (x *SetScale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[3]
+	mi := &file_engine_api_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1121,7 @@ func (x *SetScale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetScale.ProtoReflect.Descriptor instead.
 func (*SetScale) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SetScale) GetServiceId() string {
@@ -1062,7 +1147,7 @@ type Audited struct {
 
 func (x *Audited) Reset() {
 	*x = Audited{}
-	mi := &file_engine_api_command_proto_msgTypes[4]
+	mi := &file_engine_api_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1159,7 @@ func (x *Audited) String() string {
 func (*Audited) ProtoMessage() {}
 
 func (x *Audited) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[4]
+	mi := &file_engine_api_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1172,7 @@ func (x *Audited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audited.ProtoReflect.Descriptor instead.
 func (*Audited) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{5}
 }
 
 // RemoveWebhook removes a webhook.
@@ -1100,7 +1185,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_engine_api_command_proto_msgTypes[5]
+	mi := &file_engine_api_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1197,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[5]
+	mi := &file_engine_api_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,7 +1210,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -1147,7 +1232,7 @@ type MarkWebhook struct {
 
 func (x *MarkWebhook) Reset() {
 	*x = MarkWebhook{}
-	mi := &file_engine_api_command_proto_msgTypes[6]
+	mi := &file_engine_api_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1244,7 @@ func (x *MarkWebhook) String() string {
 func (*MarkWebhook) ProtoMessage() {}
 
 func (x *MarkWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[6]
+	mi := &file_engine_api_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1257,7 @@ func (x *MarkWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkWebhook.ProtoReflect.Descriptor instead.
 func (*MarkWebhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MarkWebhook) GetName() string {
@@ -1213,7 +1298,7 @@ type SetCluster struct {
 
 func (x *SetCluster) Reset() {
 	*x = SetCluster{}
-	mi := &file_engine_api_command_proto_msgTypes[7]
+	mi := &file_engine_api_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1310,7 @@ func (x *SetCluster) String() string {
 func (*SetCluster) ProtoMessage() {}
 
 func (x *SetCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[7]
+	mi := &file_engine_api_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1323,7 @@ func (x *SetCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCluster.ProtoReflect.Descriptor instead.
 func (*SetCluster) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetCluster) GetGeneration() uint64 {
@@ -1303,7 +1388,7 @@ type RemoveTokens struct {
 
 func (x *RemoveTokens) Reset() {
 	*x = RemoveTokens{}
-	mi := &file_engine_api_command_proto_msgTypes[8]
+	mi := &file_engine_api_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1400,7 @@ func (x *RemoveTokens) String() string {
 func (*RemoveTokens) ProtoMessage() {}
 
 func (x *RemoveTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[8]
+	mi := &file_engine_api_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1413,7 @@ func (x *RemoveTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTokens.ProtoReflect.Descriptor instead.
 func (*RemoveTokens) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveTokens) GetRole() string {
@@ -1365,7 +1450,7 @@ type Certify struct {
 
 func (x *Certify) Reset() {
 	*x = Certify{}
-	mi := &file_engine_api_command_proto_msgTypes[9]
+	mi := &file_engine_api_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1462,7 @@ func (x *Certify) String() string {
 func (*Certify) ProtoMessage() {}
 
 func (x *Certify) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[9]
+	mi := &file_engine_api_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1475,7 @@ func (x *Certify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certify.ProtoReflect.Descriptor instead.
 func (*Certify) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Certify) GetCertificate() *Certificate {
@@ -1426,7 +1511,7 @@ type AddOperatorKey struct {
 
 func (x *AddOperatorKey) Reset() {
 	*x = AddOperatorKey{}
-	mi := &file_engine_api_command_proto_msgTypes[10]
+	mi := &file_engine_api_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1523,7 @@ func (x *AddOperatorKey) String() string {
 func (*AddOperatorKey) ProtoMessage() {}
 
 func (x *AddOperatorKey) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[10]
+	mi := &file_engine_api_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1536,7 @@ func (x *AddOperatorKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorKey.ProtoReflect.Descriptor instead.
 func (*AddOperatorKey) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AddOperatorKey) GetName() string {
@@ -1484,7 +1569,7 @@ type RemoveOperator struct {
 
 func (x *RemoveOperator) Reset() {
 	*x = RemoveOperator{}
-	mi := &file_engine_api_command_proto_msgTypes[11]
+	mi := &file_engine_api_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1581,7 @@ func (x *RemoveOperator) String() string {
 func (*RemoveOperator) ProtoMessage() {}
 
 func (x *RemoveOperator) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[11]
+	mi := &file_engine_api_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1594,7 @@ func (x *RemoveOperator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOperator.ProtoReflect.Descriptor instead.
 func (*RemoveOperator) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RemoveOperator) GetName() string {
@@ -1531,7 +1616,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_engine_api_command_proto_msgTypes[12]
+	mi := &file_engine_api_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1628,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[12]
+	mi := &file_engine_api_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1641,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{12}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1583,7 +1668,7 @@ type Reports struct {
 
 func (x *Reports) Reset() {
 	*x = Reports{}
-	mi := &file_engine_api_command_proto_msgTypes[13]
+	mi := &file_engine_api_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1680,7 @@ func (x *Reports) String() string {
 func (*Reports) ProtoMessage() {}
 
 func (x *Reports) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[13]
+	mi := &file_engine_api_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1693,7 @@ func (x *Reports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reports.ProtoReflect.Descriptor instead.
 func (*Reports) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{13}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Reports) GetReports() []*ReportStatus {
@@ -1639,7 +1724,7 @@ type SetNode struct {
 
 func (x *SetNode) Reset() {
 	*x = SetNode{}
-	mi := &file_engine_api_command_proto_msgTypes[14]
+	mi := &file_engine_api_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1736,7 @@ func (x *SetNode) String() string {
 func (*SetNode) ProtoMessage() {}
 
 func (x *SetNode) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[14]
+	mi := &file_engine_api_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1749,7 @@ func (x *SetNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNode.ProtoReflect.Descriptor instead.
 func (*SetNode) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{14}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetNode) GetId() string {
@@ -1768,7 +1853,7 @@ type PutRelease struct {
 
 func (x *PutRelease) Reset() {
 	*x = PutRelease{}
-	mi := &file_engine_api_command_proto_msgTypes[15]
+	mi := &file_engine_api_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1780,7 +1865,7 @@ func (x *PutRelease) String() string {
 func (*PutRelease) ProtoMessage() {}
 
 func (x *PutRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[15]
+	mi := &file_engine_api_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1793,7 +1878,7 @@ func (x *PutRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRelease.ProtoReflect.Descriptor instead.
 func (*PutRelease) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{15}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutRelease) GetRelease() *Release {
@@ -1863,7 +1948,7 @@ type SetStack struct {
 
 func (x *SetStack) Reset() {
 	*x = SetStack{}
-	mi := &file_engine_api_command_proto_msgTypes[16]
+	mi := &file_engine_api_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1960,7 @@ func (x *SetStack) String() string {
 func (*SetStack) ProtoMessage() {}
 
 func (x *SetStack) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[16]
+	mi := &file_engine_api_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1973,7 @@ func (x *SetStack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStack.ProtoReflect.Descriptor instead.
 func (*SetStack) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{16}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetStack) GetName() string {
@@ -1926,7 +2011,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_engine_api_command_proto_msgTypes[17]
+	mi := &file_engine_api_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2023,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[17]
+	mi := &file_engine_api_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2036,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{17}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Changes) GetPutSlots() []*Slot {
@@ -2047,7 +2132,7 @@ type RemoveCiRule struct {
 
 func (x *RemoveCiRule) Reset() {
 	*x = RemoveCiRule{}
-	mi := &file_engine_api_command_proto_msgTypes[18]
+	mi := &file_engine_api_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2144,7 @@ func (x *RemoveCiRule) String() string {
 func (*RemoveCiRule) ProtoMessage() {}
 
 func (x *RemoveCiRule) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[18]
+	mi := &file_engine_api_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2157,7 @@ func (x *RemoveCiRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCiRule.ProtoReflect.Descriptor instead.
 func (*RemoveCiRule) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{18}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveCiRule) GetName() string {
@@ -2094,7 +2179,7 @@ type AdmitCi struct {
 
 func (x *AdmitCi) Reset() {
 	*x = AdmitCi{}
-	mi := &file_engine_api_command_proto_msgTypes[19]
+	mi := &file_engine_api_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2191,7 @@ func (x *AdmitCi) String() string {
 func (*AdmitCi) ProtoMessage() {}
 
 func (x *AdmitCi) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[19]
+	mi := &file_engine_api_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2204,7 @@ func (x *AdmitCi) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitCi.ProtoReflect.Descriptor instead.
 func (*AdmitCi) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{19}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AdmitCi) GetOperator() *Operator {
@@ -2152,7 +2237,7 @@ type ExpireCi struct {
 
 func (x *ExpireCi) Reset() {
 	*x = ExpireCi{}
-	mi := &file_engine_api_command_proto_msgTypes[20]
+	mi := &file_engine_api_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2249,7 @@ func (x *ExpireCi) String() string {
 func (*ExpireCi) ProtoMessage() {}
 
 func (x *ExpireCi) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[20]
+	mi := &file_engine_api_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2262,7 @@ func (x *ExpireCi) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireCi.ProtoReflect.Descriptor instead.
 func (*ExpireCi) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{21}
 }
 
 // ExpireStack removes a stack whose ttl has passed. It is refused if the stack has a newer release.
@@ -2191,7 +2276,7 @@ type ExpireStack struct {
 
 func (x *ExpireStack) Reset() {
 	*x = ExpireStack{}
-	mi := &file_engine_api_command_proto_msgTypes[21]
+	mi := &file_engine_api_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2288,7 @@ func (x *ExpireStack) String() string {
 func (*ExpireStack) ProtoMessage() {}
 
 func (x *ExpireStack) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[21]
+	mi := &file_engine_api_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2301,7 @@ func (x *ExpireStack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireStack.ProtoReflect.Descriptor instead.
 func (*ExpireStack) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExpireStack) GetName() string {
@@ -2244,7 +2329,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_engine_api_command_proto_msgTypes[22]
+	mi := &file_engine_api_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2341,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[22]
+	mi := &file_engine_api_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2354,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetMaintenance) GetMaintenance() *Maintenance {
@@ -2314,7 +2399,7 @@ type TaskChange struct {
 
 func (x *TaskChange) Reset() {
 	*x = TaskChange{}
-	mi := &file_engine_api_command_proto_msgTypes[23]
+	mi := &file_engine_api_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2411,7 @@ func (x *TaskChange) String() string {
 func (*TaskChange) ProtoMessage() {}
 
 func (x *TaskChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[23]
+	mi := &file_engine_api_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2424,7 @@ func (x *TaskChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskChange.ProtoReflect.Descriptor instead.
 func (*TaskChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TaskChange) GetId() string {
@@ -2486,7 +2571,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_engine_api_command_proto_msgTypes[24]
+	mi := &file_engine_api_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2583,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[24]
+	mi := &file_engine_api_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2596,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServiceChange) GetId() string {
@@ -2552,7 +2637,7 @@ type RolloutAdvance struct {
 
 func (x *RolloutAdvance) Reset() {
 	*x = RolloutAdvance{}
-	mi := &file_engine_api_command_proto_msgTypes[25]
+	mi := &file_engine_api_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2564,7 +2649,7 @@ func (x *RolloutAdvance) String() string {
 func (*RolloutAdvance) ProtoMessage() {}
 
 func (x *RolloutAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[25]
+	mi := &file_engine_api_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2577,7 +2662,7 @@ func (x *RolloutAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutAdvance.ProtoReflect.Descriptor instead.
 func (*RolloutAdvance) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RolloutAdvance) GetId() string {
@@ -2695,7 +2780,7 @@ type ReleaseChange struct {
 
 func (x *ReleaseChange) Reset() {
 	*x = ReleaseChange{}
-	mi := &file_engine_api_command_proto_msgTypes[26]
+	mi := &file_engine_api_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +2792,7 @@ func (x *ReleaseChange) String() string {
 func (*ReleaseChange) ProtoMessage() {}
 
 func (x *ReleaseChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[26]
+	mi := &file_engine_api_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +2805,7 @@ func (x *ReleaseChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseChange.ProtoReflect.Descriptor instead.
 func (*ReleaseChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReleaseChange) GetStack() string {
@@ -2783,7 +2868,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_engine_api_command_proto_msgTypes[27]
+	mi := &file_engine_api_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2880,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[27]
+	mi := &file_engine_api_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2893,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -2845,7 +2930,7 @@ type StartRun struct {
 
 func (x *StartRun) Reset() {
 	*x = StartRun{}
-	mi := &file_engine_api_command_proto_msgTypes[28]
+	mi := &file_engine_api_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2942,7 @@ func (x *StartRun) String() string {
 func (*StartRun) ProtoMessage() {}
 
 func (x *StartRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[28]
+	mi := &file_engine_api_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2955,7 @@ func (x *StartRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRun.ProtoReflect.Descriptor instead.
 func (*StartRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StartRun) GetServiceId() string {
@@ -2905,7 +2990,7 @@ type CancelRun struct {
 
 func (x *CancelRun) Reset() {
 	*x = CancelRun{}
-	mi := &file_engine_api_command_proto_msgTypes[29]
+	mi := &file_engine_api_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3002,7 @@ func (x *CancelRun) String() string {
 func (*CancelRun) ProtoMessage() {}
 
 func (x *CancelRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[29]
+	mi := &file_engine_api_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3015,7 @@ func (x *CancelRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRun.ProtoReflect.Descriptor instead.
 func (*CancelRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelRun) GetServiceId() string {
@@ -2959,7 +3044,7 @@ type SignalRollout struct {
 
 func (x *SignalRollout) Reset() {
 	*x = SignalRollout{}
-	mi := &file_engine_api_command_proto_msgTypes[30]
+	mi := &file_engine_api_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +3056,7 @@ func (x *SignalRollout) String() string {
 func (*SignalRollout) ProtoMessage() {}
 
 func (x *SignalRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[30]
+	mi := &file_engine_api_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +3069,7 @@ func (x *SignalRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRollout.ProtoReflect.Descriptor instead.
 func (*SignalRollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SignalRollout) GetServiceId() string {
@@ -3026,7 +3111,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_engine_api_command_proto_msgTypes[31]
+	mi := &file_engine_api_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3038,7 +3123,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[31]
+	mi := &file_engine_api_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3051,7 +3136,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -3113,7 +3198,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_engine_api_command_proto_msgTypes[32]
+	mi := &file_engine_api_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3125,7 +3210,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[32]
+	mi := &file_engine_api_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3138,7 +3223,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Record) GetRow() isRecord_Row {
@@ -3663,7 +3748,7 @@ type StartConsole struct {
 
 func (x *StartConsole) Reset() {
 	*x = StartConsole{}
-	mi := &file_engine_api_command_proto_msgTypes[33]
+	mi := &file_engine_api_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3675,7 +3760,7 @@ func (x *StartConsole) String() string {
 func (*StartConsole) ProtoMessage() {}
 
 func (x *StartConsole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_command_proto_msgTypes[33]
+	mi := &file_engine_api_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3688,7 +3773,7 @@ func (x *StartConsole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartConsole.ProtoReflect.Descriptor instead.
 func (*StartConsole) Descriptor() ([]byte, []int) {
-	return file_engine_api_command_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StartConsole) GetServiceId() string {
@@ -3744,7 +3829,7 @@ var File_engine_api_command_proto protoreflect.FileDescriptor
 
 const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\x95\x19\n" +
+	"\x18engine/api/command.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\xd0\x19\n" +
 	"\aCommand\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x123\n" +
@@ -3805,7 +3890,9 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\tset_scale\x186 \x01(\v2\x11.orch.v1.SetScaleB\x04\x88\xb5\x18\vH\x00R\bsetScale\x12B\n" +
 	"\rstart_console\x188 \x01(\v2\x15.orch.v1.StartConsoleB\x04\x88\xb5\x18\fH\x00R\fstartConsole\x12H\n" +
 	"\x0fchange_problems\x189 \x01(\v2\x17.orch.v1.ChangeProblemsB\x04\x88\xb5\x18\rH\x00R\x0echangeProblems\x12`\n" +
-	"\x17change_acknowledgements\x18: \x01(\v2\x1f.orch.v1.ChangeAcknowledgementsB\x04\x88\xb5\x18\x0eH\x00R\x16changeAcknowledgementsB\x06\n" +
+	"\x17change_acknowledgements\x18: \x01(\v2\x1f.orch.v1.ChangeAcknowledgementsB\x04\x88\xb5\x18\x0eH\x00R\x16changeAcknowledgements\x129\n" +
+	"\n" +
+	"put_review\x18; \x01(\v2\x12.orch.v1.PutReviewB\x04\x88\xb5\x18\x0eH\x00R\tputReviewB\x06\n" +
 	"\x04kind\"\xdb\x01\n" +
 	"\x11PutSecretRotation\x129\n" +
 	"\brotation\x18\x01 \x01(\v2\x17.orch.v1.SecretRotationB\x04\x88\xb5\x18\vR\brotation\x12 \n" +
@@ -3816,7 +3903,13 @@ const file_engine_api_command_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12$\n" +
 	"\x05alert\x18\x02 \x01(\v2\x0e.orch.v1.AlertR\x05alert\x12\x14\n" +
-	"\x05ended\x18\x03 \x01(\bR\x05ended\"c\n" +
+	"\x05ended\x18\x03 \x01(\bR\x05ended\"\xb4\x01\n" +
+	"\tPutReview\x12#\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\tserviceId\x12\x1e\n" +
+	"\arelease\x18\x02 \x01(\x04B\x04\x88\xb5\x18\x0eR\arelease\x12-\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\x04mark\x123\n" +
+	"\afailing\x18\x04 \x01(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\afailing\"c\n" +
 	"\bSetScale\x12#\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\tserviceId\x122\n" +
@@ -4069,245 +4162,250 @@ func file_engine_api_command_proto_rawDescGZIP() []byte {
 	return file_engine_api_command_proto_rawDescData
 }
 
-var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_engine_api_command_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_engine_api_command_proto_goTypes = []any{
 	(*Command)(nil),                // 0: orch.v1.Command
 	(*PutSecretRotation)(nil),      // 1: orch.v1.PutSecretRotation
 	(*SetAlert)(nil),               // 2: orch.v1.SetAlert
-	(*SetScale)(nil),               // 3: orch.v1.SetScale
-	(*Audited)(nil),                // 4: orch.v1.Audited
-	(*RemoveWebhook)(nil),          // 5: orch.v1.RemoveWebhook
-	(*MarkWebhook)(nil),            // 6: orch.v1.MarkWebhook
-	(*SetCluster)(nil),             // 7: orch.v1.SetCluster
-	(*RemoveTokens)(nil),           // 8: orch.v1.RemoveTokens
-	(*Certify)(nil),                // 9: orch.v1.Certify
-	(*AddOperatorKey)(nil),         // 10: orch.v1.AddOperatorKey
-	(*RemoveOperator)(nil),         // 11: orch.v1.RemoveOperator
-	(*RemoveNode)(nil),             // 12: orch.v1.RemoveNode
-	(*Reports)(nil),                // 13: orch.v1.Reports
-	(*SetNode)(nil),                // 14: orch.v1.SetNode
-	(*PutRelease)(nil),             // 15: orch.v1.PutRelease
-	(*SetStack)(nil),               // 16: orch.v1.SetStack
-	(*Changes)(nil),                // 17: orch.v1.Changes
-	(*RemoveCiRule)(nil),           // 18: orch.v1.RemoveCiRule
-	(*AdmitCi)(nil),                // 19: orch.v1.AdmitCi
-	(*ExpireCi)(nil),               // 20: orch.v1.ExpireCi
-	(*ExpireStack)(nil),            // 21: orch.v1.ExpireStack
-	(*SetMaintenance)(nil),         // 22: orch.v1.SetMaintenance
-	(*TaskChange)(nil),             // 23: orch.v1.TaskChange
-	(*ServiceChange)(nil),          // 24: orch.v1.ServiceChange
-	(*RolloutAdvance)(nil),         // 25: orch.v1.RolloutAdvance
-	(*ReleaseChange)(nil),          // 26: orch.v1.ReleaseChange
-	(*RemoveSecret)(nil),           // 27: orch.v1.RemoveSecret
-	(*StartRun)(nil),               // 28: orch.v1.StartRun
-	(*CancelRun)(nil),              // 29: orch.v1.CancelRun
-	(*SignalRollout)(nil),          // 30: orch.v1.SignalRollout
-	(*SnapshotHeader)(nil),         // 31: orch.v1.SnapshotHeader
-	(*Record)(nil),                 // 32: orch.v1.Record
-	(*StartConsole)(nil),           // 33: orch.v1.StartConsole
-	nil,                            // 34: orch.v1.SetNode.LabelsEntry
-	nil,                            // 35: orch.v1.PutRelease.VersionsEntry
-	nil,                            // 36: orch.v1.TaskChange.GenerationsEntry
-	nil,                            // 37: orch.v1.StartConsole.GenerationsEntry
-	(*timestamppb.Timestamp)(nil),  // 38: google.protobuf.Timestamp
-	(*AuditEntry)(nil),             // 39: orch.v1.AuditEntry
-	(*Cluster)(nil),                // 40: orch.v1.Cluster
-	(*Node)(nil),                   // 41: orch.v1.Node
-	(*SecretValue)(nil),            // 42: orch.v1.SecretValue
-	(*JoinToken)(nil),              // 43: orch.v1.JoinToken
-	(*Operator)(nil),               // 44: orch.v1.Operator
-	(*RouteSettings)(nil),          // 45: orch.v1.RouteSettings
-	(*TicketKeys)(nil),             // 46: orch.v1.TicketKeys
-	(*Webhook)(nil),                // 47: orch.v1.Webhook
-	(*LoginSettings)(nil),          // 48: orch.v1.LoginSettings
-	(*ChangeVolumes)(nil),          // 49: orch.v1.ChangeVolumes
-	(*Image)(nil),                  // 50: orch.v1.Image
-	(*RemoveImage)(nil),            // 51: orch.v1.RemoveImage
-	(*RegistryLogin)(nil),          // 52: orch.v1.RegistryLogin
-	(*RemoveRegistryLogin)(nil),    // 53: orch.v1.RemoveRegistryLogin
-	(*PutAllowances)(nil),          // 54: orch.v1.PutAllowances
-	(*CiRule)(nil),                 // 55: orch.v1.CiRule
-	(*BackupTarget)(nil),           // 56: orch.v1.BackupTarget
-	(*RemoveBackupTarget)(nil),     // 57: orch.v1.RemoveBackupTarget
-	(*ChangeBackups)(nil),          // 58: orch.v1.ChangeBackups
-	(*ChangeProblems)(nil),         // 59: orch.v1.ChangeProblems
-	(*ChangeAcknowledgements)(nil), // 60: orch.v1.ChangeAcknowledgements
-	(*SecretRotation)(nil),         // 61: orch.v1.SecretRotation
-	(*Alert)(nil),                  // 62: orch.v1.Alert
-	(*ScaleChange)(nil),            // 63: orch.v1.ScaleChange
-	(*Trust)(nil),                  // 64: orch.v1.Trust
-	(*Lineage)(nil),                // 65: orch.v1.Lineage
-	(*Certificate)(nil),            // 66: orch.v1.Certificate
-	(*Issuer)(nil),                 // 67: orch.v1.Issuer
-	(*ReportStatus)(nil),           // 68: orch.v1.ReportStatus
-	(*NodeFacts)(nil),              // 69: orch.v1.NodeFacts
-	(*Phrase)(nil),                 // 70: orch.v1.Phrase
-	(*PublicAddress)(nil),          // 71: orch.v1.PublicAddress
-	(*Release)(nil),                // 72: orch.v1.Release
-	(*Bundle)(nil),                 // 73: orch.v1.Bundle
-	(*VolumeNames)(nil),            // 74: orch.v1.VolumeNames
-	(*Slot)(nil),                   // 75: orch.v1.Slot
-	(*Task)(nil),                   // 76: orch.v1.Task
-	(*CiToken)(nil),                // 77: orch.v1.CiToken
-	(*Maintenance)(nil),            // 78: orch.v1.Maintenance
-	(TaskDesired)(0),               // 79: orch.v1.TaskDesired
-	(*Wait)(nil),                   // 80: orch.v1.Wait
-	(*Revision)(nil),               // 81: orch.v1.Revision
-	(*JobRun)(nil),                 // 82: orch.v1.JobRun
-	(*Op)(nil),                     // 83: orch.v1.Op
-	(*ReleaseStep)(nil),            // 84: orch.v1.ReleaseStep
-	(*Stack)(nil),                  // 85: orch.v1.Stack
-	(*Service)(nil),                // 86: orch.v1.Service
-	(*Version)(nil),                // 87: orch.v1.Version
-	(*Rollout)(nil),                // 88: orch.v1.Rollout
-	(*Network)(nil),                // 89: orch.v1.Network
-	(*Volume)(nil),                 // 90: orch.v1.Volume
-	(*Allowance)(nil),              // 91: orch.v1.Allowance
-	(*Backup)(nil),                 // 92: orch.v1.Backup
-	(*BackupRun)(nil),              // 93: orch.v1.BackupRun
-	(*Problem)(nil),                // 94: orch.v1.Problem
-	(*Acknowledgement)(nil),        // 95: orch.v1.Acknowledgement
-	(*TaskSpec)(nil),               // 96: orch.v1.TaskSpec
+	(*PutReview)(nil),              // 3: orch.v1.PutReview
+	(*SetScale)(nil),               // 4: orch.v1.SetScale
+	(*Audited)(nil),                // 5: orch.v1.Audited
+	(*RemoveWebhook)(nil),          // 6: orch.v1.RemoveWebhook
+	(*MarkWebhook)(nil),            // 7: orch.v1.MarkWebhook
+	(*SetCluster)(nil),             // 8: orch.v1.SetCluster
+	(*RemoveTokens)(nil),           // 9: orch.v1.RemoveTokens
+	(*Certify)(nil),                // 10: orch.v1.Certify
+	(*AddOperatorKey)(nil),         // 11: orch.v1.AddOperatorKey
+	(*RemoveOperator)(nil),         // 12: orch.v1.RemoveOperator
+	(*RemoveNode)(nil),             // 13: orch.v1.RemoveNode
+	(*Reports)(nil),                // 14: orch.v1.Reports
+	(*SetNode)(nil),                // 15: orch.v1.SetNode
+	(*PutRelease)(nil),             // 16: orch.v1.PutRelease
+	(*SetStack)(nil),               // 17: orch.v1.SetStack
+	(*Changes)(nil),                // 18: orch.v1.Changes
+	(*RemoveCiRule)(nil),           // 19: orch.v1.RemoveCiRule
+	(*AdmitCi)(nil),                // 20: orch.v1.AdmitCi
+	(*ExpireCi)(nil),               // 21: orch.v1.ExpireCi
+	(*ExpireStack)(nil),            // 22: orch.v1.ExpireStack
+	(*SetMaintenance)(nil),         // 23: orch.v1.SetMaintenance
+	(*TaskChange)(nil),             // 24: orch.v1.TaskChange
+	(*ServiceChange)(nil),          // 25: orch.v1.ServiceChange
+	(*RolloutAdvance)(nil),         // 26: orch.v1.RolloutAdvance
+	(*ReleaseChange)(nil),          // 27: orch.v1.ReleaseChange
+	(*RemoveSecret)(nil),           // 28: orch.v1.RemoveSecret
+	(*StartRun)(nil),               // 29: orch.v1.StartRun
+	(*CancelRun)(nil),              // 30: orch.v1.CancelRun
+	(*SignalRollout)(nil),          // 31: orch.v1.SignalRollout
+	(*SnapshotHeader)(nil),         // 32: orch.v1.SnapshotHeader
+	(*Record)(nil),                 // 33: orch.v1.Record
+	(*StartConsole)(nil),           // 34: orch.v1.StartConsole
+	nil,                            // 35: orch.v1.SetNode.LabelsEntry
+	nil,                            // 36: orch.v1.PutRelease.VersionsEntry
+	nil,                            // 37: orch.v1.TaskChange.GenerationsEntry
+	nil,                            // 38: orch.v1.StartConsole.GenerationsEntry
+	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
+	(*AuditEntry)(nil),             // 40: orch.v1.AuditEntry
+	(*Cluster)(nil),                // 41: orch.v1.Cluster
+	(*Node)(nil),                   // 42: orch.v1.Node
+	(*SecretValue)(nil),            // 43: orch.v1.SecretValue
+	(*JoinToken)(nil),              // 44: orch.v1.JoinToken
+	(*Operator)(nil),               // 45: orch.v1.Operator
+	(*RouteSettings)(nil),          // 46: orch.v1.RouteSettings
+	(*TicketKeys)(nil),             // 47: orch.v1.TicketKeys
+	(*Webhook)(nil),                // 48: orch.v1.Webhook
+	(*LoginSettings)(nil),          // 49: orch.v1.LoginSettings
+	(*ChangeVolumes)(nil),          // 50: orch.v1.ChangeVolumes
+	(*Image)(nil),                  // 51: orch.v1.Image
+	(*RemoveImage)(nil),            // 52: orch.v1.RemoveImage
+	(*RegistryLogin)(nil),          // 53: orch.v1.RegistryLogin
+	(*RemoveRegistryLogin)(nil),    // 54: orch.v1.RemoveRegistryLogin
+	(*PutAllowances)(nil),          // 55: orch.v1.PutAllowances
+	(*CiRule)(nil),                 // 56: orch.v1.CiRule
+	(*BackupTarget)(nil),           // 57: orch.v1.BackupTarget
+	(*RemoveBackupTarget)(nil),     // 58: orch.v1.RemoveBackupTarget
+	(*ChangeBackups)(nil),          // 59: orch.v1.ChangeBackups
+	(*ChangeProblems)(nil),         // 60: orch.v1.ChangeProblems
+	(*ChangeAcknowledgements)(nil), // 61: orch.v1.ChangeAcknowledgements
+	(*SecretRotation)(nil),         // 62: orch.v1.SecretRotation
+	(*Alert)(nil),                  // 63: orch.v1.Alert
+	(*Regression)(nil),             // 64: orch.v1.Regression
+	(*ScaleChange)(nil),            // 65: orch.v1.ScaleChange
+	(*Trust)(nil),                  // 66: orch.v1.Trust
+	(*Lineage)(nil),                // 67: orch.v1.Lineage
+	(*Certificate)(nil),            // 68: orch.v1.Certificate
+	(*Issuer)(nil),                 // 69: orch.v1.Issuer
+	(*ReportStatus)(nil),           // 70: orch.v1.ReportStatus
+	(*NodeFacts)(nil),              // 71: orch.v1.NodeFacts
+	(*Phrase)(nil),                 // 72: orch.v1.Phrase
+	(*PublicAddress)(nil),          // 73: orch.v1.PublicAddress
+	(*Release)(nil),                // 74: orch.v1.Release
+	(*Bundle)(nil),                 // 75: orch.v1.Bundle
+	(*VolumeNames)(nil),            // 76: orch.v1.VolumeNames
+	(*Slot)(nil),                   // 77: orch.v1.Slot
+	(*Task)(nil),                   // 78: orch.v1.Task
+	(*CiToken)(nil),                // 79: orch.v1.CiToken
+	(*Maintenance)(nil),            // 80: orch.v1.Maintenance
+	(TaskDesired)(0),               // 81: orch.v1.TaskDesired
+	(*Wait)(nil),                   // 82: orch.v1.Wait
+	(*Revision)(nil),               // 83: orch.v1.Revision
+	(*JobRun)(nil),                 // 84: orch.v1.JobRun
+	(*Op)(nil),                     // 85: orch.v1.Op
+	(*ReleaseStep)(nil),            // 86: orch.v1.ReleaseStep
+	(*Stack)(nil),                  // 87: orch.v1.Stack
+	(*Service)(nil),                // 88: orch.v1.Service
+	(*Version)(nil),                // 89: orch.v1.Version
+	(*Rollout)(nil),                // 90: orch.v1.Rollout
+	(*Network)(nil),                // 91: orch.v1.Network
+	(*Volume)(nil),                 // 92: orch.v1.Volume
+	(*Allowance)(nil),              // 93: orch.v1.Allowance
+	(*Backup)(nil),                 // 94: orch.v1.Backup
+	(*BackupRun)(nil),              // 95: orch.v1.BackupRun
+	(*Problem)(nil),                // 96: orch.v1.Problem
+	(*Acknowledgement)(nil),        // 97: orch.v1.Acknowledgement
+	(*TaskSpec)(nil),               // 98: orch.v1.TaskSpec
 }
 var file_engine_api_command_proto_depIdxs = []int32{
-	38,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
-	39,  // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
-	40,  // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
-	41,  // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
-	12,  // 4: orch.v1.Command.remove_node:type_name -> orch.v1.RemoveNode
-	14,  // 5: orch.v1.Command.set_node:type_name -> orch.v1.SetNode
-	15,  // 6: orch.v1.Command.put_release:type_name -> orch.v1.PutRelease
-	16,  // 7: orch.v1.Command.set_stack:type_name -> orch.v1.SetStack
-	17,  // 8: orch.v1.Command.changes:type_name -> orch.v1.Changes
-	13,  // 9: orch.v1.Command.reports:type_name -> orch.v1.Reports
-	42,  // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
-	27,  // 11: orch.v1.Command.remove_secret:type_name -> orch.v1.RemoveSecret
-	30,  // 12: orch.v1.Command.signal_rollout:type_name -> orch.v1.SignalRollout
-	7,   // 13: orch.v1.Command.set_cluster:type_name -> orch.v1.SetCluster
-	43,  // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
-	8,   // 15: orch.v1.Command.remove_tokens:type_name -> orch.v1.RemoveTokens
-	44,  // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
-	11,  // 17: orch.v1.Command.remove_operator:type_name -> orch.v1.RemoveOperator
-	9,   // 18: orch.v1.Command.certify:type_name -> orch.v1.Certify
-	45,  // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
-	22,  // 20: orch.v1.Command.set_maintenance:type_name -> orch.v1.SetMaintenance
-	46,  // 21: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
-	28,  // 22: orch.v1.Command.start_run:type_name -> orch.v1.StartRun
-	29,  // 23: orch.v1.Command.cancel_run:type_name -> orch.v1.CancelRun
-	47,  // 24: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
-	5,   // 25: orch.v1.Command.remove_webhook:type_name -> orch.v1.RemoveWebhook
-	6,   // 26: orch.v1.Command.mark_webhook:type_name -> orch.v1.MarkWebhook
-	4,   // 27: orch.v1.Command.audited:type_name -> orch.v1.Audited
+	39,  // 0: orch.v1.Command.time:type_name -> google.protobuf.Timestamp
+	40,  // 1: orch.v1.Command.audit:type_name -> orch.v1.AuditEntry
+	41,  // 2: orch.v1.Command.put_cluster:type_name -> orch.v1.Cluster
+	42,  // 3: orch.v1.Command.put_node:type_name -> orch.v1.Node
+	13,  // 4: orch.v1.Command.remove_node:type_name -> orch.v1.RemoveNode
+	15,  // 5: orch.v1.Command.set_node:type_name -> orch.v1.SetNode
+	16,  // 6: orch.v1.Command.put_release:type_name -> orch.v1.PutRelease
+	17,  // 7: orch.v1.Command.set_stack:type_name -> orch.v1.SetStack
+	18,  // 8: orch.v1.Command.changes:type_name -> orch.v1.Changes
+	14,  // 9: orch.v1.Command.reports:type_name -> orch.v1.Reports
+	43,  // 10: orch.v1.Command.put_secret:type_name -> orch.v1.SecretValue
+	28,  // 11: orch.v1.Command.remove_secret:type_name -> orch.v1.RemoveSecret
+	31,  // 12: orch.v1.Command.signal_rollout:type_name -> orch.v1.SignalRollout
+	8,   // 13: orch.v1.Command.set_cluster:type_name -> orch.v1.SetCluster
+	44,  // 14: orch.v1.Command.put_token:type_name -> orch.v1.JoinToken
+	9,   // 15: orch.v1.Command.remove_tokens:type_name -> orch.v1.RemoveTokens
+	45,  // 16: orch.v1.Command.put_operator:type_name -> orch.v1.Operator
+	12,  // 17: orch.v1.Command.remove_operator:type_name -> orch.v1.RemoveOperator
+	10,  // 18: orch.v1.Command.certify:type_name -> orch.v1.Certify
+	46,  // 19: orch.v1.Command.put_route_settings:type_name -> orch.v1.RouteSettings
+	23,  // 20: orch.v1.Command.set_maintenance:type_name -> orch.v1.SetMaintenance
+	47,  // 21: orch.v1.Command.put_ticket_keys:type_name -> orch.v1.TicketKeys
+	29,  // 22: orch.v1.Command.start_run:type_name -> orch.v1.StartRun
+	30,  // 23: orch.v1.Command.cancel_run:type_name -> orch.v1.CancelRun
+	48,  // 24: orch.v1.Command.put_webhook:type_name -> orch.v1.Webhook
+	6,   // 25: orch.v1.Command.remove_webhook:type_name -> orch.v1.RemoveWebhook
+	7,   // 26: orch.v1.Command.mark_webhook:type_name -> orch.v1.MarkWebhook
+	5,   // 27: orch.v1.Command.audited:type_name -> orch.v1.Audited
 	2,   // 28: orch.v1.Command.set_alert:type_name -> orch.v1.SetAlert
-	48,  // 29: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
-	10,  // 30: orch.v1.Command.add_operator_key:type_name -> orch.v1.AddOperatorKey
+	49,  // 29: orch.v1.Command.put_login:type_name -> orch.v1.LoginSettings
+	11,  // 30: orch.v1.Command.add_operator_key:type_name -> orch.v1.AddOperatorKey
 	1,   // 31: orch.v1.Command.put_secret_rotation:type_name -> orch.v1.PutSecretRotation
-	49,  // 32: orch.v1.Command.change_volumes:type_name -> orch.v1.ChangeVolumes
-	50,  // 33: orch.v1.Command.put_image:type_name -> orch.v1.Image
-	51,  // 34: orch.v1.Command.remove_image:type_name -> orch.v1.RemoveImage
-	52,  // 35: orch.v1.Command.put_registry_login:type_name -> orch.v1.RegistryLogin
-	53,  // 36: orch.v1.Command.remove_registry_login:type_name -> orch.v1.RemoveRegistryLogin
-	54,  // 37: orch.v1.Command.put_allowances:type_name -> orch.v1.PutAllowances
-	55,  // 38: orch.v1.Command.put_ci_rule:type_name -> orch.v1.CiRule
-	18,  // 39: orch.v1.Command.remove_ci_rule:type_name -> orch.v1.RemoveCiRule
-	19,  // 40: orch.v1.Command.admit_ci:type_name -> orch.v1.AdmitCi
-	21,  // 41: orch.v1.Command.expire_stack:type_name -> orch.v1.ExpireStack
-	20,  // 42: orch.v1.Command.expire_ci:type_name -> orch.v1.ExpireCi
-	56,  // 43: orch.v1.Command.put_backup_target:type_name -> orch.v1.BackupTarget
-	57,  // 44: orch.v1.Command.remove_backup_target:type_name -> orch.v1.RemoveBackupTarget
-	58,  // 45: orch.v1.Command.change_backups:type_name -> orch.v1.ChangeBackups
-	3,   // 46: orch.v1.Command.set_scale:type_name -> orch.v1.SetScale
-	33,  // 47: orch.v1.Command.start_console:type_name -> orch.v1.StartConsole
-	59,  // 48: orch.v1.Command.change_problems:type_name -> orch.v1.ChangeProblems
-	60,  // 49: orch.v1.Command.change_acknowledgements:type_name -> orch.v1.ChangeAcknowledgements
-	61,  // 50: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
-	42,  // 51: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
-	15,  // 52: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
-	62,  // 53: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
-	63,  // 54: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
-	64,  // 55: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
-	65,  // 56: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
-	66,  // 57: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
-	67,  // 58: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
-	68,  // 59: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
-	34,  // 60: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
-	69,  // 61: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
-	70,  // 62: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
-	71,  // 63: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
-	72,  // 64: orch.v1.PutRelease.release:type_name -> orch.v1.Release
-	73,  // 65: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
-	35,  // 66: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
-	42,  // 67: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
-	49,  // 68: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
-	74,  // 69: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
-	75,  // 70: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
-	76,  // 71: orch.v1.Changes.create:type_name -> orch.v1.Task
-	23,  // 72: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
-	25,  // 73: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
-	24,  // 74: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
-	26,  // 75: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
-	49,  // 76: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
-	58,  // 77: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
-	44,  // 78: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
-	77,  // 79: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
-	55,  // 80: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
-	78,  // 81: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
-	79,  // 82: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
-	80,  // 83: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
-	81,  // 84: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
-	70,  // 85: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
-	70,  // 86: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
-	70,  // 87: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
-	36,  // 88: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
-	82,  // 89: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
-	83,  // 90: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
-	83,  // 91: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
-	75,  // 92: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
-	83,  // 93: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
-	24,  // 94: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
-	70,  // 95: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
-	84,  // 96: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
-	70,  // 97: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
-	40,  // 98: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
-	41,  // 99: orch.v1.Record.node:type_name -> orch.v1.Node
-	85,  // 100: orch.v1.Record.stack:type_name -> orch.v1.Stack
-	72,  // 101: orch.v1.Record.release:type_name -> orch.v1.Release
-	86,  // 102: orch.v1.Record.service:type_name -> orch.v1.Service
-	87,  // 103: orch.v1.Record.version:type_name -> orch.v1.Version
-	75,  // 104: orch.v1.Record.slot:type_name -> orch.v1.Slot
-	76,  // 105: orch.v1.Record.task:type_name -> orch.v1.Task
-	88,  // 106: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
-	42,  // 107: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
-	73,  // 108: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
-	43,  // 109: orch.v1.Record.token:type_name -> orch.v1.JoinToken
-	44,  // 110: orch.v1.Record.operator:type_name -> orch.v1.Operator
-	89,  // 111: orch.v1.Record.network:type_name -> orch.v1.Network
-	45,  // 112: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
-	67,  // 113: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
-	66,  // 114: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
-	46,  // 115: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
-	47,  // 116: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
-	39,  // 117: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
-	61,  // 118: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
-	90,  // 119: orch.v1.Record.volume:type_name -> orch.v1.Volume
-	50,  // 120: orch.v1.Record.image:type_name -> orch.v1.Image
-	52,  // 121: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
-	91,  // 122: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
-	55,  // 123: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
-	77,  // 124: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
-	56,  // 125: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
-	92,  // 126: orch.v1.Record.backup:type_name -> orch.v1.Backup
-	93,  // 127: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
-	74,  // 128: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
-	94,  // 129: orch.v1.Record.problem:type_name -> orch.v1.Problem
-	95,  // 130: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
-	96,  // 131: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
-	37,  // 132: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
-	133, // [133:133] is the sub-list for method output_type
-	133, // [133:133] is the sub-list for method input_type
-	133, // [133:133] is the sub-list for extension type_name
-	133, // [133:133] is the sub-list for extension extendee
-	0,   // [0:133] is the sub-list for field type_name
+	50,  // 32: orch.v1.Command.change_volumes:type_name -> orch.v1.ChangeVolumes
+	51,  // 33: orch.v1.Command.put_image:type_name -> orch.v1.Image
+	52,  // 34: orch.v1.Command.remove_image:type_name -> orch.v1.RemoveImage
+	53,  // 35: orch.v1.Command.put_registry_login:type_name -> orch.v1.RegistryLogin
+	54,  // 36: orch.v1.Command.remove_registry_login:type_name -> orch.v1.RemoveRegistryLogin
+	55,  // 37: orch.v1.Command.put_allowances:type_name -> orch.v1.PutAllowances
+	56,  // 38: orch.v1.Command.put_ci_rule:type_name -> orch.v1.CiRule
+	19,  // 39: orch.v1.Command.remove_ci_rule:type_name -> orch.v1.RemoveCiRule
+	20,  // 40: orch.v1.Command.admit_ci:type_name -> orch.v1.AdmitCi
+	22,  // 41: orch.v1.Command.expire_stack:type_name -> orch.v1.ExpireStack
+	21,  // 42: orch.v1.Command.expire_ci:type_name -> orch.v1.ExpireCi
+	57,  // 43: orch.v1.Command.put_backup_target:type_name -> orch.v1.BackupTarget
+	58,  // 44: orch.v1.Command.remove_backup_target:type_name -> orch.v1.RemoveBackupTarget
+	59,  // 45: orch.v1.Command.change_backups:type_name -> orch.v1.ChangeBackups
+	4,   // 46: orch.v1.Command.set_scale:type_name -> orch.v1.SetScale
+	34,  // 47: orch.v1.Command.start_console:type_name -> orch.v1.StartConsole
+	60,  // 48: orch.v1.Command.change_problems:type_name -> orch.v1.ChangeProblems
+	61,  // 49: orch.v1.Command.change_acknowledgements:type_name -> orch.v1.ChangeAcknowledgements
+	3,   // 50: orch.v1.Command.put_review:type_name -> orch.v1.PutReview
+	62,  // 51: orch.v1.PutSecretRotation.rotation:type_name -> orch.v1.SecretRotation
+	43,  // 52: orch.v1.PutSecretRotation.current:type_name -> orch.v1.SecretValue
+	16,  // 53: orch.v1.PutSecretRotation.release:type_name -> orch.v1.PutRelease
+	63,  // 54: orch.v1.SetAlert.alert:type_name -> orch.v1.Alert
+	64,  // 55: orch.v1.PutReview.mark:type_name -> orch.v1.Regression
+	64,  // 56: orch.v1.PutReview.failing:type_name -> orch.v1.Regression
+	65,  // 57: orch.v1.SetScale.change:type_name -> orch.v1.ScaleChange
+	66,  // 58: orch.v1.SetCluster.trust:type_name -> orch.v1.Trust
+	67,  // 59: orch.v1.SetCluster.lineage:type_name -> orch.v1.Lineage
+	68,  // 60: orch.v1.Certify.certificate:type_name -> orch.v1.Certificate
+	69,  // 61: orch.v1.Certify.issuer:type_name -> orch.v1.Issuer
+	70,  // 62: orch.v1.Reports.reports:type_name -> orch.v1.ReportStatus
+	35,  // 63: orch.v1.SetNode.labels:type_name -> orch.v1.SetNode.LabelsEntry
+	71,  // 64: orch.v1.SetNode.facts:type_name -> orch.v1.NodeFacts
+	72,  // 65: orch.v1.SetNode.status_reason_phrase:type_name -> orch.v1.Phrase
+	73,  // 66: orch.v1.SetNode.public_address:type_name -> orch.v1.PublicAddress
+	74,  // 67: orch.v1.PutRelease.release:type_name -> orch.v1.Release
+	75,  // 68: orch.v1.PutRelease.bundle:type_name -> orch.v1.Bundle
+	36,  // 69: orch.v1.PutRelease.versions:type_name -> orch.v1.PutRelease.VersionsEntry
+	43,  // 70: orch.v1.PutRelease.secrets:type_name -> orch.v1.SecretValue
+	50,  // 71: orch.v1.PutRelease.volumes:type_name -> orch.v1.ChangeVolumes
+	76,  // 72: orch.v1.PutRelease.volume_names:type_name -> orch.v1.VolumeNames
+	77,  // 73: orch.v1.Changes.put_slots:type_name -> orch.v1.Slot
+	78,  // 74: orch.v1.Changes.create:type_name -> orch.v1.Task
+	24,  // 75: orch.v1.Changes.change:type_name -> orch.v1.TaskChange
+	26,  // 76: orch.v1.Changes.rollouts:type_name -> orch.v1.RolloutAdvance
+	25,  // 77: orch.v1.Changes.services:type_name -> orch.v1.ServiceChange
+	27,  // 78: orch.v1.Changes.releases:type_name -> orch.v1.ReleaseChange
+	50,  // 79: orch.v1.Changes.volumes:type_name -> orch.v1.ChangeVolumes
+	59,  // 80: orch.v1.Changes.backups:type_name -> orch.v1.ChangeBackups
+	45,  // 81: orch.v1.AdmitCi.operator:type_name -> orch.v1.Operator
+	79,  // 82: orch.v1.AdmitCi.token:type_name -> orch.v1.CiToken
+	56,  // 83: orch.v1.AdmitCi.rule:type_name -> orch.v1.CiRule
+	80,  // 84: orch.v1.SetMaintenance.maintenance:type_name -> orch.v1.Maintenance
+	81,  // 85: orch.v1.TaskChange.desired:type_name -> orch.v1.TaskDesired
+	82,  // 86: orch.v1.TaskChange.wait:type_name -> orch.v1.Wait
+	83,  // 87: orch.v1.TaskChange.revision:type_name -> orch.v1.Revision
+	72,  // 88: orch.v1.TaskChange.stop_reason_phrase:type_name -> orch.v1.Phrase
+	72,  // 89: orch.v1.TaskChange.move_phrase:type_name -> orch.v1.Phrase
+	72,  // 90: orch.v1.TaskChange.hold_phrase:type_name -> orch.v1.Phrase
+	37,  // 91: orch.v1.TaskChange.generations:type_name -> orch.v1.TaskChange.GenerationsEntry
+	84,  // 92: orch.v1.ServiceChange.run:type_name -> orch.v1.JobRun
+	85,  // 93: orch.v1.RolloutAdvance.end:type_name -> orch.v1.Op
+	85,  // 94: orch.v1.RolloutAdvance.begin:type_name -> orch.v1.Op
+	77,  // 95: orch.v1.RolloutAdvance.slots:type_name -> orch.v1.Slot
+	85,  // 96: orch.v1.RolloutAdvance.update:type_name -> orch.v1.Op
+	25,  // 97: orch.v1.RolloutAdvance.run:type_name -> orch.v1.ServiceChange
+	72,  // 98: orch.v1.RolloutAdvance.reason_phrase:type_name -> orch.v1.Phrase
+	86,  // 99: orch.v1.ReleaseChange.steps:type_name -> orch.v1.ReleaseStep
+	72,  // 100: orch.v1.ReleaseChange.reason_phrase:type_name -> orch.v1.Phrase
+	41,  // 101: orch.v1.Record.cluster:type_name -> orch.v1.Cluster
+	42,  // 102: orch.v1.Record.node:type_name -> orch.v1.Node
+	87,  // 103: orch.v1.Record.stack:type_name -> orch.v1.Stack
+	74,  // 104: orch.v1.Record.release:type_name -> orch.v1.Release
+	88,  // 105: orch.v1.Record.service:type_name -> orch.v1.Service
+	89,  // 106: orch.v1.Record.version:type_name -> orch.v1.Version
+	77,  // 107: orch.v1.Record.slot:type_name -> orch.v1.Slot
+	78,  // 108: orch.v1.Record.task:type_name -> orch.v1.Task
+	90,  // 109: orch.v1.Record.rollout:type_name -> orch.v1.Rollout
+	43,  // 110: orch.v1.Record.secret:type_name -> orch.v1.SecretValue
+	75,  // 111: orch.v1.Record.bundle:type_name -> orch.v1.Bundle
+	44,  // 112: orch.v1.Record.token:type_name -> orch.v1.JoinToken
+	45,  // 113: orch.v1.Record.operator:type_name -> orch.v1.Operator
+	91,  // 114: orch.v1.Record.network:type_name -> orch.v1.Network
+	46,  // 115: orch.v1.Record.route_settings:type_name -> orch.v1.RouteSettings
+	69,  // 116: orch.v1.Record.issuer:type_name -> orch.v1.Issuer
+	68,  // 117: orch.v1.Record.certificate:type_name -> orch.v1.Certificate
+	47,  // 118: orch.v1.Record.ticket_keys:type_name -> orch.v1.TicketKeys
+	48,  // 119: orch.v1.Record.webhook:type_name -> orch.v1.Webhook
+	40,  // 120: orch.v1.Record.audit:type_name -> orch.v1.AuditEntry
+	62,  // 121: orch.v1.Record.secret_rotation:type_name -> orch.v1.SecretRotation
+	92,  // 122: orch.v1.Record.volume:type_name -> orch.v1.Volume
+	51,  // 123: orch.v1.Record.image:type_name -> orch.v1.Image
+	53,  // 124: orch.v1.Record.registry_login:type_name -> orch.v1.RegistryLogin
+	93,  // 125: orch.v1.Record.allowance:type_name -> orch.v1.Allowance
+	56,  // 126: orch.v1.Record.ci_rule:type_name -> orch.v1.CiRule
+	79,  // 127: orch.v1.Record.ci_token:type_name -> orch.v1.CiToken
+	57,  // 128: orch.v1.Record.backup_target:type_name -> orch.v1.BackupTarget
+	94,  // 129: orch.v1.Record.backup:type_name -> orch.v1.Backup
+	95,  // 130: orch.v1.Record.backup_run:type_name -> orch.v1.BackupRun
+	76,  // 131: orch.v1.Record.volume_names:type_name -> orch.v1.VolumeNames
+	96,  // 132: orch.v1.Record.problem:type_name -> orch.v1.Problem
+	97,  // 133: orch.v1.Record.acknowledgement:type_name -> orch.v1.Acknowledgement
+	98,  // 134: orch.v1.StartConsole.task:type_name -> orch.v1.TaskSpec
+	38,  // 135: orch.v1.StartConsole.generations:type_name -> orch.v1.StartConsole.GenerationsEntry
+	136, // [136:136] is the sub-list for method output_type
+	136, // [136:136] is the sub-list for method input_type
+	136, // [136:136] is the sub-list for extension type_name
+	136, // [136:136] is the sub-list for extension extendee
+	0,   // [0:136] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_command_proto_init() }
@@ -4374,9 +4472,10 @@ func file_engine_api_command_proto_init() {
 		(*Command_StartConsole)(nil),
 		(*Command_ChangeProblems)(nil),
 		(*Command_ChangeAcknowledgements)(nil),
+		(*Command_PutReview)(nil),
 	}
-	file_engine_api_command_proto_msgTypes[7].OneofWrappers = []any{}
-	file_engine_api_command_proto_msgTypes[32].OneofWrappers = []any{
+	file_engine_api_command_proto_msgTypes[8].OneofWrappers = []any{}
+	file_engine_api_command_proto_msgTypes[33].OneofWrappers = []any{
 		(*Record_Cluster)(nil),
 		(*Record_Node)(nil),
 		(*Record_Stack)(nil),
@@ -4417,7 +4516,7 @@ func file_engine_api_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_command_proto_rawDesc), len(file_engine_api_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2172,7 +2172,8 @@ type Release struct {
 	ConfinedTo string  `protobuf:"bytes,18,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"`
 	Source     *Source `protobuf:"bytes,19,opt,name=source,proto3" json:"source,omitempty"` // unset: unknown
 	// How a rollback replaces tasks: policy | now | strategy. Empty: it is carried out like any other release.
-	Pace          string `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
+	Pace          string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
+	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"` // at most one for each service; they never change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2347,6 +2348,122 @@ func (x *Release) GetPace() string {
 	return ""
 }
 
+func (x *Release) GetRegressions() []*Regression {
+	if x != nil {
+		return x.Regressions
+	}
+	return nil
+}
+
+// Regression says that a version which a release has deployed fails nearly all requests, or far more than the old one.
+type Regression struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"` // name in the stack
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	FoundAt       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=found_at,json=foundAt,proto3" json:"found_at,omitempty"`
+	Failed        uint32                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // this and the next four are as of found_at
+	Requests      uint32                 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
+	OldFailed     uint32                 `protobuf:"varint,6,opt,name=old_failed,json=oldFailed,proto3" json:"old_failed,omitempty"`
+	OldRequests   uint32                 `protobuf:"varint,7,opt,name=old_requests,json=oldRequests,proto3" json:"old_requests,omitempty"`
+	LastFailure   string                 `protobuf:"bytes,8,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
+	AnnouncedBy   string                 `protobuf:"bytes,9,opt,name=announced_by,json=announcedBy,proto3" json:"announced_by,omitempty"` // the type of another event that reports these failures, if any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Regression) Reset() {
+	*x = Regression{}
+	mi := &file_engine_api_state_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Regression) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Regression) ProtoMessage() {}
+
+func (x *Regression) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Regression.ProtoReflect.Descriptor instead.
+func (*Regression) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Regression) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Regression) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Regression) GetFoundAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FoundAt
+	}
+	return nil
+}
+
+func (x *Regression) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Regression) GetRequests() uint32 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Regression) GetOldFailed() uint32 {
+	if x != nil {
+		return x.OldFailed
+	}
+	return 0
+}
+
+func (x *Regression) GetOldRequests() uint32 {
+	if x != nil {
+		return x.OldRequests
+	}
+	return 0
+}
+
+func (x *Regression) GetLastFailure() string {
+	if x != nil {
+		return x.LastFailure
+	}
+	return ""
+}
+
+func (x *Regression) GetAnnouncedBy() string {
+	if x != nil {
+		return x.AnnouncedBy
+	}
+	return ""
+}
+
 // Source says which code a release is, as the client that deployed it has reported. No hash includes it.
 type Source struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2366,7 +2483,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2378,7 +2495,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2391,7 +2508,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Source) GetCommit() string {
@@ -2454,7 +2571,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2466,7 +2583,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2479,7 +2596,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReleaseStep) GetService() string {
@@ -2572,14 +2689,15 @@ type Service struct {
 	Tolerated         bool                   `protobuf:"varint,21,opt,name=tolerated,proto3" json:"tolerated,omitempty"` // a rollback has set this job's version, so its failure holds up no service
 	// With spec.compose_project: since when it has had its names on each network, in Unix nanoseconds by network name.
 	NamedSince    map[string]int64 `protobuf:"bytes,25,rep,name=named_since,json=namedSince,proto3" json:"named_since,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Roles         []*ServiceRole   `protobuf:"bytes,26,rep,name=roles,proto3" json:"roles,omitempty"` // of all its versions, sorted by name; Apply sets them
+	Roles         []*ServiceRole   `protobuf:"bytes,26,rep,name=roles,proto3" json:"roles,omitempty"`     // of all its versions, sorted by name; Apply sets them
+	Failing       *Regression      `protobuf:"bytes,27,opt,name=failing,proto3" json:"failing,omitempty"` // set while a version with a regression fails nearly all requests
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2709,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2722,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Service) GetId() string {
@@ -2768,6 +2886,13 @@ func (x *Service) GetRoles() []*ServiceRole {
 	return nil
 }
 
+func (x *Service) GetFailing() *Regression {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
 // ServiceRole is where the traffic for a role is sent.
 type ServiceRole struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2781,7 +2906,7 @@ type ServiceRole struct {
 
 func (x *ServiceRole) Reset() {
 	*x = ServiceRole{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2918,7 @@ func (x *ServiceRole) String() string {
 func (*ServiceRole) ProtoMessage() {}
 
 func (x *ServiceRole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2931,7 @@ func (x *ServiceRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRole.ProtoReflect.Descriptor instead.
 func (*ServiceRole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ServiceRole) GetName() string {
@@ -2842,7 +2967,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2979,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2992,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -2909,7 +3034,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3046,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3059,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -3012,7 +3137,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3024,7 +3149,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3037,7 +3162,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Alert) GetName() string {
@@ -3088,7 +3213,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3225,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3238,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -3242,7 +3367,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3254,7 +3379,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3267,7 +3392,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Version) GetId() string {
@@ -3327,7 +3452,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3339,7 +3464,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3352,7 +3477,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Slot) GetId() string {
@@ -3497,7 +3622,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3509,7 +3634,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3522,7 +3647,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Task) GetId() string {
@@ -3801,7 +3926,7 @@ type TaskConsole struct {
 
 func (x *TaskConsole) Reset() {
 	*x = TaskConsole{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3938,7 @@ func (x *TaskConsole) String() string {
 func (*TaskConsole) ProtoMessage() {}
 
 func (x *TaskConsole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3951,7 @@ func (x *TaskConsole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskConsole.ProtoReflect.Descriptor instead.
 func (*TaskConsole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TaskConsole) GetOperator() string {
@@ -3848,7 +3973,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3985,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3998,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Revision) GetId() string {
@@ -3910,7 +4035,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4047,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4060,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Phrase) GetCode() string {
@@ -3972,7 +4097,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3984,7 +4109,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3997,7 +4122,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Wait) GetReason() string {
@@ -4078,7 +4203,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4090,7 +4215,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4103,7 +4228,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -4323,7 +4448,7 @@ type StaleFiles struct {
 
 func (x *StaleFiles) Reset() {
 	*x = StaleFiles{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4460,7 @@ func (x *StaleFiles) String() string {
 func (*StaleFiles) ProtoMessage() {}
 
 func (x *StaleFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4473,7 @@ func (x *StaleFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleFiles.ProtoReflect.Descriptor instead.
 func (*StaleFiles) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StaleFiles) GetTarget() string {
@@ -4402,7 +4527,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4414,7 +4539,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4552,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -4490,7 +4615,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +4627,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +4640,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4569,7 +4694,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4581,7 +4706,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4594,7 +4719,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Rollout) GetId() string {
@@ -4833,7 +4958,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +4970,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +4983,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -5121,7 +5246,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5258,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5271,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -5238,7 +5363,7 @@ type WatchProgress struct {
 
 func (x *WatchProgress) Reset() {
 	*x = WatchProgress{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5375,7 @@ func (x *WatchProgress) String() string {
 func (*WatchProgress) ProtoMessage() {}
 
 func (x *WatchProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5388,7 @@ func (x *WatchProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProgress.ProtoReflect.Descriptor instead.
 func (*WatchProgress) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WatchProgress) GetRecheckSince() *timestamppb.Timestamp {
@@ -5344,7 +5469,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5356,7 +5481,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5369,7 +5494,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SecretValue) GetId() string {
@@ -5515,7 +5640,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5652,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5665,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5652,7 +5777,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5789,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5802,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5748,7 +5873,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5760,7 +5885,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5773,7 +5898,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5862,7 +5987,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +5999,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6012,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Webhook) GetName() string {
@@ -6009,7 +6134,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6021,7 +6146,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6034,7 +6159,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -6127,7 +6252,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6139,7 +6264,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6152,7 +6277,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -6195,7 +6320,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6332,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6345,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -6257,7 +6382,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6269,7 +6394,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6282,7 +6407,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -6330,7 +6455,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6467,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6480,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Issuer) GetId() string {
@@ -6432,7 +6557,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6569,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +6582,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Certificate) GetName() string {
@@ -6573,7 +6698,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6585,7 +6710,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6598,7 +6723,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6644,7 +6769,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6656,7 +6781,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6794,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6763,7 +6888,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[56]
+	mi := &file_engine_api_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6775,7 +6900,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[56]
+	mi := &file_engine_api_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6788,7 +6913,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -7054,7 +7179,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xba\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf7\x06\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7080,10 +7205,23 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vconfined_to\x18\x12 \x01(\tB\b\x88\xb5\x18\v\x90\xb5\x18\x01R\n" +
 	"confinedTo\x12-\n" +
 	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x12\x18\n" +
-	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x1a:\n" +
+	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x12;\n" +
+	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb5\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe9\x02\n" +
+	"\n" +
+	"Regression\x12\x1e\n" +
+	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aservice\x12\x1e\n" +
+	"\aversion\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\aversion\x12;\n" +
+	"\bfound_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\x0eR\afoundAt\x12\x1c\n" +
+	"\x06failed\x18\x04 \x01(\rB\x04\x88\xb5\x18\x0eR\x06failed\x12 \n" +
+	"\brequests\x18\x05 \x01(\rB\x04\x88\xb5\x18\x0eR\brequests\x12#\n" +
+	"\n" +
+	"old_failed\x18\x06 \x01(\rB\x04\x88\xb5\x18\x0eR\toldFailed\x12'\n" +
+	"\fold_requests\x18\a \x01(\rB\x04\x88\xb5\x18\x0eR\voldRequests\x12'\n" +
+	"\flast_failure\x18\b \x01(\tB\x04\x88\xb5\x18\x0eR\vlastFailure\x12'\n" +
+	"\fannounced_by\x18\t \x01(\tB\x04\x88\xb5\x18\x0eR\vannouncedBy\"\xb5\x02\n" +
 	"\x06Source\x12\x1c\n" +
 	"\x06commit\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x06commit\x12\x1e\n" +
 	"\asubject\x18\x02 \x01(\tB\x04\x88\xb5\x18\fR\asubject\x12\x1a\n" +
@@ -7103,7 +7241,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ttolerated\x18\x06 \x01(\bB\x04\x88\xb5\x18\x02R\ttolerated\x12\x1e\n" +
 	"\askipped\x18\a \x01(\bB\x04\x88\xb5\x18\x02R\askipped\x12:\n" +
 	"\rreason_phrase\x18\b \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\x18\n" +
-	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xf5\b\n" +
+	"\x04kept\x18\t \x01(\bB\x04\x88\xb5\x18\fR\x04kept\"\xaa\t\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x12\n" +
@@ -7134,7 +7272,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ttolerated\x18\x15 \x01(\bB\x04\x88\xb5\x18\fR\ttolerated\x12G\n" +
 	"\vnamed_since\x18\x19 \x03(\v2 .orch.v1.Service.NamedSinceEntryB\x04\x88\xb5\x18\fR\n" +
 	"namedSince\x120\n" +
-	"\x05roles\x18\x1a \x03(\v2\x14.orch.v1.ServiceRoleB\x04\x88\xb5\x18\fR\x05roles\x1a<\n" +
+	"\x05roles\x18\x1a \x03(\v2\x14.orch.v1.ServiceRoleB\x04\x88\xb5\x18\fR\x05roles\x123\n" +
+	"\afailing\x18\x1b \x01(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\afailing\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -7656,7 +7795,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7681,249 +7820,253 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Guest)(nil),                 // 20: orch.v1.Guest
 	(*Stack)(nil),                 // 21: orch.v1.Stack
 	(*Release)(nil),               // 22: orch.v1.Release
-	(*Source)(nil),                // 23: orch.v1.Source
-	(*ReleaseStep)(nil),           // 24: orch.v1.ReleaseStep
-	(*Service)(nil),               // 25: orch.v1.Service
-	(*ServiceRole)(nil),           // 26: orch.v1.ServiceRole
-	(*Scale)(nil),                 // 27: orch.v1.Scale
-	(*ScaleChange)(nil),           // 28: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 29: orch.v1.Alert
-	(*JobRun)(nil),                // 30: orch.v1.JobRun
-	(*Version)(nil),               // 31: orch.v1.Version
-	(*Slot)(nil),                  // 32: orch.v1.Slot
-	(*Task)(nil),                  // 33: orch.v1.Task
-	(*TaskConsole)(nil),           // 34: orch.v1.TaskConsole
-	(*Revision)(nil),              // 35: orch.v1.Revision
-	(*Phrase)(nil),                // 36: orch.v1.Phrase
-	(*Wait)(nil),                  // 37: orch.v1.Wait
-	(*TaskStatus)(nil),            // 38: orch.v1.TaskStatus
-	(*StaleFiles)(nil),            // 39: orch.v1.StaleFiles
-	(*SidecarStatus)(nil),         // 40: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 41: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 42: orch.v1.Rollout
-	(*Op)(nil),                    // 43: orch.v1.Op
-	(*Sample)(nil),                // 44: orch.v1.Sample
-	(*WatchProgress)(nil),         // 45: orch.v1.WatchProgress
-	(*SecretValue)(nil),           // 46: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 47: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 48: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 49: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 50: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 51: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 52: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 53: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 54: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 55: orch.v1.Issuer
-	(*Certificate)(nil),           // 56: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 57: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 58: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 59: orch.v1.CertificateFailure
-	nil,                           // 60: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 61: orch.v1.Node.LabelsEntry
-	nil,                           // 62: orch.v1.Stack.TakenOverEntry
-	nil,                           // 63: orch.v1.Release.OriginsEntry
-	nil,                           // 64: orch.v1.Source.ServicesEntry
-	nil,                           // 65: orch.v1.Service.AddressesEntry
-	nil,                           // 66: orch.v1.Service.NamedSinceEntry
-	nil,                           // 67: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 68: orch.v1.Task.AddressesEntry
-	nil,                           // 69: orch.v1.Task.GenerationsEntry
-	nil,                           // 70: orch.v1.Task.RoleSinceEntry
-	nil,                           // 71: orch.v1.Revision.DigestsEntry
-	nil,                           // 72: orch.v1.Op.PlacesEntry
-	nil,                           // 73: orch.v1.WatchProgress.SilentAtEntry
-	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
-	(*CiRun)(nil),                 // 76: orch.v1.CiRun
-	(*Symptom)(nil),               // 77: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 78: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 79: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 80: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 81: orch.v1.Load
-	(*TaskSpec)(nil),              // 82: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 83: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 84: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 85: orch.v1.Probe
-	(*Change)(nil),                // 86: orch.v1.Change
-	(*Tracing)(nil),               // 87: orch.v1.Tracing
-	(*Maintenance)(nil),           // 88: orch.v1.Maintenance
+	(*Regression)(nil),            // 23: orch.v1.Regression
+	(*Source)(nil),                // 24: orch.v1.Source
+	(*ReleaseStep)(nil),           // 25: orch.v1.ReleaseStep
+	(*Service)(nil),               // 26: orch.v1.Service
+	(*ServiceRole)(nil),           // 27: orch.v1.ServiceRole
+	(*Scale)(nil),                 // 28: orch.v1.Scale
+	(*ScaleChange)(nil),           // 29: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 30: orch.v1.Alert
+	(*JobRun)(nil),                // 31: orch.v1.JobRun
+	(*Version)(nil),               // 32: orch.v1.Version
+	(*Slot)(nil),                  // 33: orch.v1.Slot
+	(*Task)(nil),                  // 34: orch.v1.Task
+	(*TaskConsole)(nil),           // 35: orch.v1.TaskConsole
+	(*Revision)(nil),              // 36: orch.v1.Revision
+	(*Phrase)(nil),                // 37: orch.v1.Phrase
+	(*Wait)(nil),                  // 38: orch.v1.Wait
+	(*TaskStatus)(nil),            // 39: orch.v1.TaskStatus
+	(*StaleFiles)(nil),            // 40: orch.v1.StaleFiles
+	(*SidecarStatus)(nil),         // 41: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 42: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 43: orch.v1.Rollout
+	(*Op)(nil),                    // 44: orch.v1.Op
+	(*Sample)(nil),                // 45: orch.v1.Sample
+	(*WatchProgress)(nil),         // 46: orch.v1.WatchProgress
+	(*SecretValue)(nil),           // 47: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 48: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 49: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 50: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 51: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 52: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 53: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 54: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 55: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 56: orch.v1.Issuer
+	(*Certificate)(nil),           // 57: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 58: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 59: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 60: orch.v1.CertificateFailure
+	nil,                           // 61: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 62: orch.v1.Node.LabelsEntry
+	nil,                           // 63: orch.v1.Stack.TakenOverEntry
+	nil,                           // 64: orch.v1.Release.OriginsEntry
+	nil,                           // 65: orch.v1.Source.ServicesEntry
+	nil,                           // 66: orch.v1.Service.AddressesEntry
+	nil,                           // 67: orch.v1.Service.NamedSinceEntry
+	nil,                           // 68: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 69: orch.v1.Task.AddressesEntry
+	nil,                           // 70: orch.v1.Task.GenerationsEntry
+	nil,                           // 71: orch.v1.Task.RoleSinceEntry
+	nil,                           // 72: orch.v1.Revision.DigestsEntry
+	nil,                           // 73: orch.v1.Op.PlacesEntry
+	nil,                           // 74: orch.v1.WatchProgress.SilentAtEntry
+	(*timestamppb.Timestamp)(nil), // 75: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 76: google.protobuf.Duration
+	(*CiRun)(nil),                 // 77: orch.v1.CiRun
+	(*Symptom)(nil),               // 78: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 79: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 80: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 81: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 82: orch.v1.Load
+	(*TaskSpec)(nil),              // 83: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 84: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 85: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 86: orch.v1.Probe
+	(*Change)(nil),                // 87: orch.v1.Change
+	(*Tracing)(nil),               // 88: orch.v1.Tracing
+	(*Maintenance)(nil),           // 89: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	74,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	7,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	9,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	5,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	4,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	74,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	60,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	75,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	61,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	6,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	75,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	76,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	8,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	8,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	8,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	74,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	74,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	74,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	74,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	74,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	74,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	74,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	61,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	75,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	75,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	75,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	75,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	75,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	77,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	75,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	75,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	62,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	15,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	74,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	36,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	74,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	75,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	37,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	75,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
 	14,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
 	13,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
 	13,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
-	74,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	75,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
 	19,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	74,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	75,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	16,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	77,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	78,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
 	17,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	78,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	74,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	79,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	75,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	20,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	74,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	62,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	74,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	79,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	74,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	24,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	63,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	36,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	36,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	23,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
-	64,  // 50: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	36,  // 51: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	80,  // 52: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	80,  // 53: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	74,  // 54: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 55: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	30,  // 56: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	65,  // 57: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	30,  // 58: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	30,  // 59: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	29,  // 60: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	74,  // 61: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	27,  // 62: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	66,  // 63: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	26,  // 64: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	67,  // 65: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	28,  // 66: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	74,  // 67: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	36,  // 68: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	81,  // 69: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	74,  // 70: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	74,  // 71: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	74,  // 72: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	74,  // 73: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	74,  // 74: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	36,  // 75: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	82,  // 76: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 77: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	37,  // 78: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	38,  // 79: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	74,  // 80: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 81: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	74,  // 82: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	68,  // 83: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	74,  // 84: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	35,  // 85: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	36,  // 86: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	36,  // 87: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	36,  // 88: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	36,  // 89: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	69,  // 90: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	74,  // 91: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	34,  // 92: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	70,  // 93: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	71,  // 94: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	74,  // 95: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	36,  // 96: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	74,  // 97: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	74,  // 98: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	36,  // 99: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 100: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	74,  // 101: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	74,  // 102: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	74,  // 103: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	74,  // 104: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	74,  // 105: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	40,  // 106: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	83,  // 107: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	74,  // 108: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	36,  // 109: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	74,  // 110: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	39,  // 111: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	74,  // 112: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	2,   // 113: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 114: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	74,  // 115: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	38,  // 116: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	84,  // 117: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	74,  // 118: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 119: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	43,  // 120: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	74,  // 121: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	80,  // 122: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	80,  // 123: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	36,  // 124: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	75,  // 125: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	74,  // 126: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	74,  // 127: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	74,  // 128: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	75,  // 129: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	85,  // 130: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	75,  // 131: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	44,  // 132: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 133: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	72,  // 134: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	36,  // 135: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	45,  // 136: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	74,  // 137: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	74,  // 138: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	74,  // 139: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	74,  // 140: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	73,  // 141: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	74,  // 142: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 143: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	74,  // 144: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	48,  // 145: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	86,  // 146: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	74,  // 147: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	76,  // 148: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	74,  // 149: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	54,  // 150: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	52,  // 151: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	87,  // 152: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	88,  // 153: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	59,  // 154: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	59,  // 155: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	74,  // 156: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	74,  // 157: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	58,  // 158: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	59,  // 159: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	74,  // 160: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	53,  // 161: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	74,  // 162: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	74,  // 163: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	74,  // 164: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	74,  // 165: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	74,  // 166: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	74,  // 167: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	23,  // 168: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	74,  // 169: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	170, // [170:170] is the sub-list for method output_type
-	170, // [170:170] is the sub-list for method input_type
-	170, // [170:170] is the sub-list for extension type_name
-	170, // [170:170] is the sub-list for extension extendee
-	0,   // [0:170] is the sub-list for field type_name
+	75,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	63,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	75,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	80,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	75,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	25,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	64,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	37,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	37,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	24,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
+	23,  // 50: orch.v1.Release.regressions:type_name -> orch.v1.Regression
+	75,  // 51: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
+	65,  // 52: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	37,  // 53: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	81,  // 54: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	81,  // 55: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	75,  // 56: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 57: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	31,  // 58: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	66,  // 59: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	31,  // 60: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	31,  // 61: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	30,  // 62: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	75,  // 63: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	28,  // 64: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	67,  // 65: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	27,  // 66: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	23,  // 67: orch.v1.Service.failing:type_name -> orch.v1.Regression
+	68,  // 68: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	29,  // 69: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	75,  // 70: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	37,  // 71: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	82,  // 72: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	75,  // 73: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	75,  // 74: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	75,  // 75: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	75,  // 76: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	75,  // 77: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	37,  // 78: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	83,  // 79: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 80: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	38,  // 81: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	39,  // 82: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	75,  // 83: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 84: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	75,  // 85: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	69,  // 86: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	75,  // 87: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	36,  // 88: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	37,  // 89: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	37,  // 90: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	37,  // 91: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	37,  // 92: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	70,  // 93: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	75,  // 94: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	35,  // 95: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	71,  // 96: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	72,  // 97: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	75,  // 98: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	37,  // 99: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	75,  // 100: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	75,  // 101: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	37,  // 102: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 103: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	75,  // 104: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	75,  // 105: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	75,  // 106: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	75,  // 107: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	75,  // 108: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	41,  // 109: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	84,  // 110: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	75,  // 111: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	37,  // 112: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	75,  // 113: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	40,  // 114: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	75,  // 115: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	2,   // 116: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 117: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	75,  // 118: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	39,  // 119: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	85,  // 120: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	75,  // 121: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 122: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	44,  // 123: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	75,  // 124: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	81,  // 125: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	81,  // 126: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	37,  // 127: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	76,  // 128: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	75,  // 129: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	75,  // 130: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	75,  // 131: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	76,  // 132: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	86,  // 133: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	76,  // 134: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	45,  // 135: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 136: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	73,  // 137: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	37,  // 138: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	46,  // 139: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	75,  // 140: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	75,  // 141: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	75,  // 142: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	75,  // 143: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	74,  // 144: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	75,  // 145: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 146: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	75,  // 147: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	49,  // 148: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	87,  // 149: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	75,  // 150: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	77,  // 151: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	75,  // 152: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	55,  // 153: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	53,  // 154: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	88,  // 155: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	89,  // 156: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	60,  // 157: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	60,  // 158: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	75,  // 159: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	75,  // 160: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	59,  // 161: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	60,  // 162: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	75,  // 163: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	54,  // 164: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	75,  // 165: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	75,  // 166: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	75,  // 167: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	75,  // 168: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	75,  // 169: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	75,  // 170: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	24,  // 171: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	75,  // 172: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	173, // [173:173] is the sub-list for method output_type
+	173, // [173:173] is the sub-list for method input_type
+	173, // [173:173] is the sub-list for extension type_name
+	173, // [173:173] is the sub-list for extension extendee
+	0,   // [0:173] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -7940,14 +8083,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[12].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[41].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   71,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

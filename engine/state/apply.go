@@ -130,6 +130,9 @@ func (w *writer) applyCommand(c *api.Command) error {
 	case *api.Command_ExpireCi:
 		w.expireCi()
 		return nil
+	case *api.Command_PutReview:
+		w.putReview(k.PutReview)
+		return nil
 	case *api.Command_SetAlert:
 		return w.setAlert(k.SetAlert)
 	case *api.Command_ChangeProblems:

@@ -47,7 +47,7 @@ func shallowRelease(r *api.Release) *api.Release {
 		Cause: r.Cause, By: r.By, CreatedAt: r.CreatedAt, Phase: r.Phase, Outcome: r.Outcome, Reason: r.Reason,
 		EndedAt: r.EndedAt, Steps: slices.Clone(r.Steps), Repeats: r.Repeats, Origins: r.Origins,
 		CausePhrase: r.CausePhrase, ReasonPhrase: r.ReasonPhrase, ConfinedTo: r.ConfinedTo,
-		Source: r.Source, Pace: r.Pace,
+		Source: r.Source, Pace: r.Pace, Regressions: r.Regressions,
 	}
 }
 
@@ -59,6 +59,6 @@ func shallowService(s *api.Service) *api.Service {
 		RolloutId: s.RolloutId, Removed: s.Removed, CreatedAt: s.CreatedAt, UpdatedAt: s.UpdatedAt,
 		Run: s.Run, StableRelease: s.StableRelease, Addresses: s.Addresses, DeclaredRun: s.DeclaredRun,
 		EndedRuns: s.EndedRuns, Alerts: s.Alerts, ScheduleChangedAt: s.ScheduleChangedAt, Scale: s.Scale,
-		Tolerated: s.Tolerated, NamedSince: s.NamedSince, Roles: s.Roles,
+		Tolerated: s.Tolerated, NamedSince: s.NamedSince, Roles: s.Roles, Failing: s.Failing,
 	}
 }
