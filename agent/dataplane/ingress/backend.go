@@ -10,7 +10,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"orch/agent/dataplane/ledger"
 	"orch/agent/dataplane/pump"
+	"orch/agent/dataplane/split"
 	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
 )
@@ -35,6 +37,7 @@ const (
 type backend struct {
 	name        string                      // unique in this process
 	counters    *counters                   // nil: nothing is counted
+	ledger      *ledger.Ledger              // of the publisher
 	mirrorShare atomic.Pointer[mirrorShare] // of the requests, which is copied; nil: none
 	logs        atomic.Bool                 // the access log has requests to it
 	logged      atomic.Uint64               // counts the requests that may be logged
@@ -60,7 +63,8 @@ type backend struct {
 	targets           []*api.Target
 	counts            map[string]int    // connections, or requests, by task
 	tenures           map[string]tenure // by task
-	turn              int               // where to start among equal targets
+	rotation          *rotation         // is replaced when the targets or their shares change
+	versions          split.Split       // follows newPercent
 	usesProxyProtocol bool              // tasks get the client's address by the PROXY protocol
 	steered           bool              // fresh targets get newPercent of the traffic
 	newPercent        int
@@ -77,8 +81,7 @@ func (b *backend) set(r *api.Route) {
 	b.isUnpublished = false
 	b.service = r.Service
 	b.usesProxyProtocol = r.ProxyProtocol
-	b.steered = r.Steered
-	b.newPercent = int(r.NewPercent)
+	b.setShares(r.Steered, int(r.NewPercent))
 	b.mirrorShare.Store(mirrorShareOf(r))
 	b.logs.Store(r.Rule.GetAccessLog() > 0 || r.Rule.GetTracing() != nil)
 	b.affinity.Store(affinityOf(r))
@@ -98,12 +101,24 @@ func (b *backend) sendsAddress() bool {
 	return b.usesProxyProtocol
 }
 
+// setShares changes how the traffic is divided between versions; b.mu is held.
+func (b *backend) setShares(steered bool, newPercent int) {
+	if steered == b.steered && newPercent == b.newPercent {
+		return
+	}
+	b.steered = steered
+	b.newPercent = newPercent
+	b.versions.Set(newPercent)
+	b.rotation = newRotation(b.targets, steered)
+}
+
 // setTargets replaces the targets; b.mu and the mutex of the publisher are held.
 func (b *backend) setTargets(targets []*api.Target) {
 	if slices.EqualFunc(b.targets, targets, func(a, b *api.Target) bool { return proto.Equal(a, b) }) {
 		return
 	}
 	b.targets = targets
+	b.rotation = newRotation(targets, b.steered)
 	if b.awaitAnswers != nil {
 		b.awaitAnswers() // a removed task may stop once its datagrams have timed out, which nothing else reports
 	}
@@ -170,25 +185,6 @@ func (b *backend) mirrorKey(t *api.Target) countKey {
 	key := b.key(t)
 	key.copied = true
 	return key
-}
-
-// count counts one attempt to send a request or open a connection to a target. copied means that the request is also
-// mirrored, so it is counted a second time, for the comparison with its copy.
-func (b *backend) count(t *api.Target, start time.Time, failed, copied bool) {
-	now := time.Now()
-	b.counters.count(b.key(t), now, now.Sub(start), failed)
-	if copied {
-		b.counters.count(b.mirrorKey(t), now, now.Sub(start), failed)
-	}
-}
-
-// countIncomplete counts a response that the target didn't complete.
-func (b *backend) countIncomplete(t *api.Target, copied bool) {
-	b.counters.countIncomplete(b.key(t), time.Now())
-	b.countClientFailure(t, broken(t.TaskId, "did not complete its response"))
-	if copied {
-		b.counters.countIncomplete(b.mirrorKey(t), time.Now())
-	}
 }
 
 func (b *backend) isRelayed(t *api.Target) bool { return t.Node != "" && b.dial != nil }

@@ -47,17 +47,19 @@ func (t tries) forgetUnreached() {
 // pick reserves a target that wasn't tried, or returns nil if none is left. With steered
 // traffic it prefers the version whose turn it is; then targets that aren't suspect; then the
 // one with the fewest connections.
-func (b *backend) pick(tried tries) (best *api.Target) {
+func (b *backend) pick(state *retryState) (best *api.Target) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(tried) == 0 {
-		b.turn++ // a retry takes no turn, which would distort the shares of the versions
+	if len(b.targets) == 0 {
+		return nil
 	}
-	// Of 100 consecutive turns, newPercent go to the new version, evenly spread.
-	prefersFresh := b.turn*b.newPercent%100 < b.newPercent
+	// A retry keeps its turn, as another one would distort the shares, unless the targets or the shares have changed.
+	if state.turn.rotation != b.rotation {
+		state.turn = b.rotation.take(&b.versions)
+	}
 	for i := range b.targets {
-		t := b.targets[(b.turn+i)%len(b.targets)]
-		if !tried.has(t) && (best == nil || b.isBetter(t, best, prefersFresh)) {
+		t := b.targets[(state.turn.first+i)%len(b.targets)]
+		if !state.tried.has(t) && (best == nil || b.isBetter(t, best, state.turn.prefersFresh)) {
 			best = t
 		}
 	}
@@ -79,27 +81,29 @@ func (b *backend) isBetter(t, than *api.Target, prefersFresh bool) bool {
 }
 
 // returnTurn undoes the turn that pick has taken for a request that the translator will pick a target for again.
-// Otherwise each such request would take two turns, and a split of 50% could send them all to one version.
-func (b *backend) returnTurn() {
+// Otherwise each such request would take two turns, and a version that speaks HTTP/2 would get more than its share.
+func (b *backend) returnTurn(t turn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.turn--
+	if t.rotation == b.rotation {
+		b.rotation.returned = append(b.rotation.returned, t)
+	}
 }
 
 // pickOrWait is pick, but waits while no target is left. It returns nil once ctx has ended, if too
 // many connections wait, or if the port is no longer published. Targets that couldn't be
 // reached are retried after retryPause.
-func (b *backend) pickOrWait(ctx context.Context, tried tries) *api.Target {
+func (b *backend) pickOrWait(ctx context.Context, state *retryState) *api.Target {
 	for {
 		// The channel is taken before pick, so that a change between pick and wait isn't missed.
 		b.mu.Lock()
 		news, pause := b.targetsChanged, b.retryPause(time.Now())
 		b.mu.Unlock()
-		if target := b.pick(tried); target != nil {
+		if target := b.pick(state); target != nil {
 			return target
 		}
 		waitCtx, cancel := ctx, func() {}
-		if tried.hasUnreached() {
+		if state.tried.hasUnreached() {
 			waitCtx, cancel = context.WithTimeout(ctx, pause)
 		}
 		haveTargetsChanged := b.wait(waitCtx, news)
@@ -107,9 +111,9 @@ func (b *backend) pickOrWait(ctx context.Context, tried tries) *api.Target {
 		cancel()
 		switch {
 		case haveTargetsChanged:
-			clear(tried)
+			clear(state.tried)
 		case isPauseOver:
-			tried.forgetUnreached()
+			state.tried.forgetUnreached()
 		default:
 			return nil
 		}

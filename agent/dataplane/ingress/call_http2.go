@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"orch/agent/dataplane/ledger"
 	"orch/engine/api"
 )
 
@@ -18,6 +19,7 @@ type call struct {
 	backend  *backend
 	request  *http.Request
 	response *http.Response
+	account  account
 	cancel   context.CancelFunc
 	copy     *duplicate // nil: the new version gets no copy of the request
 
@@ -56,7 +58,11 @@ func (c *call) roundTripTo(target *api.Target) (int, error) {
 		return 0, err
 	}
 	ctx, cancel := context.WithCancel(context.WithValue(c.request.Context(), targetKey{}, target))
-	response, err := transport.RoundTrip(c.backend.requestFor(ctx, c.startCopy(c.request), target))
+	request := c.backend.requestFor(ctx, c.startCopy(c.request), target)
+	if request.Body != nil {
+		request.Body = &clientBody{ReadCloser: request.Body, entry: &c.account.entry}
+	}
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		cancel()
 		return 0, c.classifyError(target, err)
@@ -115,6 +121,20 @@ func withHost(r *http.Request, ctx context.Context, host string) *http.Request {
 	return out
 }
 
+// clientBody is a request's body. While it waits for the client, the task doesn't look as if it hung.
+type clientBody struct {
+	io.ReadCloser
+	entry *ledger.Entry
+}
+
+// Read implements io.Reader.
+func (b *clientBody) Read(p []byte) (int, error) {
+	b.entry.Pause()
+	n, err := b.ReadCloser.Read(p)
+	b.entry.Resume(time.Now())
+	return n, err
+}
+
 // responseBody is a response's body. Closing it releases the task.
 type responseBody struct {
 	io.ReadCloser
@@ -133,7 +153,7 @@ func (a *responseBody) Read(b []byte) (int, error) {
 	}
 	if !a.isCountedIncomplete {
 		a.isCountedIncomplete = true
-		a.backend.countIncomplete(a.target, a.isMirrored())
+		a.account.countIncomplete()
 	}
 	early := broken(a.target.TaskId, "closed the stream before the end of its response")
 	routeOf(a.request.Context()).record.noteFailure(early)

@@ -158,5 +158,10 @@ func (c *counters) sum(key countKey, now time.Time, window time.Duration) *api.T
 // Traffic returns the requests to one version of a service through this ingress, or the copied ones,
 // in the window before now, which may be up to five minutes.
 func (p *Publisher) Traffic(q *api.TrafficQuery) *api.TrafficCount {
-	return p.counters.sum(countKey{q.Service, q.Version, q.Mirrored}, time.Now(), q.Window.AsDuration())
+	now := time.Now()
+	count := p.counters.sum(countKey{q.Service, q.Version, q.Mirrored}, now, q.Window.AsDuration())
+	if q.ByTask && !q.Mirrored {
+		count.Tasks = p.ledger.Report(q.Service, q.Version, q.Window.AsDuration(), now)
+	}
+	return count
 }

@@ -24,7 +24,8 @@ func (x *exchange) serve(ctx context.Context) (reusable bool) {
 		return x.respondWithError(refused)
 	}
 	defer x.visit.end()
-	target, err := x.backend.forward(ctx, x)
+	x.account = account{}
+	target, err := x.backend.forward(ctx, x, &x.account)
 	x.visit.dequeue()
 	if err == nil {
 		err = x.respond(target)

@@ -86,18 +86,18 @@ func (x *exchange) respond(target *api.Target) error {
 		return nil
 	}
 	defer x.backend.release(target)
-	return x.handleIncompleteBody(target, err, why)
+	return x.handleIncompleteBody(err, why)
 }
 
 // handleIncompleteBody decides whose fault it is that a response's body wasn't copied. abortReason is why the watch has
 // closed the task's connection, if it has. The result is errGone unless the client can still get an error response.
-func (x *exchange) handleIncompleteBody(target *api.Target, err, abortReason error) error {
+func (x *exchange) handleIncompleteBody(err, abortReason error) error {
 	isClientsFault := abortReason != nil || errors.As(err, new(writeError)) || x.hasClientGone()
 	if isClientsFault {
 		x.record.noteFailure(abortReason)
 		return errGone
 	}
-	x.backend.countIncomplete(target, x.isMirrored())
+	x.account.countIncomplete()
 	failed := broken(x.upstream.task, "sent an invalid response body")
 	if x.download.hasWritten {
 		x.record.noteFailure(failed)

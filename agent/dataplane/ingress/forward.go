@@ -1,10 +1,9 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"net/http"
-	"strconv"
 	"time"
 
 	"orch/engine/api"
@@ -42,52 +41,58 @@ const abandonedAfter = time.Second
 
 // forward sends a request to a task, which stays reserved until the caller releases it. Tasks
 // that can't be reached are skipped. A task that may have seen the request, but sent nothing, is
-// skipped only if the request is safe.
-func (b *backend) forward(ctx context.Context, a attempt) (*api.Target, error) {
+// skipped only if the request is safe. The attempts are counted in an account, which must be new.
+func (b *backend) forward(ctx context.Context, a attempt, counted *account) (*api.Target, error) {
 	var state retryState
 	for {
 		target, err := b.reserveTarget(ctx, a, &state)
 		if err != nil {
+			if reason := cmp.Or(state.finalFailure, state.lastFailure); reason != nil {
+				counted.countClientFailure(reason)
+			}
 			return nil, err
 		}
-		start := time.Now()
+		counted.begin(b, target)
 		status, err := a.send(ctx, target)
+		counted.isMirrored = a.isMirrored()
 		if err == nil {
-			b.countResponse(a, target, start, status)
+			counted.countResponse(a, status)
 			return target, nil
 		}
 		b.release(target)
 		failed, isTasksFault := errors.AsType[*failure](err)
 		if !isTasksFault {
-			if errors.Is(err, errGone) && time.Since(start) >= abandonedAfter {
-				b.countAbandoned(target)
-			}
-			if state.hasTakenTurn && errors.Is(err, errOnlyHTTP1) {
-				b.returnTurn() // it will be forwarded again, by HTTP/1
+			switch {
+			case errors.Is(err, errOnlyHTTP1): // the translator will forward it again
+				b.returnTurn(state.turn)
+				counted.withdrawAll()
+			case errors.Is(err, errGone):
+				counted.countCanceled(errors.Is(context.Cause(ctx), errLate))
+			default: // the request is at fault, as when its body is too large
+				counted.withdraw()
 			}
 			return nil, err
 		}
-		b.count(target, start, true, a.isMirrored())
+		counted.countRefused()
 		state.addFailure(target, failed)
 		if !failed.wasReached() {
 			continue // the task has seen nothing, so any request can go to another one
 		}
 		if failed.kind == badResponse || !a.isSafe() || state.seenBy == maxSeenBy {
-			b.countClientFailure(target, failed)
+			counted.countClientFailure(failed)
 			return nil, failed
 		}
 	}
 }
 
-// retryState is what forward remembers between the attempts for one request.
+// retryState is what is remembered between the attempts for one request or connection.
 type retryState struct {
-	tried        tries     // nil until an attempt fails, which spares most requests an allocation
-	seenBy       int       // how many tasks may have seen the request
-	hasTakenTurn bool      // the request has advanced backend.turn
-	holdUntil    time.Time // zero until the request is first held
+	tried     tries // nil until an attempt fails, which spares most requests an allocation
+	seenBy    int   // how many tasks may have seen the request
+	turn      turn
+	holdUntil time.Time // zero until the request is first held
 
-	lastTarget  *api.Target // of the latest attempt that has failed
-	lastFailure *failure
+	lastFailure *failure // of the latest attempt that has failed
 	// finalFailure, if set, is what the client gets once all targets were tried. Otherwise the request is held then.
 	finalFailure *failure
 }
@@ -96,7 +101,7 @@ func (s *retryState) addFailure(target *api.Target, failed *failure) {
 	if s.tried == nil {
 		s.tried = tries{}
 	}
-	s.lastTarget, s.lastFailure = target, failed
+	s.lastFailure = failed
 	if failed.wasReached() {
 		s.tried[target.TaskId] = reached
 		s.seenBy++
@@ -114,24 +119,17 @@ func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryStat
 	if sticky := b.pickSticky(a, state.tried); sticky != nil {
 		return sticky, nil
 	}
-	if len(state.tried) == 0 {
-		state.hasTakenTurn = true
-	}
-	if target := b.pick(state.tried); target != nil {
+	if target := b.pick(state); target != nil {
 		return target, nil
 	}
 	if state.finalFailure != nil {
-		b.countClientFailure(state.lastTarget, state.finalFailure)
 		return nil, state.finalFailure
 	}
 	if state.holdUntil.IsZero() {
 		state.holdUntil = time.Now().Add(b.holdFor(b.limits.Hold))
 	}
-	target, err := b.holdRequest(ctx, a, state.tried, state.holdUntil)
+	target, err := b.holdRequest(ctx, a, state)
 	if err != nil {
-		if state.lastTarget != nil {
-			b.countClientFailure(state.lastTarget, state.lastFailure)
-		}
 		return nil, err
 	}
 	// The task that the client's cookie names may have come back while the request was held.
@@ -142,23 +140,6 @@ func (b *backend) reserveTarget(ctx context.Context, a attempt, state *retryStat
 	return target, nil
 }
 
-// countResponse counts a request to which a task has responded.
-func (b *backend) countResponse(a attempt, target *api.Target, start time.Time, status int) {
-	isServerError := status >= http.StatusInternalServerError
-	b.count(target, start, isServerError, a.isMirrored())
-	// Status 503 with Retry-After is how programs announce their maintenance (RFC 9110, 15.6.4).
-	isMaintenance := status == http.StatusServiceUnavailable && a.hasRetryAfter()
-	if isServerError && !isMaintenance {
-		b.countClientFailure(target, broken(target.TaskId, "responded with status "+strconv.Itoa(status)))
-	}
-}
-
-// countAbandoned counts a request whose client gave up. A task that hangs may show in no other way.
-func (b *backend) countAbandoned(target *api.Target) {
-	b.countClientFailure(target, unanswered(target.TaskId, "did not respond before the client gave up"))
-	b.counters.add(b.key(target), time.Now(), func(s *span) { s.abandoned++ })
-}
-
 // holdFor returns how long to wait for a task: as long as usual, unless the service has autoscale.
 func (b *backend) holdFor(usual time.Duration) time.Duration {
 	if b.meter.Load() != nil {
@@ -167,20 +148,20 @@ func (b *backend) holdFor(usual time.Duration) time.Duration {
 	return usual
 }
 
-// holdRequest waits for a target as long as the client stays connected, but no longer than until.
-func (b *backend) holdRequest(ctx context.Context, a attempt, tried tries, until time.Time) (*api.Target, error) {
+// holdRequest waits for a target as long as the client stays connected, but no longer than state.holdUntil.
+func (b *backend) holdRequest(ctx context.Context, a attempt, state *retryState) (*api.Target, error) {
 	for {
 		// A monitor's request doesn't wake the service. If that has just gone to sleep, no task would ever come.
 		if a.isSafe() && b.meter.Load().staysAsleep() {
 			return nil, errAsleep
 		}
 		// Nothing signals that an HTTP/1 client has left, so the wait is interrupted now and then to check.
-		left := min(time.Until(until), watchInterval)
+		left := min(time.Until(state.holdUntil), watchInterval)
 		if left <= 0 {
 			return nil, errNoTask
 		}
 		wait, cancel := context.WithTimeout(ctx, left)
-		target := b.pickOrWait(wait, tried)
+		target := b.pickOrWait(wait, state)
 		full := target == nil && wait.Err() == nil // too many requests wait, or the port isn't published
 		cancel()
 		switch {

@@ -136,7 +136,7 @@ func (c *authCall) run(ctx context.Context) *refusal {
 
 // sendToTasks sends the request to a service in the cluster.
 func (c *authCall) sendToTasks(ctx context.Context) error {
-	target, err := c.backend.forward(ctx, c)
+	target, err := c.backend.forward(ctx, c, &account{})
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,9 @@ type exchange struct {
 	parkAt   time.Time     // the connection's read deadline, if that is the one for parking
 	unparked time.Duration // how long the connection has been idle while it couldn't be parked
 
-	route         // of the current request
-	limits Limits // of the current request
+	route           // of the current request
+	account account // of the current request
+	limits  Limits  // of the current request
 }
 
 // exchanges keeps buffers and a timer for the next connection that has a request.

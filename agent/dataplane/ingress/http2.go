@@ -140,7 +140,7 @@ func (two *http2) roundTrip(r *http.Request) (*http.Response, error) {
 	c := &call{
 		http2: two, request: r, backend: to.backend, responseTimer: to.responseTimer, attemptTimeout: to.attemptTimeout,
 	}
-	target, err := c.backend.forward(r.Context(), c)
+	target, err := c.backend.forward(r.Context(), c, &c.account)
 	if errors.Is(err, errOnlyHTTP1) {
 		return two.translate(r, to)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"orch/agent/dataplane/accesslog"
+	"orch/agent/dataplane/ledger"
 	"orch/agent/dataplane/pump"
 	"orch/agent/dataplane/rules"
 	"orch/agent/dataplane/sockets"
@@ -45,6 +46,7 @@ type Publisher struct {
 	Limits Limits
 
 	counters     counters
+	ledger       ledger.Ledger
 	gauges       gauges
 	certificates certificates
 	tickets      tickets
@@ -191,7 +193,7 @@ func (p *Publisher) newBackend(r *api.Route) *backend {
 	p.created++
 	b := &backend{
 		name: fmt.Sprintf("%d.service", p.created), counters: &p.counters, dial: p.Dial, ended: p.Ended,
-		limits: p.Limits.orDefault(), pump: &p.pump, sources: &p.sources, gauges: &p.gauges,
+		limits: p.Limits.orDefault(), pump: &p.pump, sources: &p.sources, gauges: &p.gauges, ledger: &p.ledger,
 		counts: map[string]int{}, tenures: map[string]tenure{}, targetsChanged: make(chan struct{}),
 	}
 	if r.Protocol == api.ProtocolUDP {

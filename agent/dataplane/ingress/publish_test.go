@@ -62,7 +62,7 @@ func ask(t *testing.T, address, text string) string {
 // chooses ports. The tests of the proxy and the demo run at the same time, and use the ports below these.
 func free(t testing.TB) string {
 	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12000+(os.Getpid()*37+int(turn.Add(1)))%8000))
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 12000+(os.Getpid()*37+int(nextPort.Add(1)))%8000))
 		if err == nil {
 			defer l.Close()
 			return l.Addr().String()
@@ -72,7 +72,7 @@ func free(t testing.TB) string {
 	return ""
 }
 
-var turn atomic.Int32
+var nextPort atomic.Int32
 
 func start(t testing.TB) *Publisher {
 	p := &Publisher{Logger: slog.New(slog.DiscardHandler)}

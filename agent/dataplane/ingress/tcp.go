@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"orch/agent/dataplane/ledger"
 	"orch/agent/dataplane/pump"
 	"orch/agent/dataplane/transparent"
 	"orch/engine/api"
@@ -31,7 +32,8 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 		return pump.Route{}
 	}
 	f.work.Add(1)
-	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, target: f.pick(nil), start: time.Now()}
+	c := &tcpCall{ctx: conns, backend: f.backend, work: f.work, start: time.Now()}
+	c.target = f.pick(&c.retries)
 	c.visit = f.meter.Load().arrive()
 	r := pump.Route{Call: c}
 	needsGoroutine := c.target == nil || f.isRelayed(c.target) || f.forRole.Load()
@@ -42,6 +44,8 @@ func (f *frontend) routeTCP(conns context.Context, client pump.Client) pump.Rout
 	if at, err := netip.ParseAddrPort(c.target.Address); err == nil && at.Addr().Zone() == "" {
 		r.Server = netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 		r.Source = f.sources.Local(client.From.Addr(), c.target)
+		c.account.begin(f.backend, c.target)
+		c.isPumpDialing = true
 	}
 	if f.sendsAddress() {
 		r.Header = proxyHeader(net.TCPAddrFromAddrPort(client.From), net.TCPAddrFromAddrPort(client.To()))
@@ -55,19 +59,27 @@ type tcpCall struct {
 	backend *backend
 	work    *sync.WaitGroup
 	target  *api.Target     // that is reserved for it; nil: none
-	start   time.Time       // of connecting to the target
+	start   time.Time       // when the client has arrived
 	tenure  context.Context // of the target, see tenureOf
 	visit   visit
+	retries retryState
+	account account
+
+	isPumpDialing bool // the pump has yet to report the outcome of the first attempt
 }
 
 // Connected implements pump.Call.
 func (c *tcpCall) Connected() {
 	c.visit.dequeue()
-	c.backend.count(c.target, c.start, false, false)
+	c.isPumpDialing = false
+	c.account.countServed()
 }
 
 // Ended implements pump.Call.
 func (c *tcpCall) Ended() {
+	if c.isPumpDialing {
+		c.account.withdraw()
+	}
 	c.release()
 	c.visit.end()
 	c.work.Done()
@@ -82,13 +94,13 @@ func (c *tcpCall) release() {
 
 // Divert implements pump.Call.
 func (c *tcpCall) Divert(client *pump.Conn, read []byte, err error) {
-	tried := tries{}
+	c.isPumpDialing = false
 	if err != nil {
-		c.backend.count(c.target, c.start, true, false)
-		tried[c.target.TaskId] = notReached
+		c.account.countRefused()
+		c.retries.addFailure(c.target, unreachable(c.target, err))
 		c.release()
 	}
-	go c.serve(client, client.RemoteAddr(), tried, func(task net.Conn) (err error) {
+	go c.serve(client, client.RemoteAddr(), func(task net.Conn) (err error) {
 		if len(read) > 0 {
 			_, err = task.Write(read)
 		}
@@ -103,11 +115,11 @@ func (f *frontend) passThrough(
 ) {
 	f.work.Add(1)
 	c := &tcpCall{ctx: ctx, backend: to, work: f.work, start: time.Now(), visit: to.meter.Load().arrive()}
-	go c.serve(client, from, tries{}, start)
+	go c.serve(client, from, start)
 }
 
 // serve connects the client to a task, and leaves both to the pump if it can take them.
-func (c *tcpCall) serve(client net.Conn, from net.Addr, tried tries, start func(task net.Conn) error) {
+func (c *tcpCall) serve(client net.Conn, from net.Addr, start func(task net.Conn) error) {
 	joined := false
 	defer func() {
 		if !joined {
@@ -116,7 +128,7 @@ func (c *tcpCall) serve(client net.Conn, from net.Addr, tried tries, start func(
 	}()
 	defer client.Close() // this is harmless after a join, as the pump has its own descriptors
 	defer context.AfterFunc(c.ctx, func() { client.Close() })()
-	server := c.connect(addrPort(from).Addr(), tried)
+	server := c.connect(addrPort(from).Addr())
 	if server == nil {
 		return
 	}
@@ -146,37 +158,37 @@ func (c *tcpCall) serve(client net.Conn, from net.Addr, tried tries, start func(
 }
 
 // connect connects to the reserved target, or else to another one. It waits while none is in rotation.
-func (c *tcpCall) connect(client netip.Addr, tried tries) net.Conn {
+func (c *tcpCall) connect(client netip.Addr) net.Conn {
 	usualHold := holdTimeout
 	if c.backend.forRole.Load() {
 		usualHold = roleHold
 	}
 	ctx, cancel := context.WithDeadline(c.ctx, c.start.Add(c.backend.holdFor(usualHold)))
 	defer cancel()
-	var missed *api.Target // the last one that couldn't be reached
-	var why error
 	for {
 		if c.target == nil {
-			c.target = c.backend.pickOrWait(ctx, tried)
+			c.target = c.backend.pickOrWait(ctx, &c.retries)
 			if c.target == nil {
-				if missed != nil && c.ctx.Err() == nil {
-					c.backend.countClientFailure(missed, unreachable(missed, why))
+				if c.retries.lastFailure != nil && c.ctx.Err() == nil {
+					c.account.countClientFailure(c.retries.lastFailure)
 				}
 				return nil
 			}
 		}
-		c.start = time.Now()
+		c.account.begin(c.backend, c.target)
 		c.tenure = c.backend.tenureOf(c.target)
 		server, err := c.reach(onBehalfOf(ctx, client, c.target))
-		isTasksFault := err != nil && ctx.Err() == nil
-		c.backend.count(c.target, c.start, isTasksFault, false)
 		if err == nil {
+			c.account.countServed()
 			c.visit.dequeue()
 			return server
 		}
-		missed = c.target
-		why = err
-		tried[c.target.TaskId] = notReached
+		if ctx.Err() == nil {
+			c.account.countRefused()
+		} else {
+			c.account.countAttempt(ledger.Withdrawn) // the hold has ended, so the task didn't get its full time
+		}
+		c.retries.addFailure(c.target, unreachable(c.target, err))
 		c.release()
 	}
 }

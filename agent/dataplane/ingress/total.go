@@ -29,11 +29,10 @@ func (t *total) count(now time.Time, bucket int, took time.Duration, failed bool
 	t.latencies += took
 }
 
-// countClientFailure counts a request or connection that has failed for its client. t and f describe its last attempt.
+// countClientFailure counts a request or connection that has failed for its client. f is the reason.
 // It counts in total.failed, whereas total.failures has every failed attempt, even if a retry has then served the
 // client.
-func (b *backend) countClientFailure(t *api.Target, f *failure) {
-	key, c := b.key(t), b.counters
+func (c *counters) countClientFailure(key countKey, f *failure) {
 	if c == nil || key.service == "" {
 		return
 	}

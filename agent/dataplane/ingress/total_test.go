@@ -84,12 +84,11 @@ func TestAClientFailsOnceHoweverManyAttemptsDo(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, began := &Publisher{}, time.Now()
-			b := &backend{
-				counters: &p.counters, service: "s/a", limits: Limits{Hold: holdTimeout}, counts: map[string]int{},
-				targets: []*api.Target{{TaskId: "s/a.1#1"}, {TaskId: "s/a.2#1"}}, targetsChanged: make(chan struct{}),
-			}
+			route := &api.Route{Service: "s/a", Targets: []*api.Target{{TaskId: "s/a.1#1"}, {TaskId: "s/a.2#1"}}}
+			b := p.newBackend(route)
+			b.set(route)
 			send := func(target *api.Target) (int, error) { return c.send(target, time.Since(began)) }
-			_, _ = b.forward(t.Context(), fakeAttempt(send))
+			_, _ = b.forward(t.Context(), fakeAttempt(send), &account{})
 			sum := &api.ServiceTraffic{}
 			if all := p.Totals(); len(all) > 0 {
 				sum = all[0]

@@ -141,9 +141,9 @@ func (b *backend) flowOf(ctx context.Context, from flowKey) *flow {
 // newFlow assigns a task to the client, or returns nil if none can be reached. The client's
 // previous flow still returns answers until it is idle.
 func (b *backend) newFlow(ctx context.Context, from flowKey) *flow {
-	tried := tries{}
+	var state retryState
 	for {
-		target := b.pick(tried)
+		target := b.pick(&state)
 		if target == nil {
 			return nil
 		}
@@ -152,7 +152,7 @@ func (b *backend) newFlow(ctx context.Context, from flowKey) *flow {
 		if err == nil {
 			return b.addFlow(ctx, from, target, conn)
 		}
-		tried[target.TaskId] = notReached
+		state.addFailure(target, unreachable(target, err))
 	}
 }
 

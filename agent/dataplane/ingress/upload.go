@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"orch/agent/dataplane/ledger"
 )
 
 // upload sends a request's body to a task, while the response is awaited or forwarded. ended is set before the last
@@ -23,7 +25,7 @@ type upload struct {
 // upload starts to send the body, also to the request's copy. If the client doesn't complete it, the
 // exchange with the task is aborted.
 func (x *exchange) upload(to *upstream, dup *duplicate) *upload {
-	client := &uploadSource{socket: x.client, timeout: x.front.limits.Body, watch: x.watch}
+	client := &uploadSource{socket: x.client, timeout: x.front.limits.Body, watch: x.watch, entry: &x.account.entry}
 	source := &prefixedConn{Conn: client, read: x.in}
 	b := &upload{source: source, sink: &sink{Conn: to, watch: x.watch, copy: dup}, done: make(chan struct{})}
 	b.bodyCopier = bodyCopier{
@@ -89,12 +91,15 @@ type uploadSource struct {
 	socket
 	timeout time.Duration
 	watch   *watch
+	entry   *ledger.Entry // is paused while the client is awaited
 }
 
 func (p *uploadSource) Read(b []byte) (int, error) {
 	for {
 		_ = p.SetReadDeadline(time.Now().Add(p.timeout))
+		p.entry.Pause()
 		n, err := p.socket.Read(b)
+		p.entry.Resume(time.Now())
 		if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && p.watch.responding() {
 			continue
 		}

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"orch/internal/traffic"
 )
 
 const (
@@ -55,15 +53,6 @@ type second struct {
 	counts [Withdrawn + 1]uint32 // by Outcome
 }
 
-// Entry is a request in a ledger. The zero value records nothing.
-type Entry struct {
-	ledger  *Ledger
-	record  *record
-	begunAt time.Time
-	second  int32
-	outcome Outcome
-}
-
 // Begin enters a request that is sent to a task now. It is open until the caller sets its outcome.
 func (l *Ledger) Begin(task Task, now time.Time) Entry {
 	l.mu.Lock()
@@ -71,16 +60,9 @@ func (l *Ledger) Begin(task Task, now time.Time) Entry {
 	if l.records == nil {
 		l.epoch, l.records = now, map[Task]*record{}
 	}
-	r := l.recordOf(task)
-	// A request that another has overtaken on its way to the mutex joins the later second.
-	if number := int32(now.Sub(l.epoch) / time.Second); len(r.seconds) == 0 || number > r.newest().number {
-		if len(r.seconds) == maxSeconds {
-			r.seconds = slices.Delete(r.seconds, 0, 1)
-		}
-		r.seconds = append(r.seconds, second{number: number})
-	}
-	r.newest().counts[open]++
-	return Entry{ledger: l, record: r, begunAt: now, second: r.newest().number}
+	e := Entry{ledger: l, record: l.recordOf(task)}
+	e.enter(now)
+	return e
 }
 
 func (l *Ledger) recordOf(task Task) *record {
@@ -100,25 +82,32 @@ func (l *Ledger) recordOf(task Task) *record {
 
 func (r *record) newest() *second { return &r.seconds[len(r.seconds)-1] }
 
-// Set records the outcome of a request. A later call corrects it, as when a response breaks off. why is the reason for
-// a failure that the client has seen, or "".
-func (e *Entry) Set(outcome Outcome, why string, now time.Time) {
-	if e.ledger == nil {
-		return
-	}
-	if outcome == Served && now.Sub(e.begunAt) >= traffic.HangTime {
-		outcome = slow
-	}
-	e.ledger.mu.Lock()
-	defer e.ledger.mu.Unlock()
-	e.record.lastFailure = cmp.Or(why, e.record.lastFailure)
-	seconds := e.record.seconds
-	for i := len(seconds) - 1; i >= 0; i-- { // it is nearly always the last one
-		if seconds[i].number == e.second {
-			seconds[i].counts[e.outcome]--
-			seconds[i].counts[outcome]++
-			break
+// advanceTo returns the second for a request that begins.
+func (r *record) advanceTo(number int32) *second {
+	if len(r.seconds) > 0 {
+		// A request that another has overtaken on its way to the mutex joins the later second.
+		if number <= r.newest().number {
+			return r.newest()
+		}
+		// An upload leaves an empty second behind with each pause, and must not push out a quiet task's past.
+		if slices.Max(r.newest().counts[:]) == 0 {
+			r.newest().number = number
+			return r.newest()
 		}
 	}
-	e.outcome = outcome
+	if len(r.seconds) == maxSeconds {
+		r.seconds = slices.Delete(r.seconds, 0, 1)
+	}
+	r.seconds = append(r.seconds, second{number: number})
+	return r.newest()
+}
+
+// find returns a second, or nil if it is no longer kept.
+func (r *record) find(number int32) *second {
+	for i := len(r.seconds) - 1; i >= 0; i-- { // it is nearly always the last one
+		if r.seconds[i].number == number {
+			return &r.seconds[i]
+		}
+	}
+	return nil
 }
