@@ -20,6 +20,9 @@ func (t Traffic) Equal(o Traffic) bool {
 	return t.Steered == o.Steered && t.New == o.New && isSameMirror
 }
 
+// recheckPercent is the new version's share while a watch compares it again with the tasks that stand by.
+const recheckPercent = 50
+
 // TrafficOf returns how a rollout, which may be nil, splits the traffic now.
 func TrafficOf(r *api.Rollout) Traffic {
 	if !isUnfinished(r) {
@@ -38,6 +41,9 @@ func TrafficOf(r *api.Rollout) Traffic {
 	if Halted(r) && op.Count < 100 && slices.ContainsFunc(r.Journal, isWatch) {
 		return allToOldVersion
 	}
+	if openOp(r).GetWatch().GetRecheckSince() != nil {
+		return Traffic{Steered: true, New: recheckPercent}
+	}
 	return Traffic{Steered: true, New: uint32(op.Count), Mirror: uint32(op.Mirror), Methods: op.Methods}
 }
 
@@ -53,9 +59,11 @@ func lastTrafficOp(r *api.Rollout) *api.Op {
 
 func isWatch(op *api.Op) bool { return op.Kind == api.OpWatch }
 
-// IsStandingBy reports whether a rollout's new version has all traffic, and is watched while the old tasks still run.
-// It is false for nil.
+// IsStandingBy reports whether a rollout has switched all traffic to its new version, and watches that while the old
+// tasks still run. It stays true during a recheck, and is false for nil.
 func IsStandingBy(r *api.Rollout) bool {
-	n := len(r.GetJournal())
-	return n > 0 && isWatch(r.Journal[n-1]) && TrafficOf(r).New == 100
+	if !isUnfinished(r) || r.Phase == api.PhaseRollback {
+		return false
+	}
+	return lastTrafficOp(r).GetCount() == 100 && isWatch(r.Journal[len(r.Journal)-1])
 }

@@ -23,7 +23,7 @@ const detectionLag = 2 * time.Minute
 
 // blameFailure returns the dependency whose outage explains a failure of the service's program, or else that failure.
 func (s service) blameFailure(own fact) fact {
-	other, health := s.findService(s.allNeeds(), func(health *api.HealthVerdict) bool {
+	other, health := s.findService(s.view.AllNeeds(s.row), func(health *api.HealthVerdict) bool {
 		return failsClients(health) && !isLongBefore(own.since, health.Since)
 	})
 	if other == nil {
@@ -54,7 +54,7 @@ func isLongBefore(failure, outage *timestamppb.Timestamp) bool {
 
 // blameWait returns the dependency whose fault keeps a task waiting, or the zero value.
 func (s service) blameWait(text string, since *timestamppb.Timestamp) fact {
-	other, health := s.findService(s.needsOf(s.row), func(health *api.HealthVerdict) bool {
+	other, health := s.findService(s.view.Needs(s.row), func(health *api.HealthVerdict) bool {
 		// One that is scaled to 0 holds up no task, unlike one whose stack is stopped.
 		return hasFault(health) || health.Cause.GetCode() == api.CauseStopped
 	})
@@ -115,37 +115,6 @@ func (s service) findService(
 	return nil, nil
 }
 
-// needsOf returns the services that one depends on, and the service that it runs near.
-func (s service) needsOf(row *api.Service) (all []*api.Service) {
-	var names []string
-	for _, d := range row.Spec.GetDependsOn() {
-		names = append(names, d.Service)
-	}
-	if anchor := row.Spec.GetPlacement().GetNear(); anchor != "" {
-		names = append(names, anchor)
-	}
-	for _, name := range names {
-		if other := s.view.Service(spec.ServiceID(row.Stack, name)); other != nil {
-			all = append(all, other)
-		}
-	}
-	return all
-}
-
-// allNeeds returns the services that this one needs directly or through others, the nearest first. An API between a
-// site and its database may pass on the errors, and still look healthy.
-func (s service) allNeeds() []*api.Service {
-	all := []*api.Service{s.row}
-	for i := 0; i < len(all); i++ {
-		for _, other := range s.needsOf(all[i]) {
-			if !slices.Contains(all, other) {
-				all = append(all, other)
-			}
-		}
-	}
-	return all[1:]
-}
-
 // dueTo returns the cause that lies with another service, or with whatever that one's health names.
 func dueTo(other *api.Service, health *api.HealthVerdict, text string) *api.VerdictCause {
 	return &api.VerdictCause{
@@ -184,7 +153,7 @@ func (s service) adviceAfterOutage(failingSince *timestamppb.Timestamp) string {
 	if failingSince == nil {
 		return "" // its agents are too old to say
 	}
-	other, _ := s.findService(s.allNeeds(), func(health *api.HealthVerdict) bool {
+	other, _ := s.findService(s.view.AllNeeds(s.row), func(health *api.HealthVerdict) bool {
 		since := health.Since.AsTime()
 		serves := health.State == api.HealthOK && health.Serving > 0
 		return serves && since.After(failingSince.AsTime()) && s.now.Sub(since) < symptomLag

@@ -94,6 +94,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/status", "engine/volume/volumesnapshot",
 	},
 	"engine/control/rollout": {
+		"internal/traffic",
 		"engine/api", "engine/spec", "engine/state", "engine/spec/hours", "engine/volume/place",
 		"engine/volume/volumesnapshot",
 	},

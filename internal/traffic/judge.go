@@ -14,9 +14,11 @@ const (
 	// SideBySide compares the requests of the same period, which were split at random. Whatever else happens in that
 	// period hits both versions alike.
 	SideBySide Method = iota
-	// WithBaseline compares the new version with the old one's last requests, however long ago they were. A burst or an
-	// outage of a database then makes the new version look worse.
+	// WithBaseline compares the new version with the old one's last requests, however long ago they were. It forgives a
+	// burst of failures, but an outage of a database makes the new version look worse.
 	WithBaseline
+	// Screening is WithBaseline for a caller that follows up with a Recheck. It doesn't wait to see if a burst ends.
+	Screening
 	// Recheck is SideBySide for a version that has looked worse than its baseline. It also finds whether that goes on,
 	// and whether the old version fails as well now.
 	Recheck
@@ -51,7 +53,7 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince), old: oldVersion.Timeline(),
 	}
 	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum()}
-	if q.Method == WithBaseline {
+	if q.Method == WithBaseline || q.Method == Screening {
 		verdict.Old = c.old.Sum()
 	}
 	if isBroken(c.record, c.old, q.Margin) {
@@ -62,8 +64,12 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	}
 	// A task may fail because of its node, and then an old task there has done the same.
 	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
+	isWorse := hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive
+	hasTimes := len(newVersion[unknownTask]) == 0
 	switch {
-	case hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive:
+	case isWorse && q.Method == WithBaseline && hasTimes && c.mayBeBursts():
+		verdict.Finding = api.FindingSuspicious
+	case isWorse:
 		verdict.Finding = api.FindingWorse
 	case q.Method == Recheck:
 		verdict.Finding = c.findOnRecheck(verdict.New, verdict.Old)
@@ -85,6 +91,18 @@ type comparison struct {
 func (c comparison) hasOldFailedAsOften(current Tally) bool {
 	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
 }
+
+// mayBeBursts reports whether the new version's failures may be bursts that any version would have had.
+func (c comparison) mayBeBursts() bool {
+	if byFailures.areUsualBursts(c.current, c.old) {
+		return true
+	}
+	// A version that has served nothing hasn't shown that its failures ever end.
+	return c.current.Sum().Served > 0 && c.current.failingSpells() < minFailingSpells
+}
+
+// minFailingSpells is in how many spells requests must fail before that isn't put down to one or two bursts.
+const minFailingSpells = 3
 
 // findWithoutProof returns how much speaks against a version that is neither broken nor clearly worse.
 func (c comparison) findWithoutProof(current, old Tally) string {

@@ -109,6 +109,11 @@ func (l Timeline) spells() (all []Tally) {
 	return all
 }
 
+// failingSpells returns how many periods of burstTime it takes to cover all failures.
+func (l Timeline) failingSpells() int {
+	return len(slices.DeleteFunc(slices.Clone(l), func(m Moment) bool { return m.Failures() == 0 }).spells())
+}
+
 // merge returns the moments of several timelines in a new one.
 func merge(all ...Timeline) Timeline {
 	merged := slices.Concat(all...)

@@ -60,7 +60,10 @@ def test_guarded_does_not_wait_long_for_requests(t):
     succeeds(t, s)
     t.eq(s.duration, 75)
     t.contains(watches(s)[-1].reason, "that is too little traffic in the last 30s to judge it")
+
+def test_guarded_needs_no_requests_to_the_old_version(t):
     s = guard(t, {"20s": 50}, errors = {"web@new": 1})
+    rolls_back(t, s)
     t.contains(watches(s)[-1].reason, "without requests to the old version, they could not be compared")
 
 def test_guarded_keeps_watching_after_the_switch(t):

@@ -47,8 +47,34 @@ func measure(
 		) (*api.TrafficCount, error) {
 			return count(before, window), nil
 		}}
+		asker.Requests = func(_ context.Context, q *api.TrafficQuery) ([]*api.TrafficCount, []string, error) {
+			isOld := q.Version == request.Count.OldVersion
+			within := func(window time.Duration) *api.TrafficCount { return count(isOld, window) }
+			return []*api.TrafficCount{bySecond(within, q.Window.AsDuration())}, nil, nil
+		}
 		return run(asker, ctx, request)
 	}
+}
+
+// bySecond returns the requests in a window as a proxy reports them, as if they had all gone to one task. The baseline
+// before the window has ever longer steps, so that it reaches back for hours at little cost.
+func bySecond(within func(time.Duration) *api.TrafficCount, window time.Duration) *api.TrafficCount {
+	const baselineRequests, maxAge = 1000, 24 * time.Hour
+	task := &api.TaskTraffic{Task: "all"}
+	wanted := within(window).Requests + baselineRequests
+	newer := &api.TrafficCount{}
+	for age := time.Second; age < maxAge && newer.Requests < wanted; age += max(time.Second, (age-window)/10) {
+		sum := within(age)
+		if requests := sum.Requests - newer.Requests; requests > 0 {
+			failed := min(sum.Failures-newer.Failures, requests)
+			task.Seconds = append(task.Seconds, &api.TrafficSecond{
+				AgeMs: age.Milliseconds(), Served: uint32(requests - failed), Failed: uint32(failed),
+			})
+		}
+		newer = sum
+	}
+	slices.Reverse(task.Seconds)
+	return &api.TrafficCount{Tasks: []*api.TaskTraffic{task}}
 }
 
 func asRate(v starlark.Value) (float64, bool) {

@@ -38,7 +38,7 @@ func (a *Asker) compare(ctx context.Context, request rollout.ProbeOf) (string, e
 	if window <= 0 {
 		window = DefaultWindow
 	}
-	toOld, toNew, err := a.trafficOfBoth(ctx, request.Service, window, window) // the same for both versions
+	toOld, toNew, err := a.trafficOfBoth(ctx, request.Service, window)
 	if err != nil {
 		return "", err
 	}

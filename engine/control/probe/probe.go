@@ -38,6 +38,9 @@ type Asker struct {
 	// Traffic returns the traffic from all nodes' ingress, during the window that ends now, to the
 	// version that a service is updated to, or to the previous one. nil: traffic probes are bad.
 	Traffic func(ctx context.Context, service string, before bool, window time.Duration) (*api.TrafficCount, error)
+	// Requests returns what each node has counted for a query, and the ids of the nodes that haven't answered. nil:
+	// probes of type count are bad.
+	Requests func(context.Context, *api.TrafficQuery) (counts []*api.TrafficCount, silent []string, err error)
 	// Address returns the host:port at which the engine reaches a port of a service. nil: probes of a service's own
 	// address are bad.
 	Address func(ctx context.Context, service string, port uint32) (string, error)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/control/rollout"
@@ -62,9 +61,9 @@ func (a *Asker) trafficOf(ctx context.Context, request rollout.ProbeOf) (*api.Tr
 	return count, window, err
 }
 
-// trafficOfBoth returns the traffic to the previous and to the new version of a service, each in its window.
+// trafficOfBoth returns the traffic to the previous and to the new version of a service within a window.
 func (a *Asker) trafficOfBoth(
-	ctx context.Context, service string, oldWindow, window time.Duration,
+	ctx context.Context, service string, window time.Duration,
 ) (toOld, toNew *api.TrafficCount, err error) {
 	if a.Traffic == nil {
 		return nil, nil, errors.New("traffic is not counted here")
@@ -72,7 +71,7 @@ func (a *Asker) trafficOfBoth(
 	const previousVersion, newVersion = true, false
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() (err error) {
-		toOld, err = a.Traffic(ctx, service, previousVersion, oldWindow)
+		toOld, err = a.Traffic(ctx, service, previousVersion, window)
 		return err
 	})
 	both.Go(func() (err error) {
@@ -81,20 +80,6 @@ func (a *Asker) trafficOfBoth(
 	})
 	err = both.Wait()
 	return toOld, toNew, err
-}
-
-// sampleCounts returns the sample of a probe of type count, which has only numbers: a rollout's watch judges them
-// itself. A request that its client gave up on counts as failed.
-func (a *Asker) sampleCounts(ctx context.Context, request rollout.ProbeOf) *api.Sample {
-	toOld, toNew, err := a.trafficOfBoth(ctx, request.Service, request.OldWindow, request.Probe.Window.AsDuration())
-	if err != nil {
-		return &api.Sample{At: timestamppb.Now(), Reason: oneLine(err.Error(), maxReason)}
-	}
-	return &api.Sample{
-		At: timestamppb.Now(), Ok: true,
-		Requests: toNew.Requests + toNew.Abandoned, Failures: toNew.Failures + toNew.Abandoned,
-		OldRequests: toOld.Requests + toOld.Abandoned, OldFailures: toOld.Failures + toOld.Abandoned,
-	}
 }
 
 // isTooFew reports whether there are too few requests to measure a rate or a latency. For the number of requests

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/control/probe"
 	"orch/engine/control/rollout"
+	"orch/internal/traffic"
 )
 
 func TestTraffic(t *testing.T) {
@@ -70,22 +71,26 @@ func TestTraffic(t *testing.T) {
 	}
 }
 
-func TestCountTakesAbandonedRequestsForFailed(t *testing.T) {
+func TestCountJudgesTheSumsOfOlderProxies(t *testing.T) {
 	var broken error
 	a := &probe.Asker{}
-	a.Traffic = func(_ context.Context, _ string, isOld bool, d time.Duration) (*api.TrafficCount, error) {
-		if isOld {
-			return &api.TrafficCount{Requests: uint64(d.Seconds()), Failures: 1}, broken
+	a.Requests = func(_ context.Context, q *api.TrafficQuery) ([]*api.TrafficCount, []string, error) {
+		requests := uint64(q.Window.Seconds)
+		if q.Version == "old" {
+			return []*api.TrafficCount{{Requests: requests, Failures: 1}}, nil, broken
 		}
-		return &api.TrafficCount{Requests: uint64(d.Seconds()), Failures: 2, Abandoned: 3}, nil
+		return []*api.TrafficCount{{Requests: requests, Failures: 2, Abandoned: 3}}, nil, nil
 	}
-	count := rollout.ProbeOf{
-		Probe: &api.Probe{Type: api.ProbeCount, Window: durationpb.New(10 * time.Second)}, OldWindow: time.Minute,
-	}
+	now := time.Unix(1e9, 0)
+	count := rollout.ProbeOf{Probe: &api.Probe{Type: api.ProbeCount}, Count: &rollout.Count{
+		Question:   traffic.Question{Method: traffic.WithBaseline, Since: now.Add(-10 * time.Second)},
+		NewVersion: "new", OldVersion: "old", Now: now,
+	}}
 	x := a.Ask(t.Context(), count)
-	if !x.Ok || [4]uint64{x.Requests, x.Failures, x.OldRequests, x.OldFailures} != [4]uint64{13, 5, 60, 1} {
+	numbers := [4]uint64{x.Requests, x.Failures, x.OldRequests, x.OldFailures}
+	if x.Finding != api.FindingWorse || numbers != [4]uint64{13, 5, 300, 1} {
 		t.Error(x)
 	}
-	broken = errors.New("node n1 is not connected")
-	check(t, a.Ask(t.Context(), count), "", false, "node n1 is not connected")
+	broken = errors.New("no node has answered")
+	check(t, a.Ask(t.Context(), count), "", false, "no node has answered")
 }

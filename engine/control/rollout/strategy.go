@@ -3,7 +3,6 @@ package rollout
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"orch/engine/api"
 )
@@ -57,8 +56,7 @@ type ProbeOf struct {
 	Probe   *api.Probe
 	Service string   // id
 	Tasks   []string // ids of ready tasks of the new version, for exec
-	// OldWindow is how far a probe of type count looks back for the old version.
-	OldWindow time.Duration
+	Count   *Count   // only for a probe of type count
 }
 
 // Library is the strategy of policies that don't name one.

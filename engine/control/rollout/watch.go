@@ -1,30 +1,23 @@
 package rollout
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
 	"orch/engine/api"
-	"orch/engine/state"
-	"orch/internal/span"
 )
 
-// A watch counts the requests to both versions again and again, and ends as soon as the new one clearly fails more of
-// them. Each count covers the whole watch, or its last maxCountWindow, and replaces the previous count in the op.
+// A watch counts the requests to both versions again and again (watch_count.go), and package traffic judges each count.
+// This file decides what follows. A watch fails as soon as the new version is found worse or broken, and otherwise
+// passes at its deadline. If the count leaves doubts, it goes on until the end of its overtime.
 //
-// For example, a canary with 10% of the requests should have about 10% of the failures. The further its share is above
-// that, the higher the evidence. A watch fails as soon as the evidence is conclusive, and passes at its deadline unless
-// the evidence is suspicious. In that case it goes on, and passes at the end of the overtime at the latest.
-//
-// During a standby, the new version has all requests while the old tasks still run.
+// During a standby, the new version has all requests while the old tasks still run. A version that looks worse then is
+// rechecked before it is rolled back (watch_recheck.go).
 
 const (
-	// maxCountWindow is how far back nodes can count. They do so in slices, and may miss the first halfSlice of a
-	// window.
+	// maxCountWindow is how far back nodes can count, however busy a service is.
 	maxCountWindow = 5 * time.Minute
 	halfSlice      = 2500 * time.Millisecond
-	// overtime is how much longer a watch may take while its evidence is suspicious, or its requests can't be counted.
+	// overtime is how much longer a watch may take while its count leaves doubts.
 	overtime = 30 * time.Second
 	// fewRequests is the number of requests below which a watch says that it has seen little.
 	fewRequests = 100
@@ -37,18 +30,23 @@ func (s *step) watch(op *api.Op) (wake time.Time) {
 	if len(op.Samples) > 0 {
 		last = op.Samples[0] // the only one
 	}
-	if due := nextCountAt(op.BegunAt.AsTime(), last.At.AsTime()); s.now.Before(due) {
+	if due := nextCountAt(op, last); s.now.Before(due) {
 		return due
 	}
+	op.Watch = s.progressOf(op)
 	sample := s.count(op, last)
 	if sample == nil {
 		return time.Time{}
 	}
 	op.Samples = []*api.Sample{sample}
-	if sample.Ok {
+	s.markSilent(op.Watch, sample.SilentNodes...)
+	switch {
+	case !sample.Ok:
+		s.retryCount(op, last, sample)
+	case op.Watch.RecheckSince != nil:
+		s.judgeRecheck(op, sample)
+	default:
 		s.judgeCount(op, sample)
-	} else {
-		s.retryCount(op, sample.Reason)
 	}
 	return time.Time{}
 }
@@ -56,9 +54,10 @@ func (s *step) watch(op *api.Op) (wake time.Time) {
 // judgeCount ends a watch if its newest count decides it, and otherwise stores that count.
 func (s *step) judgeCount(op *api.Op, sample *api.Sample) {
 	switch {
-	case doubt(op, sample) >= conclusive:
-		sample.Ok, sample.Reason = false, comparison(sample)
-		s.failOpenOp(op, sample.Reason)
+	case sample.Finding == api.FindingWorse && s.canRecheck():
+		s.beginRecheck(op, sample)
+	case sample.Finding == api.FindingWorse || sample.Finding == api.FindingBroken:
+		s.failWatch(op, sample.Reason)
 	case s.isGoodEnough(op, sample):
 		s.passOpenOp(op, sample.Reason)
 	default:
@@ -66,57 +65,54 @@ func (s *step) judgeCount(op *api.Op, sample *api.Sample) {
 	}
 }
 
-// retryCount keeps a watch open whose requests couldn't be counted, until its overtime is over.
-func (s *step) retryCount(op *api.Op, why string) {
-	if s.isOvertimeOver(op) {
-		s.failOpenOp(op, why)
+func (s *step) failWatch(op *api.Op, why string) {
+	op.Samples[0].Ok, op.Samples[0].Reason = false, why
+	s.failOpenOp(op, why)
+}
+
+// retryCount keeps a watch open whose requests couldn't be counted, until its overtime is over. A single failed
+// count is always retried.
+func (s *step) retryCount(op *api.Op, last, sample *api.Sample) {
+	if s.isOvertimeOver(op) && !last.Ok {
+		s.failOpenOp(op, sample.Reason)
 	} else {
 		s.out.Update = op
 	}
 }
 
 // nextCountAt returns when a watch counts again. Each count is an entry in the log, so the interval grows with the age
-// of the watch, from 1 to 10 seconds.
-func nextCountAt(begun, lastCount time.Time) time.Time {
-	interval := lastCount.Sub(begun) / 60
-	return lastCount.Add(min(max(interval, time.Second), 10*time.Second))
+// of the watch, from 1 to 10 seconds, unless the new version is under suspicion.
+func nextCountAt(op *api.Op, last *api.Sample) time.Time {
+	at := last.At.AsTime()
+	if last.Finding == api.FindingSuspicious || op.Watch.GetRecheckSince() != nil {
+		return at.Add(time.Second)
+	}
+	interval := at.Sub(op.BegunAt.AsTime()) / 60
+	return at.Add(min(max(interval, time.Second), 10*time.Second))
 }
 
-// isGoodEnough reports whether a watch without conclusive evidence may pass now. The earlier it ends, the less doubt
-// it tolerates.
+// isGoodEnough reports whether a watch that hasn't found the new version bad may pass now. The earlier it ends, the
+// less doubt it tolerates.
 func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
+	if s.now.Sub(op.Watch.ClearedAt.AsTime()) < probationTime {
+		return false // it has yet to show that it can bear all requests again
+	}
 	if s.isOvertimeOver(op) {
 		return true
 	}
+	if s.now.Sub(op.Watch.ExcusedUntil.AsTime()) < probationTime {
+		return false // no request can show whether it works while its dependency is down
+	}
+	if len(sample.SilentNodes) > 0 && sample.Requests+sample.OldRequests < fewRequests {
+		return false // a silent node may have had all the traffic
+	}
 	if !s.now.Before(op.Deadline.AsTime()) {
-		return doubt(op, sample) < suspicious
+		return sample.Finding != api.FindingSuspicious
 	}
 	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count) // Count is the strategy's `enough`
-	return hasEnoughRequests && doubt(op, sample) <= neutral
+	return hasEnoughRequests && sample.Finding == ""
 }
 
 func (s *step) isOvertimeOver(op *api.Op) bool {
 	return !s.now.Before(op.Deadline.AsTime().Add(overtime))
-}
-
-// watchText returns what a rollout waits for during a watch.
-func (s *step) watchText(op *api.Op) string {
-	switch t := state.TrafficOf(s.rollout); {
-	case state.IsStandingBy(s.rollout):
-		return "watching the new version with all requests, while the old tasks stand by for " +
-			span.Format(op.Duration.AsDuration())
-	case t.Steered:
-		return fmt.Sprintf("watching the new version with %d%% of the requests", t.New)
-	}
-	return "watching the requests to the new version"
-}
-
-// LastWatch returns what the last watch of a successful rollout has seen, or "" for any other rollout. r may be nil.
-func LastWatch(r *api.Rollout) string {
-	for _, op := range slices.Backward(r.GetJournal()) {
-		if op.Kind == api.OpWatch && len(op.Samples) > 0 && r.Outcome == api.OutcomeSucceeded {
-			return op.Samples[0].Reason
-		}
-	}
-	return ""
 }

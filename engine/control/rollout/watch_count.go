@@ -2,70 +2,163 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/internal/span"
+	"orch/internal/traffic"
 )
 
-// count returns the requests since a watch began, or nil if they are still being counted. During a standby, it uses the
-// old version's last five minutes as the baseline. If counting fails, the sample is bad and keeps the previous numbers.
+// headStart is how long before a watch a request may have begun, and still count toward the strategy's `enough`. It
+// isn't compared, because the versions had other shares then.
+const headStart = 2 * time.Second
+
+// Count is what a probe of type count has to find out.
+type Count struct {
+	traffic.Question
+	NewVersion, OldVersion string
+	IsMirrored             bool // the new version only gets copies of requests, so those are compared
+	Now                    time.Time
+	// Tasks are the service's tasks, and SilentAt has when their nodes last failed to answer, by node id.
+	Tasks    []*api.Task
+	SilentAt map[string]time.Time
+}
+
+// Windows returns how far back the requests to both versions are needed. Nodes add a baseline of earlier ones.
+func (c *Count) Windows() (toNew, toOld time.Duration) {
+	window := min(max(c.Now.Sub(c.Since), 0), maxCountWindow)
+	if c.Method == traffic.WithBaseline || c.Method == traffic.Screening {
+		return window, maxCountWindow
+	}
+	return window, window
+}
+
+// Judge returns the result of the probe, given what nodes have counted for the Windows, and which ones were silent.
+func (c *Count) Judge(toNew, toOld []*api.TrafficCount, silent []string) *api.Sample {
+	window, oldWindow := c.Windows()
+	newVersion, oldVersion := traffic.VersionOf(toNew, window, c.Now), traffic.VersionOf(toOld, oldWindow, c.Now)
+	for _, t := range c.Tasks {
+		silentAt := c.SilentAt[t.NodeId]
+		if slices.Contains(silent, t.NodeId) {
+			silentAt = c.Now
+		}
+		newVersion.ExcuseUnreachable(t.Id, silentAt)
+		oldVersion.ExcuseUnreachable(t.Id, silentAt)
+	}
+	verdict := traffic.Judge(c.Question, newVersion, oldVersion)
+	if c.Method == traffic.SideBySide && verdict.Finding == "" {
+		verdict.New = newVersion.Since(c.Since.Add(-headStart)).Timeline().Sum()
+		verdict.Old = oldVersion.Since(c.Since.Add(-headStart)).Timeline().Sum()
+	}
+	return &api.Sample{
+		Ok: true, Finding: verdict.Finding, SilentNodes: silent, Reason: failureDetails(verdict),
+		Requests: uint64(verdict.New.Requests() - verdict.New.Fresh), Failures: uint64(verdict.New.Failures()),
+		OldRequests: uint64(verdict.Old.Requests() - verdict.Old.Fresh), OldFailures: uint64(verdict.Old.Failures()),
+	}
+}
+
+// count returns a new count for a watch, or nil if the requests are still being counted. If counting fails, the sample
+// is bad and keeps the previous numbers.
 func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
-	// A watch that is resumed begins again, but what has failed since the op before it still counts. There is always
-	// such an op, as each journal starts with "begin".
-	previousOp := s.rollout.Journal[len(s.rollout.Journal)-2]
-	elapsed := min(s.now.Sub(previousOp.EndedAt.AsTime()), maxCountWindow-halfSlice)
-	window := elapsed + halfSlice // so that the part which nodes may miss lies before the watch
-	request := ProbeOf{
-		Probe: &api.Probe{Type: api.ProbeCount, Window: durationpb.New(window)}, Service: s.svc.Id, OldWindow: window,
-	}
-	if state.IsStandingBy(s.rollout) {
-		request.OldWindow = maxCountWindow
-	}
+	count := s.nextCount(op)
 	got := &api.Sample{Reason: "this engine can't run probes"}
 	if s.world.Prober != nil {
 		// The prober caches its results by key, so the time of the last count makes each count a new probe.
-		got = s.world.Prober.Probe(fmt.Sprintf("%s/%d", s.opKey(op), last.At.AsTime().UnixNano()), request)
+		key := fmt.Sprintf("%s/%d", s.opKey(op), last.At.AsTime().UnixNano())
+		got = s.world.Prober.Probe(key, ProbeOf{Probe: op.Probe, Service: s.svc.Id, Count: count})
 	}
 	if got == nil {
 		return nil
 	}
-	sample := proto.CloneOf(last)
-	sample.At, sample.Ok = timestamppb.New(s.now), got.Ok
-	if !got.Ok {
-		sample.Reason = "cannot count the requests: " + got.Reason
-		return sample
+	sample := proto.CloneOf(got)
+	if got.Ok {
+		sample.Reason = s.describeCount(op, got, s.now.Sub(count.Since))
+	} else {
+		sample = proto.CloneOf(last)
+		sample.Ok, sample.Reason = false, "cannot count the requests: "+got.Reason
 	}
-	sample.Requests, sample.Failures = got.Requests, got.Failures
-	// Old tasks that stand by get no requests, so the first baseline is kept.
-	if !state.IsStandingBy(s.rollout) || sample.OldRequests == 0 {
-		sample.OldRequests, sample.OldFailures = got.OldRequests, got.OldFailures
-	}
-	sample.Reason = describeCount(sample, elapsed)
+	sample.At = timestamppb.New(s.now)
 	return sample
 }
 
-// describeCount says what a count over the elapsed time has found, and how much that proves.
-func describeCount(sample *api.Sample, elapsed time.Duration) string {
-	within := span.Format(elapsed.Round(time.Second))
-	switch {
-	case sample.Requests == 0:
-		return "the new version got no requests in the last " + within + ", so it is untested"
-	case sample.OldRequests == 0:
-		return comparison(sample) + "; without requests to the old version, they could not be compared"
-	case sample.Requests < fewRequests:
-		return fmt.Sprintf("%s; that is too little traffic in the last %s to judge it", comparison(sample), within)
-	default:
-		return fmt.Sprintf("%s; that covers its last %s", comparison(sample), within)
+func (s *step) nextCount(op *api.Op) *Count {
+	c := &Count{
+		NewVersion: s.rollout.ToVersion, OldVersion: s.rollout.FromVersion, Now: s.now,
+		IsMirrored: state.TrafficOf(s.rollout).Mirror > 0,
+		Tasks:      s.view.TasksOf(s.svc.Id), SilentAt: map[string]time.Time{},
 	}
+	for node, at := range op.Watch.SilentAt {
+		c.SilentAt[node] = at.AsTime()
+	}
+	c.Method, c.Since = s.comparison(op)
+	// What a version has failed in an earlier deployment, or before an operator's retry, is not on its record.
+	c.RecordSince = span.Later(s.rollout.Journal[0].BegunAt.AsTime(), op.Watch.ExcusedUntil.AsTime())
+	c.Margin = op.Probe.GetMargins()[api.TrafficErrorRate]
+	return c
 }
 
-func comparison(sample *api.Sample) string {
-	return fmt.Sprintf("the new version failed %d of %s, and the old one %d of %d",
-		sample.Failures, counted(int(sample.Requests), "request"), sample.OldFailures, sample.OldRequests)
+// comparison returns how a watch compares the versions now, and from when on.
+func (s *step) comparison(op *api.Op) (traffic.Method, time.Time) {
+	if since := op.Watch.RecheckSince; since != nil {
+		return traffic.Recheck, since.AsTime().Add(shiftTime)
+	}
+	// A watch that is resumed begins again, but what has failed during the pause still counts. There is always an op
+	// before it, as each journal starts with "begin".
+	since := s.rollout.Journal[len(s.rollout.Journal)-2].EndedAt.AsTime()
+	if !state.IsStandingBy(s.rollout) {
+		if state.TrafficOf(s.rollout).Steered {
+			since = op.BegunAt.AsTime() // during a pause, only the old version had requests
+		}
+		return traffic.SideBySide, span.Later(since, s.now.Add(-maxCountWindow))
+	}
+	since = span.Later(since, op.Watch.ExcusedUntil.AsTime())
+	if op.Watch.ClearedAt == nil && s.canRecheck() {
+		return traffic.Screening, since
+	}
+	return traffic.WithBaseline, span.Later(since, op.Watch.ClearedAt.AsTime())
+}
+
+// progressOf returns what a watch remembers, with the outages that the state shows now. A new watch takes over the
+// excuses of the previous one, because the new version's record spans them all.
+func (s *step) progressOf(op *api.Op) *api.WatchProgress {
+	progress := op.Watch
+	if progress == nil {
+		previous := proto.CloneOf(s.previousProgress())
+		progress = &api.WatchProgress{
+			Dependency: previous.GetDependency(), ExcusedUntil: previous.GetExcusedUntil(),
+			SilentAt: previous.GetSilentAt(),
+		}
+	}
+	if dependency, until := ExcusedUntil(s.view, s.rollout, s.now); until.After(progress.ExcusedUntil.AsTime()) {
+		progress.Dependency, progress.ExcusedUntil = dependency, timestamppb.New(until)
+	}
+	for _, t := range s.view.TasksOf(s.svc.Id) {
+		if n := s.view.Node(t.NodeId); n != nil && n.Status != api.NodeUp { // it isn't even asked
+			s.markSilent(progress, n.Id)
+		}
+	}
+	return progress
+}
+
+func (s *step) previousProgress() *api.WatchProgress {
+	for _, op := range slices.Backward(s.rollout.Journal) {
+		if op.Watch != nil {
+			return op.Watch
+		}
+	}
+	return nil
+}
+
+func (s *step) markSilent(progress *api.WatchProgress, nodes ...string) {
+	for _, node := range nodes {
+		if progress.SilentAt == nil {
+			progress.SilentAt = map[string]*timestamppb.Timestamp{}
+		}
+		progress.SilentAt[node] = timestamppb.New(s.now)
+	}
 }
