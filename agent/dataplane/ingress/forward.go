@@ -85,7 +85,7 @@ func (b *backend) forward(ctx context.Context, a attempt, counted *account) (*ap
 	}
 }
 
-// retryState is what is remembered between the attempts for one request or connection.
+// retryState is what a backend remembers between the attempts for one request or connection.
 type retryState struct {
 	tried     tries // nil until an attempt fails, which spares most requests an allocation
 	seenBy    int   // how many tasks may have seen the request

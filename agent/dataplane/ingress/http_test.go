@@ -218,7 +218,7 @@ func TestUpgradesCountUntilTheyEnd(t *testing.T) {
 	}
 }
 
-// The new version gets exactly its share of the requests, evenly spread. A version without a
+// The new version gets exactly its share of the requests. A version without a
 // ready task gets none.
 func TestSteeredTraffic(t *testing.T) {
 	p, at := start(t), free(t)

@@ -79,7 +79,15 @@ func start(t testing.TB) *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { p.Run(ctx); close(done) }()
-	t.Cleanup(func() { cancel(); <-done })
+	t.Cleanup(func() {
+		cancel()
+		<-done
+		for _, sum := range p.Totals() {
+			if open := entriesOf(p, sum.Version).open; open > 0 {
+				t.Errorf("%d requests have stayed open in the ledger", open)
+			}
+		}
+	})
 	return p
 }
 

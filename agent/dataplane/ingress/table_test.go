@@ -255,6 +255,9 @@ func (s *scripted) check(t *testing.T, p *Publisher, dial dialer, at string, arr
 	if (count.Failures > 0) != s.failed {
 		t.Errorf("%d requests and %d failures are counted", count.Requests, count.Failures)
 	}
+	if got := entriesOf(p, "v"); got.open > 0 || (got.failed > 0) != s.failed {
+		t.Errorf("the ledger has %+v", got)
+	}
 	last := 0
 	for len(s.asked) > 0 {
 		r := <-s.asked
