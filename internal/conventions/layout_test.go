@@ -289,6 +289,7 @@ var may = map[string][]string{
 	"agent/dataplane/ingress": {
 		"engine/api", "agent/dataplane/sockets", "agent/dataplane/rules", "agent/dataplane/accesslog",
 		"agent/dataplane/tracing", "agent/dataplane/idle", "agent/dataplane/pump", "agent/dataplane/transparent",
+		"agent/dataplane/ledger", "agent/dataplane/split",
 	},
 	"agent/dataplane/ledger":    {"engine/api", "internal/traffic"},
 	"agent/dataplane/split":     {},
