@@ -14,20 +14,16 @@ import (
 
 	"orch/agent/usage"
 	"orch/engine/api"
+	"orch/internal/traffic"
 )
 
 const (
 	// Interval is the time between two samples.
 	Interval = 5 * time.Second
 	// quietTime is how long a symptom outlasts the last failure, unless something shows that it is over.
-	quietTime = 5 * time.Minute
+	quietTime = traffic.QuietTime
 	// refreshInterval is how often the counts of the same symptoms are updated. Each update is an entry in the log.
 	refreshInterval = 20 * time.Second
-	// Requests count as failing once minFailures of them have failed, over more than one sample, and there are
-	// failureRatio failures for each success. Some successes are tolerated, because an uptime monitor's requests may
-	// still work. A single request that has reached no task replaces minFailures, because the proxy has long tried all
-	// tasks for it.
-	minFailures, failureRatio = 5, 2
 )
 
 // Sample is what a node knows at one time.
@@ -49,22 +45,26 @@ type Watch struct {
 	runs        map[key]*run
 	reported    []*api.Symptom
 	refreshedAt time.Time
+
+	monitors map[string]*monitor // by service
+	outages  []*api.Symptom      // what they found at judgedAt
+	judgedAt time.Time
 }
 
 // key identifies a symptom. The field of is the id of its task or, for failing requests, the service's version.
 type key struct{ kind, service, of string }
 
-// run is a series of failures. It is a symptom once it isConfirmed.
+// run is a series of failures that a counter shows.
 type run struct {
-	symptom     *api.Symptom
-	last        time.Time
-	isConfirmed bool
+	symptom *api.Symptom
+	last    time.Time
 }
 
 // Next adds a sample, and returns the symptoms to report. The caller must not modify either.
 func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 	if w.runs == nil {
 		w.runs = map[key]*run{}
+		w.monitors = map[string]*monitor{}
 	}
 	all := slices.Clone(s.Current)
 	for id, current := range s.Tasks {
@@ -78,11 +78,16 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 			all = append(all, OfTask(api.SymptomPaused, id))
 		}
 	}
+	if s.Traffic != nil {
+		w.judgeRequests(s.Traffic.Troubled, now)
+	} else if now.Sub(w.judgedAt) > quietTime {
+		w.outages = nil
+	}
 	// Without a response from the proxy, the old counters stay as the baseline, so the next sample covers the gap.
 	if s.Traffic == nil {
 		s.Traffic = w.last.Traffic
 	} else if w.last.Traffic != nil {
-		w.judgeTraffic(s.Traffic, now)
+		w.countUnreached(s.Traffic, now)
 	}
 	w.last = s
 	maps.DeleteFunc(w.runs, func(_ key, r *run) bool {
@@ -91,8 +96,11 @@ func (w *Watch) Next(s Sample, now time.Time) []*api.Symptom {
 		return hasTaskEnded || now.Sub(r.last) > quietTime
 	})
 	for _, r := range w.runs {
-		if r.isConfirmed {
-			all = append(all, r.symptom)
+		all = append(all, r.symptom)
+	}
+	for _, outage := range w.outages {
+		if w.runs[key{outage.Kind, outage.Service, outage.Version}] == nil { // or else its requests would count twice
+			all = append(all, outage)
 		}
 	}
 	slices.SortFunc(all, compare)
@@ -111,6 +119,10 @@ func (w *Watch) dated(all []*api.Symptom, now time.Time) (copies []*api.Symptom)
 		s.Since = timestamppb.New(now)
 		if i, isKnown := slices.BinarySearchFunc(w.reported, s, compareIdentity); isKnown {
 			s.Since = w.reported[i].Since
+			// The proxy reports ages, so the time of the same failure differs a little from sample to sample.
+			if at := w.reported[i].LastFailureAt; s.LastFailureAt.AsTime().Sub(at.AsTime()).Abs() < time.Second {
+				s.LastFailureAt = at
+			}
 		}
 		copies = append(copies, s)
 	}
@@ -142,58 +154,9 @@ func (w *Watch) count(kind, task string, previous, current uint64, now time.Time
 	k := key{kind: kind, of: task}
 	r := w.runs[k]
 	if r == nil {
-		r = &run{symptom: OfTask(kind, task), isConfirmed: true}
+		r = &run{symptom: OfTask(kind, task)}
 		w.runs[k] = r
 	}
 	r.symptom.Count += current - previous
-	r.last = now
-}
-
-// judgeTraffic adds the requests since the last sample.
-func (w *Watch) judgeTraffic(totals *api.TotalsResponse, now time.Time) {
-	before := map[key]*api.ServiceTraffic{}
-	for _, t := range w.last.Traffic.Services {
-		before[key{api.SymptomRequestsFailing, t.Service, t.Version}] = t
-	}
-	for _, current := range totals.Services {
-		k := key{api.SymptomRequestsFailing, current.Service, current.Version}
-		w.judgeVersion(k, before[k], current, now)
-	}
-}
-
-// judgeVersion adds the requests to one version of a service between two samples. previous may be nil.
-func (w *Watch) judgeVersion(k key, previous, current *api.ServiceTraffic, now time.Time) {
-	if current.Requests < previous.GetRequests() || current.Failed < previous.GetFailed() {
-		previous = nil // a new proxy counts from 0
-	}
-	// Failed counts what clients have seen. Failures would also count the attempts that a retry has made up for.
-	failed := current.Failed - previous.GetFailed()
-	served := current.Served() - min(previous.Served(), current.Served())
-	r := w.runs[k]
-	isOver := failed < failureRatio*served
-	if r != nil && r.isConfirmed {
-		isOver = failed < served // it takes less to stay a symptom than to become one, so that it doesn't flap
-	}
-	if isOver {
-		delete(w.runs, k)
-		return
-	}
-	if failed == 0 {
-		return // without requests, nothing shows whether it is over
-	}
-	if r == nil {
-		r = &run{symptom: &api.Symptom{Kind: k.kind, Service: k.service, Version: k.of}}
-		w.runs[k] = r
-	}
-	s := r.symptom
-	keepsFailing := s.Count > 0 && s.Count+failed >= minFailures
-	reachedNoTask := current.Unreached > previous.GetUnreached()
-	if keepsFailing || reachedNoTask {
-		r.isConfirmed = true
-	}
-	s.Count += failed
-	s.Requests += failed + served
-	s.LastFailure = current.LastFailure
-	s.LastFailureAt = timestamppb.New(now)
 	r.last = now
 }

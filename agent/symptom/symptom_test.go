@@ -40,31 +40,6 @@ func (n *node) sample() string {
 	return strings.Join(all, ", ")
 }
 
-func TestFailingRequests(t *testing.T) {
-	type requests struct{ served, failed uint64 }
-	for name, c := range map[string]struct {
-		samples []requests
-		want    string // for each sample, whether it has the symptom
-	}{
-		"all fail":                {[]requests{{0, 100}, {0, 100}, {0, 100}}, "-XX"},
-		"nearly all fail":         {[]requests{{5, 95}, {10, 90}}, "-X"},
-		"only a monitor succeeds": {[]requests{{1, 5}, {2, 4}, {1, 5}}, "-XX"},
-		"half of them fail":       {[]requests{{50, 50}, {50, 50}, {50, 50}}, "---"},
-		"one burst":               {[]requests{{0, 100}, {0, 0}, {100, 0}}, "---"},
-		"little traffic":          {[]requests{{0, 1}, {0, 0}, {0, 2}, {0, 1}, {0, 0}, {0, 1}, {0, 0}}, "-----XX"},
-		"a success in between":    {[]requests{{0, 4}, {1, 0}, {0, 4}}, "---"},
-		"it gets a bit better":    {[]requests{{0, 9}, {0, 9}, {4, 5}, {5, 4}}, "-XX-"},
-		"one success is enough":   {[]requests{{0, 9}, {0, 9}, {0, 0}, {1, 0}}, "-XX-"},
-	} {
-		n, got := newNode(), ""
-		for _, r := range c.samples {
-			n.served, n.failed = n.served+r.served, n.failed+r.failed
-			got += map[bool]string{true: "-", false: "X"}[n.sample() == ""]
-		}
-		require.Equal(t, c.want, got, name)
-	}
-}
-
 func TestOneRefusedClientIsASymptomUntilItIsOld(t *testing.T) {
 	n := newNode()
 	n.failed, n.refused = 1, 1

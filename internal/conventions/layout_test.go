@@ -274,7 +274,7 @@ var may = map[string][]string{
 		"agent/worker", "engine/api/volumeorders", "internal/restic",
 		"agent/backup/scratch", "agent/volume/copier", "agent/volume/follow", "agent/backup/freeze",
 	},
-	"agent/symptom": {"engine/api", "agent/usage"},
+	"agent/symptom": {"engine/api", "agent/usage", "internal/traffic"},
 	"agent/backup/scratch": {
 		"engine/api", "agent/task", "agent/health", "agent/worker", "agent/volume/copier",
 	},

@@ -88,3 +88,6 @@ func (p *Publisher) Totals() []*api.ServiceTraffic {
 	}
 	return all
 }
+
+// Troubled returns the latest requests to the services that may have an outage.
+func (p *Publisher) Troubled() []*api.TaskTraffic { return p.ledger.Troubled(time.Now()) }

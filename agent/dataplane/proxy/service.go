@@ -71,7 +71,9 @@ func (s service) Traffic(
 func (s service) Totals(
 	context.Context, *connect.Request[api.TotalsRequest],
 ) (*connect.Response[api.TotalsResponse], error) {
-	totals := &api.TotalsResponse{Services: s.p.ports.Totals(), InFlight: s.p.ports.TotalInFlight()}
+	totals := &api.TotalsResponse{
+		Services: s.p.ports.Totals(), InFlight: s.p.ports.TotalInFlight(), Troubled: s.p.ports.Troubled(),
+	}
 	return connect.NewResponse(totals), nil
 }
 

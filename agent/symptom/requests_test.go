@@ -1,0 +1,220 @@
+package symptom
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/dataplane/ledger"
+	"orch/engine/api"
+)
+
+// hangs is the outcome of a request that stays open.
+const hangs ledger.Outcome = 0
+
+// site is a service whose requests reach a Watch through a ledger.
+type site struct {
+	watch    Watch
+	ledger   ledger.Ledger
+	random   *rand.Rand
+	version  string
+	gap      time.Duration // between requests
+	now      time.Time
+	sampleAt time.Time
+	tasks    int
+	sent     int
+	symptoms []*api.Symptom
+	raised   int // how often symptoms have begun
+}
+
+func newSite(gap time.Duration) *site {
+	start := time.Unix(1e9, 0)
+	return &site{
+		tasks: 3, random: rand.New(rand.NewPCG(1, 2)), version: "v1", gap: gap, now: start, sampleAt: start,
+	}
+}
+
+func atEachRate(t *testing.T, test func(*testing.T, *site)) {
+	for _, gap := range []time.Duration{time.Minute, 10 * time.Second, time.Second, time.Second / 50} {
+		t.Run(gap.String(), func(t *testing.T) { test(t, newSite(gap)) })
+	}
+}
+
+func (s *site) begin() ledger.Entry {
+	task := ledger.Task{Service: "s/web", Version: s.version, ID: fmt.Sprintf("s/web.%d#1", s.sent%s.tasks+1)}
+	s.sent++
+	return s.ledger.Begin(task, s.now)
+}
+
+func (s *site) burst(n int, outcome ledger.Outcome) {
+	for range n {
+		entry := s.begin()
+		entry.Set(outcome, "it broke", s.now)
+	}
+}
+
+func (s *site) wait(d time.Duration) {
+	s.now = s.now.Add(d)
+	for ; s.sampleAt.Before(s.now); s.sampleAt = s.sampleAt.Add(Interval) {
+		totals := &api.TotalsResponse{Troubled: s.ledger.Troubled(s.sampleAt)}
+		delay := time.Duration(s.random.IntN(20)) * time.Millisecond
+		found := s.watch.Next(Sample{Traffic: totals}, s.sampleAt.Add(delay))
+		if len(found) > len(s.symptoms) {
+			s.raised++
+		}
+		s.symptoms = found
+	}
+}
+
+// send repeats a pattern of outcomes, at least n times and for at least 25 seconds.
+func (s *site) send(n int, pattern ...ledger.Outcome) {
+	for end := s.now.Add(25 * time.Second); n > 0 || s.now.Before(end); n-- {
+		for _, outcome := range pattern {
+			s.burst(1, outcome)
+			s.wait(s.gap)
+		}
+	}
+}
+
+// sendRandomly sends requests at random times, of which a share has an outcome. The others are served.
+func (s *site) sendRandomly(n int, share float64, outcome ledger.Outcome) {
+	for range n {
+		if s.random.Float64() < share {
+			s.burst(1, outcome)
+		} else {
+			s.burst(1, ledger.Served)
+		}
+		s.wait(time.Duration(s.random.ExpFloat64() * float64(s.gap)))
+	}
+}
+
+func TestAnOutageBeginsLastsAndEnds(t *testing.T) {
+	for _, outcome := range []ledger.Outcome{ledger.Failed, ledger.Abandoned, hangs} {
+		atEachRate(t, func(t *testing.T, s *site) {
+			for round := 1; round <= 2; round++ { // the first must not excuse the second
+				s.send(30, ledger.Served)
+				s.send(10, outcome)
+				s.wait(2 * Interval)
+				require.Len(t, s.symptoms, 1)
+				require.Empty(t, s.symptoms[0].Task)
+				require.NotEmpty(t, s.symptoms[0].LastFailure)
+				s.send(50, outcome)
+				require.Len(t, s.symptoms, 1)
+				s.send(1, ledger.Served)
+				require.Empty(t, s.symptoms)
+				require.Equal(t, round, s.raised)
+			}
+		})
+	}
+}
+
+func TestTwoOfThreeFailAsInTheOldVersion(t *testing.T) {
+	atEachRate(t, func(t *testing.T, s *site) {
+		s.send(10, ledger.Failed)
+		s.version = "v2"
+		s.send(30, ledger.Failed, ledger.Failed, ledger.Served)
+		require.NotEmpty(t, s.symptoms)
+		require.Equal(t, "v2", s.symptoms[len(s.symptoms)-1].Version)
+	})
+}
+
+func TestAPartialOutageDoesNotFlap(t *testing.T) {
+	atEachRate(t, func(t *testing.T, s *site) {
+		s.gap = min(s.gap, 20*time.Second)
+		s.sendRandomly(max(300, int(time.Minute/s.gap)), 0.75, ledger.Failed)
+		require.Len(t, s.symptoms, 1)
+		require.LessOrEqual(t, s.raised, 2, "its first success may end it once")
+		s.send(10, ledger.Served)
+		require.Empty(t, s.symptoms)
+	})
+}
+
+func TestTenFailuresInARow(t *testing.T) {
+	for _, gap := range []time.Duration{0, time.Minute, time.Hour} {
+		s := newSite(time.Minute)
+		s.send(10, ledger.Failed, ledger.Served, ledger.Served, ledger.Served, ledger.Served)
+		for range 10 {
+			s.wait(gap)
+			s.burst(1, ledger.Failed)
+		}
+		s.wait(gap + 3*Interval)
+		require.Len(t, s.symptoms, 1, gap)
+		require.Equal(t, 1, s.raised, gap)
+		reported := s.symptoms[0]
+		s.wait(time.Minute)
+		require.Equal(t, reported.String(), s.symptoms[0].String(), "time alone doesn't change the node's facts")
+		s.wait(5*gap + quietTime)
+		require.Empty(t, s.symptoms, gap)
+	}
+}
+
+func TestHarmlessTraffic(t *testing.T) {
+	for name, send := range map[string]func(*site){
+		"a broken URL": func(s *site) { s.sendRandomly(max(200, int(10*time.Minute/s.gap)), 0.2, ledger.Failed) },
+		"long polls":   func(s *site) { s.sendRandomly(200, 0.3, ledger.Abandoned) },
+		"half fail":    func(s *site) { s.send(50, ledger.Served, ledger.Failed) },
+		"maintenance":  func(s *site) { s.send(50, ledger.Refused) },
+		"bursts": func(s *site) {
+			for i := range 10 {
+				s.sendRandomly(int(5*time.Minute/s.gap), 0, ledger.Served)
+				s.burst(5+2*i, ledger.Failed)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			atEachRate(t, func(t *testing.T, s *site) {
+				send(s)
+				require.Zero(t, s.raised)
+			})
+		})
+	}
+}
+
+func TestOneReplicaTurnsBad(t *testing.T) {
+	for _, outcome := range []ledger.Outcome{ledger.Failed, hangs} {
+		atEachRate(t, func(t *testing.T, s *site) {
+			s.send(50, ledger.Served, ledger.Served, ledger.Served)
+			for range 3 {
+				s.send(14, ledger.Served, outcome, ledger.Served)
+				require.Len(t, s.symptoms, 1)
+				require.Equal(t, "s/web.2#1", s.symptoms[0].Task)
+			}
+			s.send(3, ledger.Served)
+			require.Empty(t, s.symptoms)
+			require.Equal(t, 1, s.raised)
+		})
+	}
+}
+
+func TestALoneLongPollIsNoHang(t *testing.T) {
+	s := newSite(15 * time.Second)
+	s.tasks = 1
+	s.send(3, ledger.Abandoned, ledger.Served)
+	s.gap = 25 * time.Second
+	s.send(320, ledger.Abandoned) // the served requests leave the record
+	s.version = "v2"
+	s.send(30, ledger.Abandoned)
+	require.Zero(t, s.raised)
+
+	s.gap = time.Second
+	s.send(400, hangs)
+	require.Equal(t, 1, s.raised)
+	require.Len(t, s.symptoms, 1)
+}
+
+func TestLongPollsThatAreAnswered(t *testing.T) {
+	for clients, tolerated := range map[int]int{1: 0, 30: 1} { // the very first polls of many clients look like a hang
+		s := newSite(0)
+		polls := make([]ledger.Entry, clients)
+		for i := range 30 * clients {
+			polls[i%clients].Set(ledger.Served, "", s.now)
+			polls[i%clients] = s.begin()
+			s.wait(time.Minute / time.Duration(clients))
+		}
+		require.LessOrEqual(t, s.raised, tolerated)
+		require.Empty(t, s.symptoms)
+	}
+}
