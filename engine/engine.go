@@ -24,6 +24,7 @@ import (
 	"orch/engine/monitor/event"
 	"orch/engine/monitor/examiner"
 	"orch/engine/monitor/metrics"
+	"orch/engine/monitor/review/reviewloop"
 	"orch/engine/security/ca"
 	"orch/engine/security/seal"
 	"orch/engine/state"
@@ -68,6 +69,7 @@ type Engine struct {
 	dispatcher *dispatch.Dispatcher
 	scaling    *scaleloop.Loop
 	history    *event.Ring
+	reviews    *reviewloop.Loop
 	examiner   *examiner.Loop
 	timings    metrics.Timings
 	serving    atomic.Bool // it leads and is ready to serve

@@ -96,6 +96,7 @@ func (e *Engine) loops() []loop.Loop {
 		{Name: "the webhooks' loop", Run: e.newNotifier().Run},
 		{Name: "the warnings' loop", Run: e.warn},
 		{Name: "the examination", Run: e.examiner.Run},
+		{Name: "the review of releases", Run: e.reviews.Run},
 		{Name: "the alerts' loop", Run: alerts.Run},
 		{Name: "the autoscaling loop", Run: e.scaling.Run},
 		loop.Steps("the waking of services", scale.Wakes, &api.Service{}, &api.Stack{}, &api.Node{}, &api.BackupRun{},

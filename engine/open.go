@@ -17,6 +17,7 @@ import (
 	"orch/engine/membership/enroll"
 	"orch/engine/membership/fitness"
 	"orch/engine/monitor/event"
+	"orch/engine/monitor/review/reviewloop"
 	"orch/engine/security/ca"
 	"orch/engine/security/seal"
 	"orch/engine/store"
@@ -136,6 +137,7 @@ func (e *Engine) assemble() {
 			return target.Repository(e.key, t, subject)
 		},
 	}
+	e.reviews = &reviewloop.Loop{Store: e.store, Requests: e.dispatcher.Requests, Logger: e.cfg.Logger}
 	e.scaling = e.newAutoscaler()
 	e.images = e.openImages(e.dispatcher)
 	e.Member = &membership.Member{

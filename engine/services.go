@@ -74,6 +74,7 @@ func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 		Images:     e.images,
 		Logger:     e.cfg.Logger,
 		Followed:   e.dispatcher.Followed,
+		Review:     e.reviews.Check,
 		Scaling:    e.scaling.Describe,
 		NoteTunnel: e.scaling.NoteTunnel,
 	}

@@ -665,3 +665,6 @@ const (
 	FindingBroken      = "broken"       // it fails nearly everything, and nothing shows that the old version did too
 	FindingBothFailing = "both_failing" // the old version has begun to fail as well
 )
+
+// ReleaseRegressed is the type of the event which reports that a release's new version fails requests.
+const ReleaseRegressed = "release.regressed"

@@ -77,6 +77,8 @@ type Server struct {
 	Condition func(*api.InfoResponse)
 	// Followed, if set, returns how far the nodes have applied the endpoint table.
 	Followed func() state.NodeProgress
+	// Review judges the requests to a rollout's new version, and returns nil unless it is bad. It may be nil.
+	Review func(context.Context, *api.Rollout) *api.Regression
 	// Scaling returns how the count of a service with autoscale is decided. history adds the record of its load.
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 	// NoteTunnel keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.

@@ -274,6 +274,9 @@ func (d drawer) aim(command proto.Message) {
 	case *api.ChangeAcknowledgements:
 		m.Put = append(m.Put, &api.Acknowledgement{Id: oneOf(d, "a", "b")})
 		m.Delete = append(m.Delete, d.Acknowledgements()...)
+	case *api.PutReview:
+		svc := oneOf(d, d.Services()...)
+		m.ServiceId, m.Release = svc.GetId(), svc.GetRelease()
 	case *api.SetAlert:
 		svc := oneOf(d, d.Services()...)
 		if m.ServiceId = svc.GetId(); m.Ended {

@@ -215,7 +215,11 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/verdict", "engine/volume", "engine/backup",
 		"engine/monitor/problem",
 	},
-	"engine/monitor/trace": {"engine/api", "engine/control/rollout", "engine/state"},
+	"engine/monitor/review": {
+		"engine/api", "engine/control/rollout", "engine/spec", "engine/state", "internal/traffic",
+	},
+	"engine/monitor/review/reviewloop": {"engine/api", "engine/control/loop", "engine/monitor/review", "engine/state"},
+	"engine/monitor/trace":             {"engine/api", "engine/control/rollout", "engine/state"},
 	"engine/monitor/webhook": {
 		"engine/api", "engine/security/seal", "engine/state", "engine/monitor/trace", "engine/control/loop",
 		"engine/security/outbound", "engine/spec", "engine/monitor/event",
@@ -245,7 +249,7 @@ var may = map[string][]string{
 		"engine/simulate", "internal/spelling", "engine/certs", "engine/dispatch/tunnel", "engine/monitor/webhook",
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
-		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem",
+		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem", "engine/monitor/review",
 	},
 	"engine/clusterapi/draft": {
 		"engine/control", "engine/schedule", // whether sleeping services can still wake
@@ -494,6 +498,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"agent/symptom":                nil,
 	"internal/traffic":             nil,
 	"engine/monitor/problem":       nil,
+	"engine/monitor/review":        nil,
 	"cmd/internal/web/chart":       nil,
 }
 

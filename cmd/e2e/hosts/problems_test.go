@@ -431,8 +431,13 @@ func (f *trial) owns(m message) bool {
 
 // own returns the default webhook's messages about the fault, without those about another risk.
 func (f *trial) own() []message {
-	return slices.DeleteFunc(f.messages(defaultHook), func(m message) bool { return !f.owns(m) || m.Type == f.also })
+	return slices.DeleteFunc(f.messages(defaultHook), func(m message) bool {
+		return !f.owns(m) || m.Type == f.also || isRegression(m)
+	})
 }
+
+// isRegression reports whether a message blames a release, as it may for any fault that follows one.
+func isRegression(m message) bool { return m.Type == "release.regressed" }
 
 func (f *trial) isEnding(m message) bool {
 	return m.Type == "problem.ended" || m.Type == endings[f.first]
@@ -514,6 +519,12 @@ func (f *trial) awaitEnd() {
 // checkMessages checks all that the webhooks have got about the fault.
 func (f *trial) checkMessages() {
 	own, limited := f.own(), f.messages(f.name)
+	if f.name == "bad-release" {
+		assert.True(f.T, slices.ContainsFunc(limited, isRegression), "no webhook has heard of the warning")
+	}
+	if f.first != "" {
+		limited = slices.DeleteFunc(limited, isRegression)
+	}
 	assert.False(f.T, f.isHarmless && f.failures.Load() > 0, "requests have failed")
 	switch {
 	case f.first == "":

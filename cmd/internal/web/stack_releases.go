@@ -11,6 +11,7 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
+	"orch/engine/control/rollout"
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/verdict"
@@ -51,6 +52,7 @@ func (c *stackReleases) refresh(ctx context.Context, client clients.Cluster, cs 
 		item := releaseItem{
 			Release: release, State: badgeOf(render.ReleaseState(release)), When: dayAndMinute(release.CreatedAt),
 			IsNewest: i == 0, Code: spec.SourceText(source), CodeLabel: spec.SourceLabel(source),
+			Warnings: rollout.RegressionTexts(release),
 		}
 		if i == 0 {
 			c.newest = release.Spec
@@ -110,8 +112,9 @@ type releaseItem struct {
 	Code        string
 	CodeLabel   string
 	IsNewest    bool
-	IsExplained bool   // the top of the page has its reason
-	Previous    uint64 // the release that Changes compares it with; 0: none is kept
+	IsExplained bool     // the top of the page has its reason
+	Previous    uint64   // the release that Changes compares it with; 0: none is kept
+	Warnings    []string // about failed requests
 	Changes     []releaseChange
 	Buttons     []offered
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -54,7 +55,11 @@ func stackReleases() *cobra.Command {
 		Long: `List the releases of a stack that are kept, newest first. Commit subjects,
 messages and the reason why a release did not succeed follow the table, on
 standard error. Long values are shortened; -o wide shows everything in the
-table, and adds the hash of the playbook's files.`,
+table, and adds the hash of the playbook's files.
+
+If a release's new version has failed far more requests than the old one, its
+reason says so, even if its outcome is "succeeded". JSON has the counts in
+"regressions".`,
 	}
 	fetch := func(ctx context.Context, client clients.Cluster, args []string) ([]*api.Release, error) {
 		r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: args[0]})
@@ -69,8 +74,12 @@ table, and adds the hash of the playbook's files.`,
 			Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ",
 		}
 		for _, r := range all {
+			reasons := rollout.RegressionTexts(r)
+			if r.Reason != "" {
+				reasons = slices.Insert(reasons, 0, rollout.Readable(r.Reason))
+			}
 			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
-				r.ParamsJson, rollout.Readable(r.Reason), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
+				r.ParamsJson, strings.Join(reasons, "; "), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
 				spec.SourceText(state.OwnSource(r)))
 		}
 		return t

@@ -17,6 +17,9 @@ func FailingVersions(v state.View, svc *api.Service) (versions []string) {
 	for _, symptom := range byKind[api.SymptomRequestsFailing] {
 		versions = append(versions, symptom.Version)
 	}
+	if hasFailingRelease(v, svc) {
+		versions = append(versions, svc.Version)
+	}
 	slices.Sort(versions)
 	return slices.Compact(versions)
 }

@@ -50,6 +50,7 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	if failing != nil && !isCauseKnown {
 		all = append(all, s.requestsProblem(failing, failingNodes))
 	}
+	all = s.withFailingRelease(all)
 	for _, problem := range all {
 		if abort := AbortAdvice(s.view, s.svc); abort != "" {
 			problem.Advice += "; " + abort

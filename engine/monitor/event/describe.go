@@ -24,7 +24,7 @@ func Describe(d state.Delta) []*api.Event {
 		return operatorEvent(after)
 	case *api.Release:
 		before, _ := d.Before.(*api.Release)
-		return releaseEvent(before, after)
+		return append(releaseEvent(before, after), regressionEvents(before, after)...)
 	case *api.Stack:
 		before, _ := d.Before.(*api.Stack)
 		return append(stackEvent(before, after), handOverEvents(before, after)...)

@@ -22,6 +22,7 @@ var announcingTypes = map[Code][]string{
 	CodeReleaseFailed:         {"release.failed", "release.rolled_back"},
 	CodeReleaseHalted:         {"release.paused", "release.needs_operator"},
 	CodeServiceUnready:        {"job.failed", "service.wake_failed"},
+	CodeRequestsFailing:       {api.ReleaseRegressed},
 	CodeServiceWarning:        {"job.failed", "alert.raised"},
 	CodeVolumeUnusable: {
 		"volume.missing", "volume.unowned", "volume.stranded", "volume.split", "volume.outdated", "volume.mismatched",

@@ -18,6 +18,7 @@ var Important = []string{
 	"engine.repaired", "engine.clock_jumped", "node.runtime_down", "node.runtime_up",
 	"backup.late", "backup.late_ended", "backup.failed", "backup.refuted", "backup.lost", "backup.other_writer",
 	"backup.damaged", "service.wake_failed", api.ProblemRaised, api.ProblemEnded, "node.removed",
+	api.ReleaseRegressed,
 }
 
 // releaseEnds are the types of events after which a release is a complete trace.
@@ -40,7 +41,9 @@ func Wants(h *api.Webhook, e *api.Event) bool {
 		return matchesAny(releaseEnds, e.Type)
 	}
 	// Follows has the type and stack of an earlier event, such as node.down for the problem of that node.
-	maySkip := isProblem(e) || isDefaultChat(h)
+	// A program that pairs problem.raised with problem.ended needs both, as no event takes back a release's mark.
+	isReplaceable := isProblem(e) && e.Follows.GetType() != api.ReleaseRegressed
+	maySkip := isReplaceable || isDefaultChat(h)
 	if maySkip && e.Follows != nil && Wants(h, e.Follows) {
 		return false // it gets another event that tells the same news
 	}

@@ -1,0 +1,135 @@
+package traffic
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+)
+
+// reviewMargin is how much higher a version's fraction of failed requests may be in a review. It compares two different
+// periods, and nothing can recheck its result, so it leaves small differences alone.
+const reviewMargin = 0.05
+
+// Review judges a version that has replaced another by what their clients have seen. newVersion must only have the
+// requests that count. The finding is api.FindingBroken, api.FindingWorse or empty.
+func Review(newVersion, oldVersion Version) Verdict {
+	question := Question{Method: WithBaseline, Margin: reviewMargin}
+	current := newVersion.seenByClients()
+	old := oldVersion.seenByClients().withoutPastOutage()
+	verdict := Judge(question, current, old)
+	acquittal := Verdict{New: verdict.New, Old: verdict.Old}
+	if !verdict.IsBad() {
+		return acquittal
+	}
+	if verdict.Finding == api.FindingBroken && verdict.New.Failures() == verdict.New.Decided() {
+		return verdict // it has served nobody, so nothing suggests that the failures will pass
+	}
+	if byFailures.areUsualBursts(current.Timeline(), old.Timeline()) {
+		return acquittal
+	}
+	if !Judge(question, current.withoutLargestBurst(), old).IsBad() {
+		return acquittal
+	}
+	return verdict
+}
+
+// IsWarmingUp reports whether a version's first request is so recent that its failures may be a single burst.
+func (v Version) IsWarmingUp(now time.Time) bool {
+	requests := v.seenByClients().Timeline()
+	return len(requests) > 0 && now.Sub(requests[0].At) < burstTime
+}
+
+// FailsLately reports whether a version is broken by its latest requests alone, and returns them.
+func (v Version) FailsLately(oldVersion Version) (latest Tally, fails bool) {
+	requests := v.seenByClients().Timeline()
+	if len(requests) == 0 {
+		return Tally{}, false
+	}
+	// They have to be more than a run of bad luck, and on a busy site, to last longer than a burst.
+	start := requests.last(2 * Telling)[0].At
+	if earlier := requests[len(requests)-1].At.Add(-2 * burstTime); earlier.Before(start) {
+		start = earlier
+	}
+	verdict := Review(v.Since(start), oldVersion)
+	return verdict.New, verdict.Finding == api.FindingBroken
+}
+
+// ServesLately reports whether a version has served most of its last few clients.
+func (v Version) ServesLately() bool {
+	latest := v.seenByClients().Timeline().last(minFailures).Sum()
+	return 2*latest.Failures() < latest.Decided()
+}
+
+// edited returns a copy with other tallies, and without the moments that are empty then.
+func (v Version) edited(edit func(Moment) Tally) Version {
+	out := maps.Clone(v)
+	for task, moments := range v {
+		moments = slices.Clone(moments)
+		for i := range moments {
+			moments[i].Tally = edit(moments[i])
+		}
+		out[task] = slices.DeleteFunc(moments, func(m Moment) bool { return m.Requests() == 0 })
+	}
+	return out
+}
+
+func (v Version) seenByClients() Version {
+	return v.edited(func(m Moment) Tally {
+		m.Refused = 0
+		return m.Tally
+	})
+}
+
+// withoutFailuresDuring returns a copy without the failures in the period of a timeline.
+func (v Version) withoutFailuresDuring(period Timeline) Version {
+	if len(period) == 0 {
+		return v
+	}
+	return v.edited(func(m Moment) Tally {
+		if m.At.Before(period[0].At) || m.At.After(period[len(period)-1].At) {
+			return m.Tally
+		}
+		return Tally{Served: m.Served, Slow: m.Slow}
+	})
+}
+
+func (v Version) withoutLargestBurst() Version {
+	requests := v.Timeline()
+	var largest Timeline
+	var start, failures, most int
+	for i, m := range requests {
+		failures += m.Failures()
+		for m.At.Sub(requests[start].At) > burstTime {
+			failures -= requests[start].Failures()
+			start++
+		}
+		if failures > most {
+			most = failures
+			largest = requests[start : i+1]
+		}
+	}
+	return v.withoutFailuresDuring(largest)
+}
+
+// withoutPastOutage returns a copy without the largest outage from which the version has recovered, which would hide
+// as many failures of its successor. Bursts and further outages stay, because they show what is usual for the site.
+func (v Version) withoutPastOutage() Version {
+	requests := v.Timeline()
+	var largest Timeline
+	start := 0
+	most := Telling - 1
+	for i, m := range requests {
+		if m.Served == 0 {
+			continue
+		}
+		unserved := requests[start:i]
+		start = i + 1
+		if errors := unserved.Sum().Errors(); errors > most && len(unserved.spells()) > 1 {
+			most = errors
+			largest = unserved
+		}
+	}
+	return v.withoutFailuresDuring(largest)
+}
