@@ -70,13 +70,16 @@ var trafficOp = op(&Func{
 
 var watchOp = op(&Func{
 	Name: "r.watch",
-	Doc: "Compares the failed requests of both versions every second, and fails as soon as the new one is clearly " +
-		"worse.\n" +
-		"A request fails if its status is 500 or higher, no task accepts it, or its client gives up after a second " +
-		"or more. The test is sequential: a version that is no worse fails at most one watch in 1,000. Too little " +
-		"traffic never fails it, and .reason then says so. While the evidence is suspicious, or a node doesn't " +
-		"report its requests, it takes up to 30s longer. Once the new version has all traffic, it is compared with " +
-		"the old version's last five minutes. The result's .requests is how many both versions got.",
+	Doc: "Counts the requests to both versions every second, and fails as soon as the new one is clearly worse, or " +
+		"fails nearly everything while nothing shows that the old one did too.\n" +
+		"A request fails if its status is 500 or higher, no task accepts it, it hangs for 10s, or its client gives " +
+		"up after a second or more. Long polls don't count if the old version has them too. If r.traffic splits the " +
+		"requests and clients aren't sticky, about one watch in 1,000 at most takes an equal version for worse. " +
+		"Without requests the watch passes, and .reason says that the version is untested. While a count leaves " +
+		"doubts, it takes up to 30s longer.\n" +
+		"Once the new version has all traffic, it is compared with the old version's last requests. If it looks " +
+		"worse and the strategy has split the traffic before, the old tasks get half of it again for up to 30s, " +
+		"which tells a bad version from a burst or an outage. The result's .requests is how many both versions got.",
 	Params: []Param{
 		{Name: "duration", Kind: durationKind, Position: true, Doc: `How long to watch; "0s" does nothing.`},
 		{Name: "error_rate", Kind: marginKind, Default: "0.01",

@@ -50,7 +50,8 @@ func (v Verdict) IsBad() bool { return v.Finding == api.FindingWorse || v.Findin
 func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	requests := newVersion.Timeline()
 	c := comparison{
-		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince), old: oldVersion.Timeline(),
+		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince),
+		old: oldVersion.Timeline(),
 	}
 	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum()}
 	if q.Method == WithBaseline || q.Method == Screening {

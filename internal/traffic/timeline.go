@@ -116,7 +116,33 @@ func (l Timeline) failingSpells() int {
 
 // merge returns the moments of several timelines in a new one.
 func merge(all ...Timeline) Timeline {
-	merged := slices.Concat(all...)
-	slices.SortFunc(merged, func(a, b Moment) int { return a.At.Compare(b.At) })
+	switch len(all) {
+	case 0:
+		return nil
+	case 1:
+		return slices.Clone(all[0])
+	}
+	merged := all[0]
+	for _, next := range all[1:] {
+		merged = mergeTwo(merged, next)
+	}
 	return merged
+}
+
+// mergeTwo adds up moments of the same time. A proxy has the same seconds for all tasks, so the result stays short.
+func mergeTwo(a, b Timeline) Timeline {
+	merged := make(Timeline, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		if b[0].At.Before(a[0].At) {
+			a, b = b, a
+		}
+		first := a[0]
+		a = a[1:]
+		if b[0].At.Equal(first.At) {
+			first.add(b[0].Tally)
+			b = b[1:]
+		}
+		merged = append(merged, first)
+	}
+	return append(append(merged, a...), b...)
 }

@@ -11,7 +11,8 @@ networks reach both versions.
 def guarded(r, weights = [5, 20, 40], patience = "15s", enough = 100, standby = "30s", error_rate = 0.01):
     """Gives the new version more and more requests, and rolls back as soon as it clearly fails more of them.
 
-    Little traffic never fails a release. `orch doc r.watch` explains the comparison.
+    Five failed requests can be enough, so it also works on a quiet site. A release that gets no
+    requests passes as untested. `orch doc r.watch` explains the comparison.
 
     Args:
       r: the rollout; see `orch doc r`.

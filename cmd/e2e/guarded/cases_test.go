@@ -1,0 +1,155 @@
+package guarded
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/dataplane/ledger"
+	"orch/engine/api"
+	"orch/engine/control/rollout"
+	"orch/engine/state"
+	"orch/internal/testseed"
+)
+
+// standingBy returns a busy site whose new version has served well, and has just got all requests.
+func standingBy(t *testing.T, strategy string) *site {
+	s := newSite(t, testseed.Rand(t), 50)
+	s.policy = &api.RolloutPolicy{Strategy: strategy, ParamsJson: `{"standby": "30s"}`}
+	s.warmUp()
+	s.deploy("v2")
+	s.runUntil(func() bool { return state.IsStandingBy(s.rollout()) })
+	return s
+}
+
+const guarded, blueGreen = "@orch//traffic.star:guarded", "@orch//rollout.star:blue_green"
+
+func requireRolledBack(t *testing.T, r *api.Rollout, reason string) {
+	t.Helper()
+	require.Equal(t, api.OutcomeRolledBack, r.Outcome, rollout.LastWatch(r))
+	require.Contains(t, r.Reason, reason)
+}
+
+func requireSucceeded(t *testing.T, r *api.Rollout, note string) {
+	t.Helper()
+	require.Equal(t, api.OutcomeSucceeded, r.Outcome, r.Reason)
+	require.Contains(t, rollout.LastWatch(r), note)
+}
+
+func TestBrokenReleaseNeedsNoRequestsToTheOldVersion(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 0.5)
+	s.next = s.world.Now.Add(time.Hour)
+	s.onSwitch = func() { s.next = s.world.Now.Add(time.Second) }
+	everythingFails(s)
+	requireRolledBack(t, s.release(), "and the old one 0 of 0")
+	require.LessOrEqual(t, s.failed, 10)
+}
+
+func TestReleaseDuringAnOutageIsNotBlamedForIt(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 1)
+	s.respond = failIf(func(request) bool { return true })
+	s.warmUp()
+	requireSucceeded(t, s.release(), "untested")
+}
+
+func TestPausingHidesNoFailures(t *testing.T) {
+	for _, pause := range []time.Duration{time.Minute, 20 * time.Minute} {
+		s := standingBy(t, guarded)
+		require.ErrorContains(t, s.world.Signal(web, api.SignalPromote), "add --full to end its standby")
+		require.NoError(t, s.world.Signal(web, api.SignalPause))
+		oneInTenFails(s)
+		s.run(pause)
+		require.EqualValues(t, 100, s.routing.New)
+		require.NoError(t, s.world.Signal(web, api.SignalResume))
+		requireRolledBack(t, s.finish(), "after the switch")
+	}
+}
+
+func TestPausingBeforeTheSwitchTakesTheRequestsAway(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 1)
+	everythingFails(s)
+	s.deploy("v2")
+	s.runUntil(func() bool { return s.failed > 0 })
+	require.NoError(t, s.world.Signal(web, api.SignalPause))
+	s.run(10 * time.Minute)
+	require.Equal(t, state.Traffic{Steered: true}, s.routing.Traffic)
+	require.NoError(t, s.world.Signal(web, api.SignalResume))
+	requireRolledBack(t, s.finish(), "the new version failed")
+}
+
+func TestSilentNodeHidesOnlyItsOwnRequests(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.nodes[1].isSilent = true
+	requireSucceeded(t, s.finish(), "requests through n2 could not be counted")
+
+	s = standingBy(t, guarded)
+	s.nodes[1].isSilent = true
+	everythingFails(s)
+	requireRolledBack(t, s.finish(), "in a recheck")
+}
+
+func TestVersionThatCannotBearAllRequestsIsRolledBack(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.respond = failIf(func(r request) bool { return s.routing.New == 100 && r.number%4 == 0 })
+	requireRolledBack(t, s.finish(), "keeps failing with all of them")
+}
+
+func TestRecheckSurvivesItsLeader(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.failBetween(s.world.Now, s.world.Now.Add(time.Hour))
+	s.runUntil(func() bool { return s.routing.New == 50 })
+	require.NoError(t, s.world.KillLeader())
+	requireSucceeded(t, s.finish(), "both have failed at the same time")
+}
+
+func TestDependencyThatStaysDownLeavesTheVersionUntested(t *testing.T) {
+	s := standingBy(t, blueGreen)
+	s.failBetween(s.world.Now, s.world.Now.Add(time.Hour))
+	require.True(t, s.world.SetReady(s.world.State.View().TasksOf("app/db")[0].Id, false))
+	requireSucceeded(t, s.finish(), "db, which it depends on, has been down")
+}
+
+func TestBlueGreenNeverSplitsTheRequests(t *testing.T) {
+	for outage, want := range map[time.Duration]string{
+		2 * time.Second: api.OutcomeSucceeded, time.Hour: api.OutcomeRolledBack,
+	} {
+		s := standingBy(t, blueGreen)
+		s.run(5 * time.Second)
+		s.failBetween(s.world.Now, s.world.Now.Add(outage))
+		s.runUntil(func() bool {
+			require.Contains(t, []uint32{0, 100}, s.routing.New)
+			return s.rollout().Outcome != ""
+		})
+		require.Equal(t, want, s.rollout().Outcome)
+	}
+}
+
+func TestHangingVersionIsRolledBackBeforeTheSwitch(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 5)
+	everythingHangs(s)
+	s.onSwitch = func() { t.Error("it has got all requests") }
+	requireRolledBack(t, s.release(), "hanging")
+}
+
+func TestSlowStartIsNoFailure(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 50)
+	cold := 20
+	s.respond = func(r request) response {
+		if !r.isNew || cold == 0 {
+			return served
+		}
+		cold--
+		return response{ledger.Served, 8 * time.Second}
+	}
+	requireSucceeded(t, s.release(), "failed 0 of")
+}
+
+func TestEarlierDeploymentOfAVersionDoesNotCount(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 50)
+	everythingFails(s)
+	requireRolledBack(t, s.release(), "with 5% of the traffic")
+	s.respond = nil
+	s.run(2 * time.Second)
+	requireSucceeded(t, s.release(), "failed 0 of")
+}
