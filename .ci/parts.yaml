@@ -154,11 +154,13 @@
 
 - target: test-hosts
   run: [Guarded, RollbackUnderLoad]
-  time: 1m
+  time: 9m
   paths:
+    - internal/traffic
+    - engine/monitor/review
     - engine/control/rollout
     - playbooks/lib/traffic.star
-    - cmd/e2e/hosts/guarded_test.go
+    - cmd/e2e/hosts/guarded*
     - cmd/e2e/hosts/rollback_test.go
 
 - target: test-hosts

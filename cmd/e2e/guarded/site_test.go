@@ -10,8 +10,10 @@ import (
 
 	"orch/agent/dataplane/ledger"
 	"orch/agent/dataplane/split"
+	"orch/agent/symptom"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/monitor/review"
 	"orch/engine/simulate"
 	"orch/engine/state"
 	"orch/playbooks/eval"
@@ -39,6 +41,11 @@ type site struct {
 	onDeploy   func() // is called when the release begins
 	onSwitch   func() // is called once, when the standby begins
 	failed     int    // requests that the new version has failed
+
+	tick        time.Duration // the step in which time passes
+	reviewer    review.Reviewer
+	monitoredAt time.Time
+	hasAlarmed  bool // doctor has reported failing requests
 }
 
 // node is the proxy of a node.
@@ -46,6 +53,7 @@ type node struct {
 	id       string
 	ledger   ledger.Ledger
 	split    split.Split
+	symptoms symptom.Watch
 	isSilent bool // it doesn't answer the leader, and other nodes can't reach its tasks
 }
 
@@ -81,7 +89,7 @@ var strategies = &eval.Strategies{}
 
 // newSite returns a site whose first version runs, with the strategy guarded.
 func newSite(t *testing.T, random *rand.Rand, rate float64) *site {
-	s := &site{t: t, world: simulate.New(), random: random, rate: rate}
+	s := &site{t: t, world: simulate.New(), random: random, rate: rate, tick: time.Second}
 	s.policy = &api.RolloutPolicy{Strategy: guarded, ParamsJson: "{}"}
 	s.world.Strategy, s.world.Prober, s.world.Quick = strategies, s, true
 	s.world.Fate = func(*api.Task) simulate.Fate { return simulate.Fate{Start: 5 * time.Second} }
@@ -139,14 +147,15 @@ func (s *site) finish() *api.Rollout {
 // propagation is how long proxies take to learn of a change.
 const propagation = 100 * time.Millisecond
 
-// runUntil lets whole seconds pass until a condition holds.
+// runUntil lets time pass until a condition holds.
 func (s *site) runUntil(isDone func() bool) {
 	for limit := s.world.Now.Add(3 * time.Hour); !isDone(); {
 		require.True(s.t, s.world.Now.Before(limit), "it takes too long")
 		s.serveUntil(s.world.Now.Add(propagation))
 		s.route()
-		s.serveUntil(s.world.Now.Add(time.Second))
-		require.NoError(s.t, s.world.Advance(time.Second))
+		s.serveUntil(s.world.Now.Add(s.tick))
+		require.NoError(s.t, s.world.Advance(s.tick))
+		s.monitor()
 		if s.onSwitch != nil && state.IsStandingBy(s.rollout()) {
 			s.onSwitch()
 			s.onSwitch = nil
