@@ -6,6 +6,7 @@ Add a backup target named offsite first. Open the site right away: whoever does 
 """
 
 load("@orch//mariadb.star", "mariadb")
+load("@orch//traffic.star", "guarded")
 
 PHP = "upload_max_filesize = 64M\npost_max_size = 64M\n"
 
@@ -29,7 +30,16 @@ limits = config("php", path = "/usr/local/etc/php/conf.d/uploads.ini", content =
 https = route(domain, tls = "internal" if domain.endswith(".localhost") else "acme")
 up = health.http("/wp-login.php", port = 80, status = range(200, 400), timeout = "10s")
 
-web = service("web", ports = [80], routes = [https], health = up, configs = [limits], depends_on = [db.ready], **site)
+web = service(
+    "web",
+    ports = [80],
+    routes = [https],
+    health = up,
+    configs = [limits],
+    depends_on = [db.ready],
+    update = rollout(strategy = guarded),  # both versions run on the same files, and a failing one is rolled back
+    **site
+)
 cron = job("cron", command = ["php", "wp-cron.php"], user = "www-data", schedule = "*/5 * * * *", **site)
 
 stack("blog", services = db.services + [web], jobs = [cron])
