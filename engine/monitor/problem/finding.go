@@ -38,6 +38,8 @@ type Finding struct {
 	failedChecks int     // how many of that kind
 	signature    signature
 
+	firstCrash time.Time // of a service whose only task keeps crashing; otherwise zero
+
 	// These are for withPlannedRestarts.
 	isInPlannedOutage bool      // it is Planned because an operator has stopped a node
 	isStarting        bool      // the service only lacks tasks that are starting, and none of them has failed

@@ -71,6 +71,9 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 		f.Planned = f.Code == CodeNotListening // its program may be slow to start
 	default:
 		f = f.critical().asCause()
+		if f.Code == CodeTaskRestarting && symptom.Since != nil {
+			f.firstCrash = symptom.Since.AsTime()
+		}
 	}
 	return f
 }

@@ -32,6 +32,9 @@ func (t *trackedProblem) update(current sighting, row *api.Problem, previous, no
 		t.unreportedFor = 0
 	} else if current.countsTowardNotice() {
 		t.unreportedFor += now.Sub(previous)
+		if !t.wasRaised { // otherwise operators may already know of the earlier crashes
+			t.unreportedFor = max(t.unreportedFor, current.crashingFor(now))
+		}
 	}
 	t.sighting = current
 	t.lastSeen = now
@@ -96,6 +99,16 @@ func (s sighting) countsTowardNotice() bool {
 	// that doesn't listen on its port. Its program may only be slow to start, so its finding is planned until a client
 	// fails. It should then be raised without another full wait.
 	return !s.Planned || s.Code == CodeNotListening
+}
+
+// crashingFor returns how long a service's only task has kept crashing, or 0. It takes several crashes to become a
+// finding, but clients have failed since the first one, so that time counts toward Notice.
+func (s sighting) crashingFor(now time.Time) time.Duration {
+	hasCause := s.cause != Subject{} // it must not be raised before its cause is
+	if s.firstCrash.IsZero() || hasCause {
+		return 0
+	}
+	return now.Sub(s.firstCrash)
 }
 
 // timing says whether it is time to raise a problem, or to end it.
