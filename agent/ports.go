@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,25 +23,35 @@ const (
 	connectTimeout = time.Second
 	// maxListening is how many of the addresses that a task listens on are reported.
 	maxListening = 5
+	// portTimesOut is the text of the symptom of a port that neither accepts nor refuses. One that refuses has no text.
+	portTimesOut = "connections to it time out"
 )
 
-// checkPorts returns a symptom for each served port that refuses connections. It skips the tasks whose ports were all
-// open recently, and updates openAt.
+// checkPorts returns a symptom for each served port that accepts no connections. It skips the tasks whose ports were
+// all open recently, and updates openAt.
 func (a *Agent) checkPorts(
 	ctx context.Context, processes map[string][]task.Processes, openAt map[string]time.Time, now time.Time,
 ) (symptoms []*api.Symptom) {
 	maps.DeleteFunc(openAt, func(_ string, at time.Time) bool { return now.Sub(at) >= recheckInterval })
+	var work sync.WaitGroup // timeouts must not add up, because the node's other symptoms wait for them
+	var mu sync.Mutex
 	for id, ports := range a.plane.ServedPorts() {
 		parts := processes[id]
 		if _, wasOpen := openAt[id]; wasOpen || len(parts) == 0 {
 			continue
 		}
 		suspects := a.withoutListener(ports, parts[0]) // a task and its sidecars share one network namespace
-		closed := a.closedPorts(ctx, suspects, parts)
-		if len(closed) == 0 {
-			openAt[id] = now
-		}
-		symptoms = append(symptoms, closed...)
+		openAt[id] = now
+		work.Go(func() {
+			closed := a.closedPorts(ctx, suspects, parts)
+			mu.Lock()
+			defer mu.Unlock()
+			symptoms = append(symptoms, closed...)
+		})
+	}
+	work.Wait()
+	for _, s := range symptoms {
+		delete(openAt, s.Task)
 	}
 	return symptoms
 }
@@ -57,14 +68,17 @@ func (a *Agent) withoutListener(ports []*api.Target, p task.Processes) []*api.Ta
 	})
 }
 
-// closedPorts connects to ports of one task, and returns a symptom for each that refuses.
+// closedPorts connects to ports of one task, and returns a symptom for each that refuses, up to the first that times
+// out.
 func (a *Agent) closedPorts(ctx context.Context, ports []*api.Target, parts []task.Processes) (all []*api.Symptom) {
 	for _, t := range ports {
 		conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", t.Address)
 		if err == nil {
 			conn.Close()
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
+		var netErr net.Error
+		hasTimedOut := errors.As(err, &netErr) && netErr.Timeout() && ctx.Err() == nil
+		if !hasTimedOut && !errors.Is(err, syscall.ECONNREFUSED) {
 			continue
 		}
 		listening, isKnown := a.usage.Listening(parts)
@@ -77,6 +91,10 @@ func (a *Agent) closedPorts(ctx context.Context, ports []*api.Target, parts []ta
 		}
 		s.Port = t.Port
 		all = append(all, s)
+		if hasTimedOut {
+			s.Text = portTimesOut
+			break // each further port could take as long
+		}
 	}
 	return all
 }

@@ -186,9 +186,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	p := &api.ServiceProblem{Service: svc.Name, Code: first.Kind, Note: true, Since: earliestStart(all)}
 	switch first.Kind {
 	case api.SymptomNotListening:
-		p.Text = fmt.Sprintf("port %d is closed in %s, so connections to it are refused; the program listens on %s",
-			first.Port, tasks, cmp.Or(prose.List(first.Listening), "no TCP port"))
-		p.Advice = listenAdvice(svc, first)
+		p.Text, p.Advice = describePort(svc, first, tasks)
 	case api.SymptomOutOfMemory:
 		p.Text = fmt.Sprintf("out of memory in %s: the kernel has killed %s, and the task keeps running",
 			tasks, processes(count))
@@ -234,6 +232,17 @@ func processes(n uint64) string {
 		return "1 process"
 	}
 	return fmt.Sprintf("%d processes", n)
+}
+
+// describePort returns what is wrong with a port of some tasks, and the next step.
+func describePort(svc *api.Service, symptom *api.Symptom, tasks string) (text, advice string) {
+	listens := "the program listens on " + cmp.Or(prose.List(symptom.Listening), "no TCP port")
+	if symptom.Text != "" { // only a port that doesn't respond at all has a text
+		text = fmt.Sprintf("port %d doesn't respond in %s: %s; %s", symptom.Port, tasks, symptom.Text, listens)
+		return text, "check that the program accepts connections on that port, and that no firewall drops them"
+	}
+	text = fmt.Sprintf("port %d is closed in %s, so connections to it are refused; %s", symptom.Port, tasks, listens)
+	return text, listenAdvice(svc, symptom)
 }
 
 // listenAdvice returns the next step for a port that is closed.

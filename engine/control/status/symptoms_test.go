@@ -42,6 +42,8 @@ func TestSymptoms(t *testing.T) {
 	closed := func(task string, listening ...string) *api.Symptom {
 		return &api.Symptom{Kind: api.SymptomNotListening, Task: "app/web." + task, Port: 80, Listening: listening}
 	}
+	silent := closed("1#1", "0.0.0.0:80")
+	silent.Text = "connections to it time out"
 	killed := func(n uint64) *api.Symptom {
 		return &api.Symptom{Kind: api.SymptomOutOfMemory, Task: "app/web.1#1", Count: n}
 	}
@@ -60,6 +62,7 @@ func TestSymptoms(t *testing.T) {
 		"clients fail": {[]*api.Symptom{closed("1#1", "[::]:3000"), failing(0)},
 			"port 80 is closed in web.1 … listens on [::]:3000 => declare the program's port"},
 		"it is slow to start":       {[]*api.Symptom{closed("1#1")}, "note: port 80 … health check"},
+		"it times out":              {[]*api.Symptom{silent}, "note: port 80 doesn't respond in web.1 … firewall"},
 		"errors":                    {[]*api.Symptom{failing(0)}, "95 of the last 100 requests through a … it broke"},
 		"one kill":                  {[]*api.Symptom{killed(1)}, "note: out of memory in web.1 … 1 process,"},
 		"many kills":                {[]*api.Symptom{killed(3)}, "out of memory in web.1 … 3 processes"},
