@@ -33,10 +33,7 @@ func (a *Agent) sampleTasks(ctx context.Context, processes map[string][]task.Pro
 		c := a.usage.Condition(parts)
 		c.Paused = c.Paused && !a.worker.IsFrozen(id) // a pause for a backup is no symptom
 		sample.Tasks[id] = symptom.Task{Condition: c, StartedAt: a.worker.StartedAt(id)}
-		if warning := a.worker.Warning(id); warning.Text != "" {
-			s := symptom.OfTask(api.SymptomWarning, id)
-			s.Text = warning.Text
-			s.Advice = warning.Advice
+		if s := a.warningOf(id, parts); s != nil {
 			sample.Current = append(sample.Current, s)
 		}
 	}

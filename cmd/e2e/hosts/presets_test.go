@@ -155,3 +155,27 @@ func (p preset) redis() {
 	p.orch("volume", "restore", p.data, "-y")
 	p.prints("^42\n", "exec", p.db, "redis-cli", "GET", "answer")
 }
+
+// Redis keeps passing its check when the disk of its data fails.
+func TestRedisOnAReadOnlyDisk(t *testing.T) {
+	t.Parallel()
+	testneed.Programs(t, "busybox", "setpriv", "redis-server", "mkfs.ext4")
+	p := preset{world: newDockerHosts(t, 1)}
+	h := p.Hosts[0]
+	postgresHosts{recipes{preset: p}}.docker(h, "sh -e testdata/redis-image.sh layout:redis")
+	shell := func(script string) { e2e.Must(t, e2e.On(t, h, "sh", "-ec", script).Run()) }
+	shell(`mkdir -p /var/srv/disk; mkfs.ext4 -q /tmp/redis.img 32M
+		mount -o loop /tmp/redis.img /var/srv/disk; mkdir /var/srv/disk/redis`)
+	playbook := filepath.Join(p.Dir, "s.star")
+	e2e.Must(t, os.WriteFile(playbook, []byte(`stack("cache", services = [service("db", image = "layout:redis",
+    mounts = [bind("/var/srv/disk/redis", "/data")], health = health.cmd(["redis-cli", "PING"]))])`), 0o600))
+	p.orch("cluster", "init", "--advertise", h.Addr)
+	p.orch("deploy", "--yes", playbook)
+	p.orch("exec", "cache/db", "redis-cli", "SET", "answer", "42")
+
+	shell("mount -o remount,ro /var/srv/disk")
+	p.Doctor(h).Finds("the disk of its mount /data is read-only")
+	shell("mount -o remount,rw /var/srv/disk")
+	p.Doctor(h).Healed()
+	require.Equal(t, "42", p.orch("exec", "cache/db", "redis-cli", "GET", "answer"))
+}
