@@ -102,6 +102,7 @@ def test_guarded_takes_increasing_weights(t):
 def test_guarded_warns_that_connections_show_no_errors(t):
     params = {"strategy": "guarded", "protocol": "tcp"}
     t.contains(t.plan("testdata/traffic.star", params).warnings[0], "never sees an HTTP error")
+    t.contains(t.plan("testdata/traffic.star", {"strategy": "guarded", "port": 0}).warnings[0], "publishes no port")
 
 def test_guarded_survives_its_leaders(t):
     succeeds(t, guard(t, 500, {"standby": "3s"}, kill_leader_at = "every"))
