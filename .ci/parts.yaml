@@ -70,7 +70,7 @@
     - cmd/e2e/hosts/*nat_test.go
 
 - target: test-hosts
-  run: [VolumesOnHosts, SetsKeep, Presets, DatabaseRecipes]
+  run: [VolumesOnHosts, SetsKeep, Presets, RedisOnAReadOnlyDisk, DatabaseRecipes]
   time: 24m
   paths:
     - agent/backup
