@@ -31,7 +31,7 @@ type Symptom struct {
 	// not_listening | requests_failing | out_of_memory | out_of_pids | task_paused | task_warning
 	Kind    string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"` // id
-	Task    string `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`       // id; empty for requests_failing
+	Task    string `protobuf:"bytes,3,opt,name=task,proto3" json:"task,omitempty"`       // id; empty if a whole version fails
 	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"` // of requests_failing
 	// Of not_listening: the port that refuses connections, and the addresses that the task listens on, as host:port.
 	Port      uint32   `protobuf:"varint,5,opt,name=port,proto3" json:"port,omitempty"`

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -16,7 +15,7 @@ type symptomNotes struct {
 	view     state.View
 	now      time.Time
 	problems map[string][]*api.ServiceProblem // by service
-	failing  map[string][]string              // by service: the versions whose requests fail
+	failing  map[string]map[string]bool       // by service: the tasks whose requests fail
 
 	// Tasks come sorted by service, so it is enough to remember the last result of hasSymptoms.
 	lastService     string
@@ -25,7 +24,7 @@ type symptomNotes struct {
 
 func newSymptomNotes(v state.View, now time.Time) *symptomNotes {
 	return &symptomNotes{
-		view: v, now: now, problems: map[string][]*api.ServiceProblem{}, failing: map[string][]string{},
+		view: v, now: now, problems: map[string][]*api.ServiceProblem{}, failing: map[string]map[string]bool{},
 	}
 }
 
@@ -35,13 +34,13 @@ func (s *symptomNotes) of(t *api.Task, n *api.Node) string {
 		return ""
 	}
 	for _, symptom := range n.GetFacts().GetSymptoms() {
-		if symptom.Task == t.Id {
+		if symptom.Task == t.Id && symptom.Kind != api.SymptomRequestsFailing {
 			return status.TaskProblem(s.view.Service(t.ServiceId), symptom).Text
 		}
 	}
 	for _, p := range s.serviceProblems(t) {
-		isOfVersion := p.Code == api.SymptomRequestsFailing && slices.Contains(s.failing[t.ServiceId], t.Version)
-		if p.Slot == t.SlotId || isOfVersion {
+		isFailing := p.Code == api.SymptomRequestsFailing && s.failing[t.ServiceId][t.Id]
+		if p.Slot == t.SlotId || isFailing {
 			return p.Text
 		}
 	}
@@ -60,7 +59,7 @@ func (s *symptomNotes) serviceProblems(t *api.Task) []*api.ServiceProblem {
 	svc := s.view.Service(t.ServiceId)
 	all := status.Service(s.view, svc, s.now).Problems
 	s.problems[t.ServiceId] = all
-	s.failing[t.ServiceId] = status.FailingVersions(s.view, svc)
+	s.failing[t.ServiceId] = status.FailingTasks(s.view, svc)
 	return all
 }
 

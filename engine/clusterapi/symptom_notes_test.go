@@ -37,3 +37,25 @@ func TestFailingRequestsAreOnlyNotedOnTasksOfTheirVersion(t *testing.T) {
 		require.Equal(t, task.Version == failing, strings.Contains(task.String(), "status 500"), task.Id)
 	}
 }
+
+func TestOneFailingReplicaIsTheOnlyOneWithANote(t *testing.T) {
+	d := awaitDesk{desk: newDesk(t)}
+	d.deployWeb("web:1")
+	d.scaleWeb(3)
+	d.finish()
+	require.NoError(t, d.world.Advance(time.Second))
+	bad := d.View().TasksOf("s/web")[1]
+	node := d.View().Node(bad.NodeId)
+	facts := proto.CloneOf(node.Facts)
+	facts.Symptoms = []*api.Symptom{{
+		Kind: api.SymptomRequestsFailing, Service: "s/web", Version: bad.Version, Task: bad.Id,
+		LastFailure: "status 500", LastFailureAt: timestamppb.New(d.world.Now),
+	}}
+	require.NoError(t, d.world.NodeSet(node.Name, &api.SetNode{Facts: facts}))
+
+	list, err := d.ListTasks(t.Context(), connect.NewRequest(&api.ListTasksRequest{}))
+	require.NoError(t, err)
+	for _, task := range list.Msg.Tasks {
+		require.Equal(t, task.Id == bad.Id, strings.Contains(task.String(), "status 500"), task.Id)
+	}
+}

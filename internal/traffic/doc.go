@@ -10,4 +10,6 @@
 // A request that hangs, or whose client gives up, may be a long poll. So each rule is applied twice, to errors alone
 // and to errors and such stalls together (measure.go). Stalls then only count as far as the old version had fewer, and
 // they can't hide errors.
+//
+// Judge compares two versions. A Monitor follows a service over time, and finds when its clients fail (monitor.go).
 package traffic

@@ -11,8 +11,8 @@ import (
 
 // Nodes count requests separately for each version. So all requests to a canary may fail while most clients are served.
 
-// FailingVersions returns the sorted versions of a service whose requests fail.
-func FailingVersions(v state.View, svc *api.Service) (versions []string) {
+// failingVersions returns the sorted versions of a service whose requests fail, at one task or at all.
+func failingVersions(v state.View, svc *api.Service) (versions []string) {
 	byKind, _ := currentSymptoms(v, svc)
 	for _, symptom := range byKind[api.SymptomRequestsFailing] {
 		versions = append(versions, symptom.Version)
@@ -31,7 +31,7 @@ func AbortAdvice(v state.View, svc *api.Service) string {
 	if !CanAbort(r) || rollout.IsRevert(r) {
 		return ""
 	}
-	if !slices.Equal(FailingVersions(v, svc), []string{r.ToVersion}) {
+	if !slices.Equal(failingVersions(v, svc), []string{r.ToVersion}) {
 		return ""
 	}
 	return "to withdraw the failing new version, run `orch rollout abort " + svc.Id + "`"
@@ -39,7 +39,7 @@ func AbortAdvice(v state.View, svc *api.Service) string {
 
 // countedRequests names the requests that a service's symptoms count, such as "requests to the new version".
 func countedRequests(v state.View, svc *api.Service) string {
-	failing := FailingVersions(v, svc)
+	failing := failingVersions(v, svc)
 	isUncounted := func(t *api.Task) bool { return state.Serving(t) && !slices.Contains(failing, t.Version) }
 	r := v.Rollout(svc.RolloutId)
 	switch {

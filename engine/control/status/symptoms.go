@@ -36,17 +36,18 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	}
 	byKind, failingNodes := currentSymptoms(s.view, s.svc)
 	failing := byKind[api.SymptomRequestsFailing]
+	isCauseKnown := false
 	for _, kind := range causes {
 		if byKind[kind] == nil {
 			continue
 		}
 		problem := TaskProblem(s.svc, byKind[kind]...)
-		if failing != nil {
+		if mayExplain(byKind[kind], failing) {
+			isCauseKnown = true
 			problem.Note = false // clients are affected, so it is more than a note
 		}
 		all = append(all, problem)
 	}
-	isCauseKnown := len(all) > 0
 	if failing != nil && !isCauseKnown {
 		all = append(all, s.requestsProblem(failing, failingNodes))
 	}
@@ -85,6 +86,9 @@ func currentSymptoms(v state.View, svc *api.Service) (byKind map[string][]*api.S
 
 // requestsProblem returns the problem that requests through some nodes fail for an unknown reason.
 func (s *summary) requestsProblem(symptoms []*api.Symptom, nodes []string) *api.ServiceProblem {
+	if !slices.ContainsFunc(symptoms, isOfVersion) {
+		return s.failingTasksProblem(symptoms, nodes)
+	}
 	failed := sum(symptoms, (*api.Symptom).GetCount)
 	requests := sum(symptoms, (*api.Symptom).GetRequests)
 	return &api.ServiceProblem{
@@ -159,15 +163,14 @@ func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
 }
 
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say
-// nothing about a version if one of its tasks has become ready since, or if all of them are being stopped.
+// nothing if one of the tasks that they are about has become ready since, or if all of them are being stopped.
 func isCurrent(v state.View, symptom *api.Symptom) bool {
-	if symptom.Task != "" {
+	if symptom.Kind != api.SymptomRequestsFailing {
 		return state.Wanted(v.Task(symptom.Task))
 	}
-	// Failing requests belong to a version, not to a task.
 	var newest time.Time
 	for _, t := range v.TasksOf(symptom.Service) {
-		if t.Version == symptom.Version && state.Serving(t) {
+		if isFailing(t, []*api.Symptom{symptom}) && state.Serving(t) {
 			newest = span.Later(newest, t.Status.ReadySince.AsTime())
 		}
 	}
@@ -210,7 +213,7 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 		advice := names.Replace(first.Advice)
 		p.Text = tasks + ": " + first.Text
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
-	case api.SymptomRequestsFailing: // no task has it
+	case api.SymptomRequestsFailing: // requestsProblem words it
 	}
 	return p
 }

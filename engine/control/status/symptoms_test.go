@@ -53,6 +53,11 @@ func TestSymptoms(t *testing.T) {
 			LastFailureAt: timestamppb.New(simulate.Epoch.Add(time.Minute - ago)),
 		}
 	}
+	failingAt := func(task string, ago time.Duration) *api.Symptom {
+		symptom := failing(ago)
+		symptom.Task = "app/web." + task
+		return symptom
+	}
 	for name, c := range map[string]struct {
 		symptoms []*api.Symptom
 		want     string // its start, and after " … " a later part
@@ -61,6 +66,16 @@ func TestSymptoms(t *testing.T) {
 			"note: port 80 is closed in web.1 and web.2 … 0.0.0.0 instead of 127.0.0.1"},
 		"clients fail": {[]*api.Symptom{closed("1#1", "[::]:3000"), failing(0)},
 			"port 80 is closed in web.1 … listens on [::]:3000 => declare the program's port"},
+		"one replica fails": {[]*api.Symptom{failingAt("2#1", 0)},
+			"95 of the last 100 requests to web.2 through a have failed, while the rest … " +
+				"`orch logs app/web.2 --since 5m`; to replace the service's tasks, run `orch service restart app/web`"},
+		"each replica fails": {[]*api.Symptom{failingAt("1#1", 0), failingAt("2#1", 0)},
+			"190 of the last 200 requests to web.1 and web.2 through a have failed: it broke"},
+		"the replica has a cause": {[]*api.Symptom{killed(1), failingAt("1#1", 0)}, "out of memory in web.1"},
+		"another replica has one": {[]*api.Symptom{killed(1), failingAt("2#1", 0)},
+			"note: out of memory in web.1 … \n95 of the last 100 requests to web.2"},
+		"the replica is gone":       {[]*api.Symptom{failingAt("3#1", 0)}, ""},
+		"the replica is ready anew": {[]*api.Symptom{failingAt("2#1", time.Hour)}, ""},
 		"it is slow to start":       {[]*api.Symptom{closed("1#1")}, "note: port 80 … health check"},
 		"it times out":              {[]*api.Symptom{silent}, "note: port 80 doesn't respond in web.1 … firewall"},
 		"errors":                    {[]*api.Symptom{failing(0)}, "95 of the last 100 requests through a … it broke"},
@@ -83,7 +98,7 @@ func TestSymptoms(t *testing.T) {
 			got := said(t, w)
 			start, later, _ := strings.Cut(c.want, " … ")
 			require.True(t, strings.HasPrefix(got, start) && strings.Contains(got, later), got)
-			require.Equal(t, min(len(c.want), 1), strings.Count(got, "\n"), got)
+			require.Equal(t, min(len(c.want), 1)+strings.Count(c.want, "\n"), strings.Count(got, "\n"), got)
 			require.NoError(t, w.NodeDown("a"))
 			require.Empty(t, said(t, w), "what a node has said before it went down is old")
 		})
