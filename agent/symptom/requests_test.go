@@ -123,7 +123,6 @@ func TestTwoOfThreeFailAsInTheOldVersion(t *testing.T) {
 
 func TestAPartialOutageDoesNotFlap(t *testing.T) {
 	atEachRate(t, func(t *testing.T, s *site) {
-		s.gap = min(s.gap, 20*time.Second)
 		s.sendRandomly(max(300, int(time.Minute/s.gap)), 0.75, ledger.Failed)
 		require.Len(t, s.symptoms, 1)
 		require.LessOrEqual(t, s.raised, 2, "its first success may end it once")
@@ -146,7 +145,7 @@ func TestTenFailuresInARow(t *testing.T) {
 		reported := s.symptoms[0]
 		s.wait(time.Minute)
 		require.Equal(t, reported.String(), s.symptoms[0].String(), "time alone doesn't change the node's facts")
-		s.wait(5*gap + quietTime)
+		s.wait(10*gap + quietTime)
 		require.Empty(t, s.symptoms, gap)
 	}
 }

@@ -3,13 +3,15 @@ package traffic
 import (
 	"slices"
 	"time"
+
+	"orch/internal/span"
 )
 
 const (
 	// QuietTime is how long an outage outlasts its last failure, unless requests show that it is over.
 	QuietTime = 5 * time.Minute
 	// Where requests are rare, it lasts for quietGaps of the usual gaps between them instead, up to maxQuietTime.
-	quietGaps = 5
+	quietGaps = 10
 	// maxQuietTime is the longest time that an outage outlasts its last failure.
 	maxQuietTime = 24 * time.Hour
 	// recovered is the evidence that ends an outage in which some requests have always succeeded.
@@ -53,7 +55,8 @@ func (e episode) isOver(requests Timeline, now time.Time) bool {
 	if requests.Sum().Failures() == 0 || requests.Sum().IsMostlyServed() {
 		return true // as when the requests that hung have been answered after all
 	}
-	return e.hasRecovered(requests) || now.Sub(requests.lastFailureAt(now)) > requests.quietTime()
+	quietSince := span.Later(requests.lastFailureAt(now), requests[len(requests)-1].At)
+	return e.hasRecovered(requests) || now.Sub(quietSince) > requests.quietTime()
 }
 
 // hasRecovered reports whether the latest requests work, and by more than the luck that some had during the outage.
@@ -102,15 +105,15 @@ func (l Timeline) lastFailureAt(now time.Time) (last time.Time) {
 	return last
 }
 
-// quietTime returns how long an outage with these requests lasts without another failure.
+// quietTime returns how long an outage with these requests lasts without another request.
 func (l Timeline) quietTime() time.Duration {
-	latest := l.last(Telling)
+	latest := l.last(5 * Telling) // fewer gaps vary too much
 	gaps := make([]time.Duration, len(latest))
 	for i := 1; i < len(latest); i++ {
 		gaps[i] = latest[i].At.Sub(latest[i-1].At)
 	}
 	slices.Sort(gaps)
-	return QuietTimeFor(gaps[len(gaps)/2])
+	return QuietTimeFor(gaps[len(gaps)*3/4]) // the upper quartile, as most random gaps are short
 }
 
 // QuietTimeFor returns how long an outage outlasts its last failure, given the usual gap between requests.
