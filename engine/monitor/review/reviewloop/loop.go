@@ -20,7 +20,7 @@ import (
 const (
 	// passEvery is how often the loop looks for counts that are due.
 	passEvery = 2500 * time.Millisecond
-	// queriesPerPass limits the cost in a large cluster, where counts are then less frequent. A count queries each node.
+	// queriesPerPass limits the cost in a large cluster, where counts become rarer. A count queries each node.
 	queriesPerPass = 500
 	// countsPerPass does the same for a few nodes with many services.
 	countsPerPass = 32
