@@ -79,7 +79,8 @@ var watchOp = op(&Func{
 		"doubts, it takes up to 30s longer.\n" +
 		"Once the new version has all traffic, it is compared with the old version's last requests. If it looks " +
 		"worse and the strategy has split the traffic before, the old tasks get half of it again for up to 30s, " +
-		"which tells a bad version from a burst or an outage. The result's .requests is how many both versions got.",
+		"which tells a bad version from a burst or an outage. After that, it is watched for at least 30s more. " +
+		"The result's .requests is how many both versions got.",
 	Params: []Param{
 		{Name: "duration", Kind: durationKind, Position: true, Doc: `How long to watch; "0s" does nothing.`},
 		{Name: "error_rate", Kind: marginKind, Default: "0.01",

@@ -13,10 +13,15 @@ const (
 // riskRatios are the alternatives of the test: how many times as often a worse version fails.
 var riskRatios = []float64{3, 10, 100, 10_000}
 
-// doubt returns the evidence that some requests have fared worse than old ones. The mean of two tests keeps the
+// doubt returns the evidence that some requests have fared worse than old ones. The mean of the tests keeps the
 // guarantee of the levels, which their maximum wouldn't.
 func doubt(current, old Tally, margin float64) float64 {
-	return (byErrors.evidence(current, old, margin) + byFailures.evidence(current, old, margin)) / 2
+	measures := []measure{byErrors, byLosses, byFailures}
+	sum := 0.0
+	for _, m := range measures {
+		sum += m.evidence(current, old, margin)
+	}
+	return sum / float64(len(measures))
 }
 
 // evidence returns how much likelier the failures are if the current version is worse than if it isn't, or 0 if its

@@ -24,6 +24,9 @@ const (
 	Recheck
 )
 
+// UsesBaseline reports whether a method compares different periods.
+func (m Method) UsesBaseline() bool { return m == WithBaseline || m == Screening }
+
 // Question says which requests to judge, and how.
 type Question struct {
 	Method Method
@@ -46,6 +49,12 @@ type Verdict struct {
 // IsBad reports whether the new version is worse or broken.
 func (v Verdict) IsBad() bool { return v.Finding == api.FindingWorse || v.Finding == api.FindingBroken }
 
+// HasUsualStalls reports whether some requests to the new version stall, and about as many to the old one did.
+func (v Verdict) HasUsualStalls() bool {
+	isAlike := v.Finding == "" || v.Finding == api.FindingUnproven
+	return isAlike && v.New.Stalls() > 0 && v.Old.Stalls()+v.Old.Slow > 0
+}
+
 // Judge compares the requests to a new version with the requests to an old one, which may have had none.
 func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	requests := newVersion.Timeline()
@@ -54,7 +63,7 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 		old: oldVersion.Timeline(),
 	}
 	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum()}
-	if q.Method == WithBaseline || q.Method == Screening {
+	if q.Method.UsesBaseline() {
 		verdict.Old = c.old.Sum()
 	}
 	if isBroken(c.record, c.old, q.Margin) {
@@ -107,7 +116,10 @@ const minFailingSpells = 3
 
 // findWithoutProof returns how much speaks against a version that is neither broken nor clearly worse.
 func (c comparison) findWithoutProof(current, old Tally) string {
-	evidence := max(doubt(current, old, c.Margin), byOutlook.evidence(current, old, c.Margin))
+	evidence := doubt(current, old, c.Margin)
+	if c.Method == SideBySide { // a baseline has no waiting requests, however slow its version was
+		evidence = max(evidence, byOutlook.evidence(current, old, c.Margin))
+	}
 	switch {
 	case evidence >= suspicious || c.hasOnlyFailed():
 		return api.FindingSuspicious
@@ -129,11 +141,12 @@ func (c comparison) hasOnlyFailed() bool {
 // findOnRecheck returns what a recheck has found so far, if the comparison side by side isn't conclusive.
 func (c comparison) findOnRecheck(current, old Tally) string {
 	baseline := c.old.Before(c.Since)
-	if byOutlook.evidence(old, baseline.Sum(), c.Margin) >= suspicious {
+	if doubt(old, baseline.Sum(), c.Margin) >= suspicious {
 		return api.FindingBothFailing
 	}
 	// Sticky clients stay with the new version, so the old one may get no requests to compare with.
-	if len(c.current.spells()) > 1 && isBroken(c.current, c.old, c.Margin) {
+	unexcused := c.record.Since(c.Since)
+	if len(unexcused.spells()) > 1 && isBroken(unexcused, c.old, c.Margin) {
 		return api.FindingWorse
 	}
 	if current.Decided() == 0 { // nothing has cleared it yet

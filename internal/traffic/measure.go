@@ -8,11 +8,15 @@ type measure struct {
 
 var (
 	byErrors = measure{against: Tally.Errors, alike: Tally.Errors}
+	// byLosses leaves out the requests that may still be answered, so that slow responses can't excuse missing ones.
+	byLosses = measure{against: lost, alike: lost}
 	// A long poll to the old version has usually been answered by the time that one to the new version seems to hang.
 	byFailures = measure{against: Tally.Failures, alike: failedOrLate}
 	// byOutlook assumes that the requests which are waiting will hang. It is a reason to wait, and never proof.
 	byOutlook = measure{against: func(t Tally) int { return t.Failures() + t.Waiting }, alike: failedOrLate}
 )
+
+func lost(t Tally) int { return t.Errors() + t.Abandoned }
 
 func failedOrLate(t Tally) int { return t.Failures() + t.Slow + t.Waiting }
 

@@ -56,14 +56,13 @@ func measure(
 	}
 }
 
-// bySecond returns the requests in a window as a proxy reports them, as if they had all gone to one task. The baseline
-// before the window has ever longer steps, so that it reaches back for hours at little cost.
+// bySecond returns the requests in a window as a proxy reports them, as if they had all gone to one task.
 func bySecond(within func(time.Duration) *api.TrafficCount, window time.Duration) *api.TrafficCount {
 	const baselineRequests, maxAge = 1000, 24 * time.Hour
 	task := &api.TaskTraffic{Task: "all"}
 	wanted := within(window).Requests + baselineRequests
 	newer := &api.TrafficCount{}
-	for age := time.Second; age < maxAge && newer.Requests < wanted; age += max(time.Second, (age-window)/10) {
+	for age := time.Second; age < maxAge && newer.Requests < wanted; age = nextAge(age, window) {
 		sum := within(age)
 		if requests := sum.Requests - newer.Requests; requests > 0 {
 			failed := min(sum.Failures-newer.Failures, requests)
@@ -75,6 +74,13 @@ func bySecond(within func(time.Duration) *api.TrafficCount, window time.Duration
 	}
 	slices.Reverse(task.Seconds)
 	return &api.TrafficCount{Tasks: []*api.TaskTraffic{task}}
+}
+
+// nextAge returns the age of the next older moment of a report. The steps are a second at both ends of the window, and
+// grow with the distance from them, so that a report reaches back for hours at little cost.
+func nextAge(age, window time.Duration) time.Duration {
+	distance := min(age, (age - window).Abs())
+	return age + max(time.Second, (distance/4).Truncate(time.Second))
 }
 
 func asRate(v starlark.Value) (float64, bool) {

@@ -106,7 +106,7 @@ func TestRecheckSurvivesItsLeader(t *testing.T) {
 func TestDependencyThatStaysDownLeavesTheVersionUntested(t *testing.T) {
 	s := standingBy(t, blueGreen)
 	s.failBetween(s.world.Now, s.world.Now.Add(time.Hour))
-	require.True(t, s.world.SetReady(s.world.State.View().TasksOf("app/db")[0].Id, false))
+	s.setDatabaseReady(false)
 	requireSucceeded(t, s.finish(), "db, which it depends on, has been down")
 }
 
@@ -152,4 +152,72 @@ func TestEarlierDeploymentOfAVersionDoesNotCount(t *testing.T) {
 	s.respond = nil
 	s.run(2 * time.Second)
 	requireSucceeded(t, s.release(), "failed 0 of")
+}
+
+// slowSite returns a site that takes some time for each response, and whose new version fails some requests.
+func slowSite(t *testing.T, latency time.Duration, isFailing func(*site, request) bool, failure response) *site {
+	s := newSite(t, testseed.Rand(t), 20)
+	s.respond = func(r request) response {
+		if r.isNew && isFailing(s, r) {
+			return failure
+		}
+		return response{ledger.Served, latency}
+	}
+	s.warmUp()
+	return s
+}
+
+func TestUsualLatencyIsNoOutageOfTheOldVersion(t *testing.T) {
+	atFullLoad := func(s *site, r request) bool { return s.routing.New == 100 && r.number%4 == 0 }
+	requireRolledBack(t, slowSite(t, 3*time.Second, atFullLoad, failed).release(), "keeps failing with all of them")
+}
+
+func TestSlowResponsesDoNotExcuseMissingOnes(t *testing.T) {
+	always := func(*site, request) bool { return true }
+	s := slowSite(t, 12*time.Second, always, response{ledger.Abandoned, 20 * time.Second})
+	requireRolledBack(t, s.release(), "hanging")
+}
+
+func TestLongPollsAreNotCalledFailures(t *testing.T) {
+	never := func(*site, request) bool { return false }
+	requireSucceeded(t, slowSite(t, 25*time.Second, never, failed).release(), "the new version failed 0 of")
+}
+
+func TestDependencyExcusesNothingThatTheOldVersionServes(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.setDatabaseReady(false)
+	everythingFails(s)
+	requireRolledBack(t, s.finish(), "in a recheck")
+}
+
+func TestWatchEndsWhileADependencyFlaps(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.failBetween(s.world.Now, s.world.Now.Add(time.Hour))
+	for i := range 20 {
+		s.run(12 * time.Second)
+		s.setDatabaseReady(i%2 == 1)
+	}
+	require.Equal(t, api.OutcomeSucceeded, s.rollout().Outcome)
+}
+
+func TestVersionThatCollapsesLateInEachStandbyIsRolledBack(t *testing.T) {
+	s := standingBy(t, guarded)
+	relievedAt := s.world.Now
+	s.respond = failIf(func(r request) bool {
+		if s.routing.New < 100 {
+			relievedAt = r.at
+		}
+		return r.at.Sub(relievedAt) > 25*time.Second
+	})
+	requireRolledBack(t, s.finish(), "keeps failing with all of them")
+}
+
+func TestBaselineOutlastsTheProxies(t *testing.T) {
+	s := standingBy(t, guarded)
+	s.run(3 * time.Second)
+	for _, n := range s.nodes {
+		n.ledger = ledger.Ledger{} // as after an upgrade
+	}
+	oneInTenFails(s)
+	requireRolledBack(t, s.finish(), "after the switch")
 }

@@ -91,17 +91,16 @@ func silentNode(s *site) {
 // databaseOutage fails all requests for a minute, from some time in the standby. The database's health check takes
 // 30 seconds to notice.
 func databaseOutage(s *site) {
-	setReady := func(isReady bool) func(time.Time) {
-		return func(time.Time) {
-			require.True(s.t, s.world.SetReady(s.world.State.View().TasksOf("app/db")[0].Id, isReady))
-		}
-	}
 	s.onSwitch = func() {
 		from := s.within(30 * time.Second)
 		s.failBetween(from, from.Add(time.Minute))
-		s.at(from.Add(30*time.Second), setReady(false))
-		s.at(from.Add(time.Minute), setReady(true))
+		s.at(from.Add(30*time.Second), func(time.Time) { s.setDatabaseReady(false) })
+		s.at(from.Add(time.Minute), func(time.Time) { s.setDatabaseReady(true) })
 	}
+}
+
+func (s *site) setDatabaseReady(isReady bool) {
+	require.True(s.t, s.world.SetReady(s.world.State.View().TasksOf("app/db")[0].Id, isReady))
 }
 
 // outsideOutage is like databaseOutage for a database that orch doesn't run.

@@ -28,7 +28,7 @@ func TestGuardedOnAQuietSite(t *testing.T) {
 		return string(out), err
 	}
 
-	visitors := w.visit(9090, 10*time.Second)
+	visitors := w.trickle(9090, 10*time.Second)
 	out, err := release("v2")
 	visitors.stop()
 	visitors.work.Wait()
@@ -37,7 +37,7 @@ func TestGuardedOnAQuietSite(t *testing.T) {
 	require.LessOrEqual(t, visitors.failed.Load(), int64(10))
 	t.Logf("one request in ten seconds: rolled back after %d failed", visitors.failed.Load())
 
-	visitors = w.visit(9090, time.Minute)
+	visitors = w.trickle(9090, time.Minute)
 	out, err = release("v3")
 	require.NoError(t, err, out)
 	require.Contains(t, out, "so it is untested")
@@ -50,8 +50,8 @@ func TestGuardedOnAQuietSite(t *testing.T) {
 	t.Logf("one request a minute: reported after %d failed", visitors.failed.Load())
 }
 
-// visit sends one request in each interval, to each host in turn.
-func (w *world) visit(port int, interval time.Duration) *load {
+// trickle sends one request in each interval, to each host in turn.
+func (w *world) trickle(port int, interval time.Duration) *load {
 	l, ctx := w.newLoad()
 	client := &http.Client{Timeout: 40 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	l.work.Go(func() {

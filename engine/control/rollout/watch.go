@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/internal/span"
 )
 
 // A watch counts the requests to both versions again and again (watch_count.go), and package traffic judges each count.
@@ -94,9 +95,6 @@ func nextCountAt(op *api.Op, last *api.Sample) time.Time {
 // isGoodEnough reports whether a watch that hasn't found the new version bad may pass now. The earlier it ends, the
 // less doubt it tolerates.
 func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
-	if s.now.Sub(op.Watch.ClearedAt.AsTime()) < probationTime {
-		return false // it has yet to show that it can bear all requests again
-	}
 	if s.isOvertimeOver(op) {
 		return true
 	}
@@ -106,7 +104,7 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 	if len(sample.SilentNodes) > 0 && sample.Requests+sample.OldRequests < fewRequests {
 		return false // a silent node may have had all the traffic
 	}
-	if !s.now.Before(op.Deadline.AsTime()) {
+	if !s.now.Before(endOfWatch(op)) {
 		return sample.Finding != api.FindingSuspicious
 	}
 	hasEnoughRequests := op.Count > 0 && sample.Requests >= uint64(op.Count) // Count is the strategy's `enough`
@@ -114,5 +112,10 @@ func (s *step) isGoodEnough(op *api.Op, sample *api.Sample) bool {
 }
 
 func (s *step) isOvertimeOver(op *api.Op) bool {
-	return !s.now.Before(op.Deadline.AsTime().Add(overtime))
+	return !s.now.Before(endOfWatch(op).Add(overtime))
+}
+
+// endOfWatch returns a watch's deadline. After a recheck, the new version has to show again that it bears all requests.
+func endOfWatch(op *api.Op) time.Time {
+	return span.Later(op.Deadline.AsTime(), op.Watch.ClearedAt.AsTime().Add(probationTime))
 }

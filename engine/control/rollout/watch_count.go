@@ -24,6 +24,8 @@ type Count struct {
 	NewVersion, OldVersion string
 	IsMirrored             bool // the new version only gets copies of requests, so those are compared
 	Now                    time.Time
+	// Baseline is what the previous count knew of the old version. It stands in if the proxies have restarted since.
+	Baseline *api.TrafficCount
 	// Tasks are the service's tasks, and SilentAt has when their nodes last failed to answer, by node id.
 	Tasks    []*api.Task
 	SilentAt map[string]time.Time
@@ -32,7 +34,7 @@ type Count struct {
 // Windows returns how far back the requests to both versions are needed. Nodes add a baseline of earlier ones.
 func (c *Count) Windows() (toNew, toOld time.Duration) {
 	window := min(max(c.Now.Sub(c.Since), 0), maxCountWindow)
-	if c.Method == traffic.WithBaseline || c.Method == traffic.Screening {
+	if c.Method.UsesBaseline() {
 		return window, maxCountWindow
 	}
 	return window, window
@@ -42,6 +44,9 @@ func (c *Count) Windows() (toNew, toOld time.Duration) {
 func (c *Count) Judge(toNew, toOld []*api.TrafficCount, silent []string) *api.Sample {
 	window, oldWindow := c.Windows()
 	newVersion, oldVersion := traffic.VersionOf(toNew, window, c.Now), traffic.VersionOf(toOld, oldWindow, c.Now)
+	if len(oldVersion) == 0 && c.Method.UsesBaseline() {
+		oldVersion = traffic.VersionOf([]*api.TrafficCount{c.Baseline}, oldWindow, c.Since)
+	}
 	for _, t := range c.Tasks {
 		silentAt := c.SilentAt[t.NodeId]
 		if slices.Contains(silent, t.NodeId) {
@@ -55,17 +60,26 @@ func (c *Count) Judge(toNew, toOld []*api.TrafficCount, silent []string) *api.Sa
 		verdict.New = newVersion.Since(c.Since.Add(-headStart)).Timeline().Sum()
 		verdict.Old = oldVersion.Since(c.Since.Add(-headStart)).Timeline().Sum()
 	}
-	return &api.Sample{
+	return sampleOf(verdict, silent)
+}
+
+func sampleOf(verdict traffic.Verdict, silent []string) *api.Sample {
+	sample := &api.Sample{
 		Ok: true, Finding: verdict.Finding, SilentNodes: silent, Reason: failureDetails(verdict),
 		Requests: uint64(verdict.New.Requests() - verdict.New.Fresh), Failures: uint64(verdict.New.Failures()),
 		OldRequests: uint64(verdict.Old.Requests() - verdict.Old.Fresh), OldFailures: uint64(verdict.Old.Failures()),
 	}
+	if verdict.HasUsualStalls() {
+		sample.Failures, sample.OldFailures = uint64(verdict.New.Errors()), uint64(verdict.Old.Errors())
+	}
+	return sample
 }
 
 // count returns a new count for a watch, or nil if the requests are still being counted. If counting fails, the sample
 // is bad and keeps the previous numbers.
 func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
 	count := s.nextCount(op)
+	count.Baseline = &api.TrafficCount{Requests: last.OldRequests, Failures: last.OldFailures}
 	got := &api.Sample{Reason: "this engine can't run probes"}
 	if s.world.Prober != nil {
 		// The prober caches its results by key, so the time of the last count makes each count a new probe.
@@ -116,10 +130,10 @@ func (s *step) comparison(op *api.Op) (traffic.Method, time.Time) {
 		}
 		return traffic.SideBySide, span.Later(since, s.now.Add(-maxCountWindow))
 	}
-	since = span.Later(since, op.Watch.ExcusedUntil.AsTime())
 	if op.Watch.ClearedAt == nil && s.canRecheck() {
-		return traffic.Screening, since
+		return traffic.Screening, since // even if a dependency is down, as the old version may do without it
 	}
+	since = span.Later(since, op.Watch.ExcusedUntil.AsTime())
 	return traffic.WithBaseline, span.Later(since, op.Watch.ClearedAt.AsTime())
 }
 

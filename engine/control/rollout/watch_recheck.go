@@ -20,10 +20,10 @@ const (
 	// shiftTime is how long proxies may take to follow a new split of the traffic.
 	shiftTime = time.Second
 	// probationTime is how long a watch goes on at least after a recheck, or after the outage of a dependency.
-	probationTime = 15 * time.Second
+	probationTime = 30 * time.Second
 	// A version that can't bear the full load passes every recheck, and fails again within relapseTime. It gets
 	// maxRechecks of them in a row.
-	relapseTime = time.Minute
+	relapseTime = 5 * time.Minute
 	maxRechecks = 2
 )
 
@@ -60,29 +60,29 @@ func (s *step) judgeRecheck(op *api.Op, sample *api.Sample) {
 		s.failWatch(op, sample.Reason)
 	case sample.Finding == api.FindingWorse:
 		s.failWatch(op, recheckFailure(op, sample))
-	case op.Watch.ExcusedUntil.AsTime().After(since): // a dependency's health check has caught up
-		s.excuse(op)
 	case sample.Finding == "" && sample.Requests >= fewRequests:
 		s.endRecheck(op)
 	case !isOver:
 		s.out.Update = op
+	case sample.Finding == api.FindingBothFailing || op.Watch.ExcusedUntil.AsTime().After(since):
+		s.excuse(op, sample)
 	case sample.Finding == api.FindingSuspicious: // it has failed again, or no request has come that could clear it
 		s.failWatch(op, recheckFailure(op, sample))
-	case sample.Finding == api.FindingBothFailing && !s.now.Before(op.Deadline.AsTime()):
-		// The outage may last for hours, and a rollback wouldn't end it.
-		op.Watch.RecheckSince = nil
-		s.passOpenOp(op, sample.Reason)
-	case sample.Finding == api.FindingBothFailing:
-		s.excuse(op)
 	default:
 		s.endRecheck(op)
 	}
 }
 
-// excuse ends a recheck that has found another cause for the failures.
-func (s *step) excuse(op *api.Op) {
-	op.Watch.Rechecks = 0
-	s.endRecheck(op)
+// excuse ends a recheck during an outage that isn't the new version's fault.
+func (s *step) excuse(op *api.Op, sample *api.Sample) {
+	if s.now.Before(op.Deadline.AsTime()) {
+		op.Watch.Rechecks = 0
+		s.endRecheck(op)
+		return
+	}
+	// The outage may last for hours, and a rollback wouldn't end it.
+	op.Watch.RecheckSince = nil
+	s.passOpenOp(op, sample.Reason)
 }
 
 // endRecheck gives the new version all requests again. The watch counts afresh.

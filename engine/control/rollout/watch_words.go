@@ -24,7 +24,7 @@ func (s *step) describeCount(op *api.Op, got *api.Sample, elapsed time.Duration)
 		}
 		return countsText(got) + got.Reason
 	}
-	text := summarizeCount(got, elapsed)
+	text := summarizeCount(got, elapsed) + got.Reason
 	if until := op.Watch.ExcusedUntil.AsTime(); until.After(op.BegunAt.AsTime()) {
 		dependency := strings.TrimPrefix(op.Watch.Dependency, s.svc.Stack+"/")
 		if !until.Before(s.now) {
@@ -72,6 +72,9 @@ func countsText(sample *api.Sample) string {
 
 // failureDetails returns what the numbers of a verdict don't show, to follow countsText. It may be "".
 func failureDetails(verdict traffic.Verdict) (text string) {
+	if verdict.HasUsualStalls() {
+		return "; requests that hang, such as long polls, don't count, because the old version has had them too"
+	}
 	if n := verdict.New.Stalls(); n > 0 {
 		text += fmt.Sprintf("; the new version left %s hanging", counted(n, "request"))
 	}
