@@ -17,22 +17,46 @@ const reviewMargin = 0.05
 func Review(newVersion, oldVersion Version) Verdict {
 	question := Question{Method: WithBaseline, Margin: reviewMargin}
 	current := newVersion.seenByClients()
-	old := oldVersion.seenByClients().withoutPastOutage()
-	verdict := Judge(question, current, old)
-	acquittal := Verdict{New: verdict.New, Old: verdict.Old}
-	if !verdict.IsBad() {
-		return acquittal
-	}
-	if verdict.Finding == api.FindingBroken && verdict.New.Failures() == verdict.New.Decided() {
-		return verdict // it has served nobody, so nothing suggests that the failures will pass
-	}
-	if byFailures.areUsualBursts(current.Timeline(), old.Timeline()) {
-		return acquittal
-	}
-	if !Judge(question, current.withoutLargestBurst(), old).IsBad() {
-		return acquittal
+	verdict := Judge(question, current, oldVersion.seenByClients().withoutPastOutage())
+	// After a long and flawless baseline, two failures are beyond chance. They still aren't worth a permanent mark.
+	isTooFew := verdict.New.Failures() < minFailures
+	if !verdict.IsBad() || isTooFew || current.hasHadOneBurst() {
+		return Verdict{New: verdict.New, Old: verdict.Old}
 	}
 	return verdict
+}
+
+// hasHadOneBurst reports whether a version has served, and all its failures came at once. On a quiet site, a crawler's
+// burst can be nearly all requests, so Judge finds the version broken.
+func (v Version) hasHadOneBurst() bool {
+	if len(v[unknownTask]) > 0 {
+		return false // older proxies don't say when requests have failed
+	}
+	return v.HasServed() && v.Timeline().failingSpells() == 1
+}
+
+// HasServed reports whether any request to a version has succeeded.
+func (v Version) HasServed() bool { return v.Timeline().Sum().successes() > 0 }
+
+// RecoveredAt returns when a version began to serve without errors, or false if it hasn't. That takes a number of
+// requests and some time, because a few also succeed during an outage.
+func (v Version) RecoveredAt() (time.Time, bool) {
+	var since time.Time
+	served := 0
+	for _, m := range v.Timeline() {
+		if m.Failed > 0 {
+			served = 0
+			continue
+		}
+		if served == 0 {
+			since = m.At
+		}
+		served += m.Served
+		if served >= Telling && m.At.Sub(since) >= burstTime {
+			return since.Add(time.Second), true // the first second may overlap with another node's last failures
+		}
+	}
+	return time.Time{}, false
 }
 
 // IsWarmingUp reports whether a version's first request is so recent that its failures may be a single burst.
@@ -93,24 +117,6 @@ func (v Version) withoutFailuresDuring(period Timeline) Version {
 		}
 		return Tally{Served: m.Served, Slow: m.Slow}
 	})
-}
-
-func (v Version) withoutLargestBurst() Version {
-	requests := v.Timeline()
-	var largest Timeline
-	var start, failures, most int
-	for i, m := range requests {
-		failures += m.Failures()
-		for m.At.Sub(requests[start].At) > burstTime {
-			failures -= requests[start].Failures()
-			start++
-		}
-		if failures > most {
-			most = failures
-			largest = requests[start : i+1]
-		}
-	}
-	return v.withoutFailuresDuring(largest)
 }
 
 // withoutPastOutage returns a copy without the largest outage from which the version has recovered, which would hide

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,8 @@ type cell struct {
 	untested int // as the deployment has said
 	alarmed  int // doctor has reported failing requests
 	marked   int
+
+	markedAfterRecheck int // although the watch had compared both versions again
 }
 
 func TestRatesAndFaults(t *testing.T) {
@@ -101,13 +104,20 @@ func (c *cell) addRelease(s *site, f fault) {
 		s.runUntil(func() bool { return s.failed >= traffic.Telling || s.world.Now.After(end) })
 		s.run(traffic.HangTime + symptom.Interval)
 	} else {
-		s.run(time.Minute)
+		s.run(2 * time.Minute)
 	}
 	if s.hasAlarmed {
 		c.alarmed++
 	}
+	if f.isBad && !s.isMarked() {
+		s.run(time.Minute) // the review waits for the database's health check
+	}
 	if s.isMarked() {
 		c.marked++
+	}
+	hasRechecked := func(op *api.Op) bool { return op.Watch.GetRecheckReason() != "" }
+	if s.isMarked() && slices.ContainsFunc(r.Journal, hasRechecked) {
+		c.markedAfterRecheck++
 	}
 }
 
@@ -144,5 +154,7 @@ func checkUnnoticed(t *testing.T, c cell) {
 func checkKeptUnlessQuiet(t *testing.T, c cell) {
 	if c.rate >= 1 {
 		assert.LessOrEqual(t, c.rolledBack, maxMistakes(), "%+v", c)
+		// An outage that starts in the last moments of the standby gets no recheck, so it may mark the release.
+		assert.LessOrEqual(t, c.markedAfterRecheck, maxMistakes(), "%+v", c)
 	}
 }

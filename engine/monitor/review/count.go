@@ -76,6 +76,9 @@ func (p *progress) applyExcuses(v state.View, c Count) traffic.Version {
 		p.excusedUntil = span.Later(p.excusedUntil, op.Watch.GetClearedAt().AsTime())
 		p.excusedUntil = span.Later(p.excusedUntil, op.Watch.GetExcusedUntil().AsTime())
 	}
+	if !p.hasRecovered {
+		p.excuseSharedOutage(c)
+	}
 	requests := c.current.Since(p.excusedUntil)
 	for task := range requests {
 		node := v.Node(v.Task(task).GetNodeId())
@@ -89,4 +92,24 @@ func (p *progress) applyExcuses(v state.View, c Count) traffic.Version {
 		requests.ExcuseUnreachable(task, p.silentAt[task])
 	}
 	return requests
+}
+
+// excuseSharedOutage excuses the rest of an outage in which a watch has seen the old version fail too. Once the old
+// tasks are gone, it would look like the new version's fault.
+func (p *progress) excuseSharedOutage(c Count) {
+	var last *api.Sample
+	for _, op := range p.rollout.Journal {
+		if op.Kind == api.OpWatch && len(op.Samples) > 0 {
+			last = op.Samples[0]
+		}
+	}
+	if last.GetFinding() != api.FindingBothFailing {
+		return
+	}
+	end, hasRecovered := c.current.Since(last.At.AsTime()).RecoveredAt()
+	if !hasRecovered {
+		end = c.at.Add(time.Second) // includes the current second
+	}
+	p.excusedUntil = span.Later(p.excusedUntil, end)
+	p.hasRecovered = hasRecovered
 }

@@ -32,7 +32,10 @@ func (rv *Reviewer) Decide(v state.View, r *api.Rollout, c Count) *api.PutReview
 	release := v.Release(svc.Stack, r.Release)
 	isMarked := state.RegressionOf(release, svc.Name) != nil
 	if release != nil && !isMarked && !isTooEarly(r, requests, c.at) {
-		change.Mark = findRegression(v, r, requests, c)
+		change.Mark = p.judge(v, requests, c)
+	}
+	if change.Mark != nil && p.awaitsDependencies(v, c.at) {
+		return nil
 	}
 	isDeployed := DeployedBy(v, svc).GetId() == r.Id
 	if isDeployed && (isMarked || change.Mark != nil) {
@@ -46,12 +49,31 @@ func (rv *Reviewer) Decide(v state.View, r *api.Rollout, c Count) *api.PutReview
 	return nil
 }
 
-// Find returns the mark that a count earns a rollout's release, or nil. It is for checks between those that are due.
-func (rv *Reviewer) Find(v state.View, r *api.Rollout, c Count) *api.Regression {
+// Find returns what a count says against a rollout's version, or nil, and whether the release may be marked for it
+// yet. It is for checks between the counts that are due.
+func (rv *Reviewer) Find(v state.View, r *api.Rollout, c Count) (found *api.Regression, mayMark bool) {
 	if !c.isUsable {
-		return nil
+		return nil, false
 	}
-	return findRegression(v, r, rv.progressOf(r).applyExcuses(v, c), c)
+	p := rv.progressOf(r)
+	found = p.judge(v, p.applyExcuses(v, c), c)
+	return found, found != nil && !p.awaitsDependencies(v, c.at)
+}
+
+// awaitsDependencies reports whether a health check may yet show that a dependency is why a version looks bad. Clients
+// notice an outage first, and a mark can't be taken back.
+func (p *progress) awaitsDependencies(v state.View, now time.Time) bool {
+	svc := v.Service(p.rollout.ServiceId)
+	if svc == nil || len(v.Needs(svc)) == 0 {
+		return false
+	}
+	if !p.hasServed {
+		return false // its failures began with the release
+	}
+	if DeployedBy(v, svc).GetId() != p.rollout.Id {
+		return false // it has been replaced, so this is its last count
+	}
+	return now.Sub(p.badSince) < detectionTime
 }
 
 func isTested(r *api.Rollout, c Count) bool {
@@ -76,15 +98,21 @@ func isTooEarly(r *api.Rollout, requests traffic.Version, now time.Time) bool {
 	return isWatched || requests.IsWarmingUp(now)
 }
 
-func findRegression(v state.View, r *api.Rollout, requests traffic.Version, c Count) *api.Regression {
+// judge returns the mark that a version's unexcused requests earn, or nil, and notes since when they have.
+func (p *progress) judge(v state.View, requests traffic.Version, c Count) *api.Regression {
+	p.hasServed = p.hasServed || c.current.HasServed()
 	verdict := traffic.Review(requests, c.old)
 	if !verdict.IsBad() {
+		p.badSince = time.Time{}
 		return nil
 	}
-	mark := newRegression(r, verdict.New, c)
+	if p.badSince.IsZero() {
+		p.badSince = c.at
+	}
+	mark := newRegression(p.rollout, verdict.New, c)
 	mark.OldFailed = uint32(verdict.Old.Failures())
 	mark.OldRequests = uint32(verdict.Old.Decided())
-	mark.AnnouncedBy = announcement(v, r)
+	mark.AnnouncedBy = announcement(v, p.rollout)
 	return mark
 }
 

@@ -1,11 +1,13 @@
 package review_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/control/status"
@@ -23,6 +25,7 @@ type site struct {
 	t        *testing.T
 	reviewer review.Reviewer
 	requests []request
+	silent   []string // ids of nodes
 	queries  int
 	entries  int
 }
@@ -30,11 +33,14 @@ type site struct {
 type request struct {
 	at      time.Time
 	version string
+	task    string
 	outcome rune
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{World: simtest.New(), t: t}
+func newSite(t *testing.T) *site { return newSiteIn(t, simtest.New()) }
+
+func newSiteIn(t *testing.T, world *simulate.World) *site {
+	s := &site{World: world, t: t}
 	require.NoError(t, s.NodeUp(&api.Node{Id: "a"}))
 	s.deploy("v1")
 	return s
@@ -55,17 +61,20 @@ func (s *site) deploy(image string) {
 
 func (s *site) web() *api.Service { return s.State.View().Service("app/web") }
 
-// play has a word for every 10 seconds, and a letter for each request: served, Failed, Refused or Abandoned.
+// play has a word for every 10 seconds, and a letter for each request: served, Failed, Refused or Abandoned. A dash
+// stands for no request.
 func (s *site) play(script string) {
 	for word := range strings.FieldsSeq(script) {
-		s.receive(word)
+		s.receive(strings.Trim(word, "-"))
 		s.wait(10 * time.Second)
 	}
 }
 
 func (s *site) receive(outcomes string) {
+	tasks := s.State.View().TasksOf("app/web")
+	task := tasks[slices.IndexFunc(tasks, state.Serving)]
 	for _, outcome := range outcomes {
-		s.requests = append(s.requests, request{s.Now, s.web().Version, outcome})
+		s.requests = append(s.requests, request{s.Now, task.Version, task.Id, outcome})
 	}
 }
 
@@ -88,10 +97,10 @@ func (s *site) ask(q *api.TrafficQuery) (counts []*api.TrafficCount, silent []st
 			's': {Served: 1}, 'F': {Failed: 1}, 'R': {Refused: 1}, 'A': {Abandoned: 1},
 		}[r.outcome]
 		second.AgeMs = s.Now.Sub(r.at).Milliseconds()
-		task := &api.TaskTraffic{Task: "task", Seconds: []*api.TrafficSecond{second}, LastFailure: "status 500"}
+		task := &api.TaskTraffic{Task: r.task, Seconds: []*api.TrafficSecond{second}, LastFailure: "status 500"}
 		counts = append(counts, &api.TrafficCount{Tasks: []*api.TaskTraffic{task}})
 	}
-	return append(counts, make([]*api.TrafficCount, len(s.requests)+1-len(counts))...), nil
+	return append(counts, make([]*api.TrafficCount, len(s.requests)+1-len(counts))...), s.silent
 }
 
 func (s *site) isMarked(release uint64) bool {
@@ -119,7 +128,9 @@ func TestWhichReleasesAreMarked(t *testing.T) {
 		"one in ten":                  {healthy, times(30, "sssssssssF"), true, false},
 		"it breaks after a while":     {healthy, times(10, "s") + times(20, "F"), true, true},
 		"retries serve all":           {healthy, times(20, "RRs"), false, false},
-		"a burst":                     {healthy, "s FFFFFFFFFFFFFFFFFFFF s s", false, false},
+		"a burst":                     {healthy, "s FFFFFFFFFFFFFFFFFFFF" + times(9, " -"), false, false},
+		"two failures":                {healthy, "F F" + times(9, " -"), false, false},
+		"it fails as its review ends": {healthy, times(48, "ss") + times(10, "FFFFFFFFFF"), true, true},
 		"long polls":                  {times(20, "A A A s"), times(10, "A A A s"), false, false},
 		"a broken URL":                {times(20, "F s s"), times(20, "F s s"), false, false},
 		"the old one failed too":      {"s " + times(20, "F"), times(20, "F"), false, false},
@@ -218,4 +229,65 @@ func TestAReviewEnds(t *testing.T) {
 		s.play(times(20, "F"))
 		require.Zero(t, s.entries)
 	}
+}
+
+func TestADependencyGetsTimeToBeFoundDown(t *testing.T) {
+	s := newSite(t)
+	s.play(times(30, "ssssssssss"))
+	s.deploy("v2")
+	s.play("s " + times(4, "FFFFFFFFFF"))
+	v := s.State.View()
+	r := review.DeployedBy(v, s.web())
+	found, mayMark := s.reviewer.Find(v, r, review.CountRequests(v, r, s.Now, s.ask))
+	require.NotNil(t, found, "a deployment warns at once")
+	require.False(t, mayMark)
+	require.True(t, s.SetReady("app/db.1#1", false))
+	s.play(times(10, "FFFFFFFFFF"))
+	require.Zero(t, s.entries)
+}
+
+func TestASilentNodeExcusesStallsButNotErrors(t *testing.T) {
+	s := newSite(t)
+	s.deploy("v2")
+	s.silent = []string{"a"}
+	s.play(times(10, "A"))
+	s.silent = nil
+	s.wait(time.Minute)
+	require.Zero(t, s.entries)
+
+	s.silent = []string{"a"}
+	s.play(times(10, "F"))
+	require.True(t, s.isMarked(2))
+	s.requests = nil // only the silent node knows of them
+	s.wait(time.Minute)
+	require.NotNil(t, s.web().Failing)
+}
+
+func TestNothingIsStoredUntilAllEnginesAreUpgraded(t *testing.T) {
+	world := simulate.NewOlder(state.KeepsRegressions - 1)
+	world.Strategy = simtest.New().Strategy
+	s := newSiteIn(t, world)
+	s.deploy("v2")
+	s.play(times(10, "F"))
+	require.Zero(t, s.queries)
+	require.Zero(t, s.entries)
+	require.NoError(t, s.Upgrade())
+	s.play("F")
+	require.True(t, s.isMarked(2))
+}
+
+func TestDefaultWebhooksSkipAMarkWhoseProblemWasRaised(t *testing.T) {
+	s := newSite(t)
+	s.deploy("v2")
+	before := s.State.View().Release("app", 2)
+	raise := &api.ChangeProblems{Problems: []*api.Problem{{
+		Id: "p", Code: api.SymptomRequestsFailing, Subject: "app/web", BeganAt: timestamppb.New(s.Now),
+	}}}
+	_, err := s.Propose(&api.Command{Kind: &api.Command_ChangeProblems{ChangeProblems: raise}})
+	require.NoError(t, err)
+	s.play(times(10, "F"))
+	events := event.Describe(state.Delta{Before: before, After: s.State.View().Release("app", 2)})
+	require.Len(t, events, 1)
+	require.False(t, webhook.Wants(&api.Webhook{}, events[0]))
+	require.True(t, webhook.Wants(&api.Webhook{On: []string{api.ReleaseRegressed}}, events[0]))
 }

@@ -19,6 +19,9 @@ const (
 	// maxReviewTime is how long after its rollout a version with fewer requests is followed.
 	maxReviewTime = 24 * time.Hour
 
+	// detectionTime is how long a health check with the default settings may take to find that a dependency is down.
+	detectionTime = 45 * time.Second
+
 	// countEvery is how often the requests to a version are counted while it is new, or has just had failures.
 	countEvery = 5 * time.Second
 	// countQuietEvery replaces it for other versions.
@@ -38,6 +41,9 @@ type progress struct {
 	interval     time.Duration
 	wasJudged    bool
 	isOver       bool
+	hasServed    bool                 // any request, even one that has left the nodes' records
+	hasRecovered bool                 // from an outage that it has shared with the old version
+	badSince     time.Time            // all counts since then have found it bad; zero: the latest hasn't
 	excusedUntil time.Time            // earlier requests don't count, as a dependency was down
 	lostUntil    map[string]time.Time // likewise by the id of a task, as its node was down
 	silentAt     map[string]time.Time // by the id of a task: when its node last failed to respond

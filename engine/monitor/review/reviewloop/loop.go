@@ -55,14 +55,14 @@ func (l *Loop) Run(ctx context.Context, r *loop.Run) error {
 }
 
 // Check judges a rollout's version now, and returns nil unless it is bad. The loop then marks the release, even if it
-// has been rolled back by that time. Any goroutine may call it.
+// has been rolled back by that time, unless a dependency turns out to be down. Any goroutine may call it.
 func (l *Loop) Check(ctx context.Context, r *api.Rollout) *api.Regression {
 	count := l.count(ctx, r)
 	v := l.Store.View()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	found := l.reviewer.Find(v, r, count)
-	if found != nil && v.Cluster().GetVersion() >= state.KeepsRegressions {
+	found, mayMark := l.reviewer.Find(v, r, count)
+	if mayMark && v.Cluster().GetVersion() >= state.KeepsRegressions {
 		if l.unstored == nil {
 			l.unstored = map[markKey]*api.Regression{}
 		}
