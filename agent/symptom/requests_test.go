@@ -217,3 +217,70 @@ func TestLongPollsThatAreAnswered(t *testing.T) {
 		require.Empty(t, s.symptoms)
 	}
 }
+
+func TestAHangAmongLongPolls(t *testing.T) {
+	for _, polls := range []float64{1.0 / 3, 1.0 / 2} {
+		for _, gap := range []time.Duration{5 * time.Second, time.Second / 50} {
+			s := newSite(gap)
+			n := max(200, int(3*time.Minute/gap))
+			s.sendRandomly(n, polls, ledger.Abandoned)
+			s.gap = time.Duration(float64(gap) / polls) // at night, only the polls are left
+			s.sendRandomly(n/2, 1, ledger.Abandoned)
+			require.Empty(t, s.symptoms, "%v, %v", polls, gap)
+			s.gap = gap
+			s.send(n, ledger.Abandoned)
+			require.Len(t, s.symptoms, 1, "%v, %v", polls, gap)
+		}
+	}
+}
+
+func TestLongPollsThatAreNoLongerAnswered(t *testing.T) {
+	s := newSite(0)
+	polls := make([]ledger.Entry, 30)
+	poll := func(minutes int, outcome ledger.Outcome) {
+		for i := range minutes * len(polls) {
+			polls[i%len(polls)].Set(outcome, "", s.now)
+			polls[i%len(polls)] = s.begin()
+			s.wait(time.Minute / time.Duration(len(polls)))
+		}
+	}
+	poll(10, ledger.Served)
+	require.Empty(t, s.symptoms)
+	poll(3, ledger.Abandoned)
+	require.Len(t, s.symptoms, 1)
+}
+
+func TestOnlyAnUptimeMonitorIsServed(t *testing.T) {
+	atEachRate(t, func(t *testing.T, s *site) {
+		s.send(100, ledger.Served)
+		s.send(3, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Served)
+		require.Len(t, s.symptoms, 1)
+	})
+}
+
+func TestAStrayFailureDoesNotBringAnOutageBack(t *testing.T) {
+	s := newSite(time.Minute)
+	s.send(5, ledger.Failed)
+	require.Len(t, s.symptoms, 1, "five are enough if it has never served")
+	s.send(20, ledger.Failed)
+	s.send(1, ledger.Served, ledger.Failed)
+	require.Empty(t, s.symptoms)
+}
+
+func TestAGoodSecondDoesNotEndAnOutage(t *testing.T) {
+	s := newSite(time.Second / 50)
+	s.tasks = 1
+	s.send(1, ledger.Failed)
+	s.burst(50, ledger.Served)
+	s.wait(time.Second)
+	require.Len(t, s.symptoms, 1)
+}
+
+func TestAHangEndsAlthoughMostRequestsAreLongPolls(t *testing.T) {
+	s := newSite(time.Second / 50)
+	s.tasks = 1
+	s.send(1, ledger.Abandoned)
+	require.Len(t, s.symptoms, 1)
+	s.send(1, ledger.Abandoned, ledger.Abandoned, ledger.Served)
+	require.Empty(t, s.symptoms)
+}

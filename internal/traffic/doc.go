@@ -11,5 +11,13 @@
 // and to errors and such stalls together (measure.go). Stalls then only count as far as the old version had fewer, and
 // they can't hide errors.
 //
-// Judge compares two versions. A Monitor follows a service over time, and finds when its clients fail (monitor.go).
+// Requests come as a Version, which has a Timeline for each task, which has a Tally for each second. Requests within a
+// few seconds of each other form a spell, and a spell of failures is a burst, which counts as one event.
+//
+// Each caller has its own question:
+//
+//   - Judge: is the new version bad? A watch asks, and can recheck the answer or roll back (judge.go).
+//   - Review: has a release harmed its clients? The answer is permanent, so it needs more evidence (review.go).
+//   - Monitor: are clients failing now, whatever the cause? Every node keeps asking, so this needs the most evidence.
+//     Only a Monitor remembers anything between calls, and it is not safe for concurrent use (monitor.go).
 package traffic

@@ -63,7 +63,7 @@ func (e episode) isOver(requests Timeline, now time.Time) bool {
 func (e episode) hasRecovered(requests Timeline) bool {
 	lastSpell := requests.Since(requests[len(requests)-1].middle().Add(time.Second - burstTime))
 	if !e.isWorking(lastSpell.Sum()) {
-		return false
+		return false // a second or two of successes may be a pause in the outage
 	}
 	all := requests.Sum()
 	var latest Tally

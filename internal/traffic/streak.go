@@ -40,15 +40,11 @@ type streak struct {
 func (l Timeline) streaks() (all []streak) {
 	var sum Tally
 	surplus := 0 // of successes, in the best period that starts at the current moment
-	isStillFailing := l.last(Telling).Sum().IsMostlyFailing()
 	for i, m := range slices.Backward(l) {
 		sum.add(m.Tally)
 		surplus = max(0, surplus+m.successes()-m.Failures())
 		if surplus >= Telling {
 			break // requests have worked here, so earlier failures belong to another outage
-		}
-		if sum.Decided() > Telling && !isStillFailing {
-			break
 		}
 		if !m.IsMostlyFailing() || !sum.IsMostlyFailing() || sum.Failures() < minFailures {
 			continue
