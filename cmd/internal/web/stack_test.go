@@ -209,6 +209,15 @@ func TestReleasesShowTheirSource(t *testing.T) {
 	p.has(p.open("/stack/shop")(), "Source: 2222222-dirty (", `Source: 1111111 (Fix) "`)
 }
 
+func TestAMarkedReleaseHasAWarning(t *testing.T) {
+	p := newStackPage(t)
+	p.client.releases = []*api.Release{stackRelease(2, "shop:2"), stackRelease(1, "shop:1")}
+	p.client.releases[0].Regressions = []*api.Regression{{Service: "web", Failed: 9, Requests: 10, LastFailure: evil}}
+	second, first, _ := strings.Cut(p.open("/stack/shop")(), "<h3>Release 1</h3>")
+	p.has(second, "web: the new version has failed 9 of 10 requests")
+	p.has(first, "!has failed")
+}
+
 func TestRollbackMentionsSnapshots(t *testing.T) {
 	p := newStackPage(t)
 	p.client.releases = []*api.Release{stackRelease(2, "shop:2", "data"), stackRelease(1, "shop:1")}

@@ -65,23 +65,25 @@ reason says so, even if its outcome is "succeeded". JSON has the counts in
 		r, err := clients.Call(ctx, client.ListReleases, &api.ListReleasesRequest{Stack: args[0]})
 		return r.GetReleases(), err
 	}
-	return clients.ListCommand(cmd, fetch, func(all []*api.Release) *cli.Table {
-		t := &cli.Table{Header: []string{
-			"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE", "COMMIT", "SOURCE",
-		}}
-		t.Compact = &cli.Compact{
-			Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"},
-			Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ",
+	return clients.ListCommand(cmd, fetch, releaseTable)
+}
+
+func releaseTable(all []*api.Release) *cli.Table {
+	t := &cli.Table{Header: []string{
+		"RELEASE", "OUTCOME", "CAUSE", "BY", "AGE", "PARAMS", "REASON", "BUNDLE", "COMMIT", "SOURCE",
+	}}
+	t.Compact = &cli.Compact{
+		Columns: t.Header[:6], Shorten: []string{"CAUSE", "BY", "PARAMS"},
+		Notes: []string{"SOURCE", "REASON"}, NotePrefix: "Release ",
+	}
+	for _, r := range all {
+		reasons := rollout.RegressionTexts(r)
+		if r.Reason != "" {
+			reasons = slices.Insert(reasons, 0, rollout.Readable(r.Reason))
 		}
-		for _, r := range all {
-			reasons := rollout.RegressionTexts(r)
-			if r.Reason != "" {
-				reasons = slices.Insert(reasons, 0, rollout.Readable(r.Reason))
-			}
-			t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
-				r.ParamsJson, strings.Join(reasons, "; "), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
-				spec.SourceText(state.OwnSource(r)))
-		}
-		return t
-	})
+		t.Add(strconv.FormatUint(r.Number, 10), render.ReleaseState(r), r.Cause, r.By, cli.Ago(r.CreatedAt),
+			r.ParamsJson, strings.Join(reasons, "; "), cli.ShortID(r.BundleHash), render.CommitCell(r.Source),
+			spec.SourceText(state.OwnSource(r)))
+	}
+	return t
 }
