@@ -284,3 +284,13 @@ func TestAHangEndsAlthoughMostRequestsAreLongPolls(t *testing.T) {
 	s.send(1, ledger.Abandoned, ledger.Abandoned, ledger.Served)
 	require.Empty(t, s.symptoms)
 }
+
+func TestMostRequestsHangOnASiteWithoutLongPolls(t *testing.T) {
+	atEachRate(t, func(t *testing.T, s *site) {
+		s.send(200, ledger.Served)
+		s.send(20, ledger.Abandoned, ledger.Abandoned, ledger.Abandoned, ledger.Served)
+		require.Len(t, s.symptoms, 1)
+		s.send(30, ledger.Served)
+		require.Empty(t, s.symptoms)
+	})
+}

@@ -27,7 +27,11 @@ func (q inquiry) findOutage(lastEndedAt time.Time) (episode, bool) {
 			continue // one stray failure doesn't bring an outage back
 		}
 		s, isFound := q.longestOutage(e, requests.streaks())
-		if isFound && !e.isOver(s.requests, q.now) {
+		if !isFound {
+			continue
+		}
+		e.mayHavePolls = e.countsStalls && !q.hasHadNoPolls(s)
+		if !e.isOver(s.requests, q.now) {
 			e.since = s.requests[0].middle()
 			return e, true
 		}
@@ -59,12 +63,21 @@ func (q inquiry) longestOutage(e episode, streaks []streak) (streak, bool) {
 // mayBeLongPolls reports whether a streak's stalls may be harmless.
 func (q inquiry) mayBeLongPolls(s streak) bool {
 	if !s.sum.isFailingNearlyAll() {
-		return true // polls can be the majority of a working service's requests
+		return !q.hasHadNoPolls(s) // polls can be the majority of a working service's requests
 	}
 	if q.task != "" {
 		return q.polls.ofOneTask(q.tasks).explains(s)
 	}
 	return q.polls.ofVersion(q.now).explains(s)
+}
+
+// hasHadNoPolls reports whether the subject has served many requests before a streak, and hardly any long polls.
+func (q inquiry) hasHadNoPolls(s streak) bool {
+	const manyRequests, fewPolls = 100, 0.02
+	// Not every start is tried for a streak, so the trouble may have begun somewhat before it.
+	slack := s.requests.duration()/4 + time.Second
+	earlier := q.requests.Before(s.requests[0].At.Add(-slack)).Sum()
+	return earlier.Served >= manyRequests && share(earlier.polls(), earlier.Decided()) < fewPolls
 }
 
 // hasServingSibling reports whether a task's streak makes it broken in comparison with a task that still serves.

@@ -75,6 +75,10 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	// A task may fail because of its node, and then an old task there has done the same.
 	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
 	isWorse := hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive
+	if latest := c.current.last(Telling); !isWorse && q.Method.UsesBaseline() && c.isCollapse(latest) {
+		isWorse = true
+		verdict.New = latest.Sum()
+	}
 	hasTimes := len(newVersion[unknownTask]) == 0
 	switch {
 	case isWorse && q.Method == WithBaseline && hasTimes && c.mayBeBursts():
@@ -102,10 +106,26 @@ func (c comparison) hasOldFailedAsOften(current Tally) bool {
 	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
 }
 
+// isCollapse reports whether the latest requests show that a version has stopped working. Against a short baseline,
+// its earlier successes would hide that for a long time.
+func (c comparison) isCollapse(latest Timeline) bool {
+	usual := c.current[:len(c.current)-len(latest)].Sum()
+	usual.add(c.old.Sum())
+	m := byFailures
+	if usual.polls() > 0 {
+		m = byErrors // once the other visitors have left, the latest requests are all long polls
+	}
+	// Each count tries another start, so it takes more than conclusive evidence.
+	return m.isBroken(latest, c.old, c.Margin) && m.evidence(latest.Sum(), usual, c.Margin) >= beyondChance
+}
+
 // mayBeBursts reports whether the new version's failures may be bursts that any version would have had.
 func (c comparison) mayBeBursts() bool {
 	if byFailures.areUsualBursts(c.current, c.old) {
 		return true
+	}
+	if c.current.keepsFailing() {
+		return false
 	}
 	// A version that has served nothing hasn't shown that its failures ever end.
 	return c.current.Sum().Served > 0 && c.current.failingSpells() < minFailingSpells
@@ -150,10 +170,14 @@ func (c comparison) findOnRecheck(current, old Tally) string {
 		return api.FindingWorse
 	}
 	if current.Decided() == 0 { // nothing has cleared it yet
-		if byFailures.areUsualBursts(c.record, baseline) {
+		// A burst in an earlier step, which the version has passed, doesn't make the latest one less usual.
+		if byFailures.areUsualBursts(c.record.last(minFailures), baseline) {
 			return api.FindingUnproven
 		}
 		return api.FindingSuspicious
+	}
+	if later := c.current.Since(c.Since.Add(burstTime)).Sum(); later.Decided() >= 2*Telling {
+		current = later // the burst that has caused the recheck may have reached into it
 	}
 	evidence := doubt(current, c.old.Sum(), c.Margin)
 	switch {

@@ -55,6 +55,8 @@ func TestJudge(t *testing.T) {
 		{"recheck clears", Recheck, "OOOO|.", ".xx|.", sound},
 		{"recheck confirms", Recheck, "OOOO|.", ".xx|x", api.FindingSuspicious},
 		{"recheck without requests", Recheck, "OOOO|", ".xx|", api.FindingSuspicious},
+		{"recheck after a second burst", Recheck, "X" + strings.Repeat(".", 50) + "|", "XOX|", api.FindingUnproven},
+		{"burst ends in the recheck", Recheck, "OOOO|", "OX|XOO", sound},
 		{"recheck finds an outage", Recheck, "OOOO|x", ".xx|x", api.FindingBothFailing},
 		{"recheck with sticky clients", Recheck, "OOOO|", "OOX|XX", api.FindingWorse},
 	} {
@@ -83,4 +85,15 @@ func TestSilentNodeExcusesOnlyUnansweredRequests(t *testing.T) {
 	v := Version{"1": sketched("hax.| h")}
 	v.ExcuseUnreachable("1", switchedAt)
 	require.Equal(t, Tally{Served: 1, Failed: 1, Hanging: 1}, v.Timeline().Sum())
+}
+
+func TestFailuresThatGoOnAreNoBurst(t *testing.T) {
+	var current Timeline
+	for second := range 7 {
+		at := switchedAt.Add(time.Duration(second) * time.Second)
+		current = append(current, Moment{at, Tally{Served: 5, Failed: 5}})
+	}
+	old := Version{"old": sketched("OOOO|")}
+	require.False(t, Review(Version{"new": current[:4]}, old).IsBad())
+	require.True(t, Review(Version{"new": current}, old).IsBad())
 }

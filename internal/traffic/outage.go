@@ -30,6 +30,7 @@ type Outage struct {
 type episode struct {
 	since        time.Time
 	countsStalls bool // errors alone haven't made it one
+	mayHavePolls bool // some of those stalls may be long polls
 }
 
 // counted returns the requests that show whether clients fail, with one moment for each second. Refused attempts don't.
@@ -85,7 +86,7 @@ func (e episode) hasRecovered(requests Timeline) bool {
 }
 
 func (e episode) isWorking(t Tally) bool {
-	if e.countsStalls {
+	if e.mayHavePolls {
 		// Long polls go on after a hang, and may well be the majority.
 		return t.successes() > t.Errors() && share(t.successes(), t.Decided()) > 2*(1-nearlyAll)
 	}

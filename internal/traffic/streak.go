@@ -72,7 +72,7 @@ func (s streak) isOutage(settledAt time.Time) bool {
 	if !isTelling && !hasNeverServed && !isBeyondChance(s.sum, s.earlier.Sum()) {
 		return false
 	}
-	if s.isSustained() {
+	if s.requests.keepsFailing() {
 		return true
 	}
 	if isUnbroken {
@@ -81,24 +81,6 @@ func (s streak) isOutage(settledAt time.Time) bool {
 	// On a quiet site, a few bursts outnumber all other requests. So each spell only counts once.
 	spells := s.requests.countSpells()
 	return spells.IsMostlyFailing() && isBeyondChance(spells, s.earlier.countSpells())
-}
-
-// isSustained reports whether requests have failed for longer than a burst lasts, without a pause as long as one.
-func (s streak) isSustained() bool {
-	var first, previous time.Time
-	for _, m := range s.requests {
-		if m.Failures() == 0 {
-			continue
-		}
-		if m.At.Sub(previous) > burstTime {
-			first = m.At
-		}
-		if m.At.Sub(first) >= burstTime {
-			return true
-		}
-		previous = m.At
-	}
-	return false
 }
 
 // isBeyondChance reports whether some requests have failed far more often than earlier ones.

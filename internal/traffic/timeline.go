@@ -114,6 +114,24 @@ func (l Timeline) failingSpells() int {
 	return len(slices.DeleteFunc(slices.Clone(l), func(m Moment) bool { return m.Failures() == 0 }).spells())
 }
 
+// keepsFailing reports whether requests have failed for longer than a burst lasts, without a pause as long as one.
+func (l Timeline) keepsFailing() bool {
+	var first, previous time.Time
+	for _, m := range l {
+		if m.Failures() == 0 {
+			continue
+		}
+		if m.At.Sub(previous) > burstTime {
+			first = m.At
+		}
+		if m.At.Sub(first) >= burstTime {
+			return true
+		}
+		previous = m.At
+	}
+	return false
+}
+
 // merge returns the moments of several timelines in a new one.
 func merge(all ...Timeline) Timeline {
 	switch len(all) {

@@ -221,3 +221,20 @@ func TestBaselineOutlastsTheProxies(t *testing.T) {
 	oneInTenFails(s)
 	requireRolledBack(t, s.finish(), "after the switch")
 }
+
+func TestEarlierSuccessesHideNoCollapse(t *testing.T) {
+	s := newSite(t, testseed.Rand(t), 1)
+	s.policy = &api.RolloutPolicy{Strategy: guarded, ParamsJson: `{"standby": "7m"}`}
+	s.deploy("v2")
+	s.run(6 * time.Minute)
+	everythingFails(s)
+	requireRolledBack(t, s.finish(), "in a recheck")
+	require.Less(t, s.failed, 40)
+}
+
+func TestNodeThatWentDownIsNamed(t *testing.T) {
+	s := standingBy(t, guarded)
+	require.NoError(t, s.world.NodeUp(&api.Node{Id: "edge"}))
+	require.NoError(t, s.world.NodeDown("edge"))
+	requireSucceeded(t, s.finish(), "requests through edge could not be counted")
+}

@@ -91,13 +91,26 @@ func (s *step) count(op *api.Op, last *api.Sample) *api.Sample {
 	}
 	sample := proto.CloneOf(got)
 	if got.Ok {
-		sample.Reason = s.describeCount(op, got, s.now.Sub(count.Since))
+		sample.SilentNodes = s.withLostNodes(sample.SilentNodes)
+		sample.Reason = s.describeCount(op, sample, s.now.Sub(count.Since))
 	} else {
 		sample = proto.CloneOf(last)
 		sample.Ok, sample.Reason = false, "cannot count the requests: "+got.Reason
 	}
 	sample.At = timestamppb.New(s.now)
 	return sample
+}
+
+// withLostNodes adds the nodes that have gone down during the rollout to the ids of the silent ones. They aren't asked
+// any more, but clients may still reach them.
+func (s *step) withLostNodes(silent []string) []string {
+	for _, n := range s.view.Nodes() {
+		isLost := n.Status == api.NodeDown && n.StatusSince.AsTime().After(s.rollout.CreatedAt.AsTime())
+		if isLost && !slices.Contains(silent, n.Id) {
+			silent = append(silent, n.Id)
+		}
+	}
+	return silent
 }
 
 func (s *step) nextCount(op *api.Op) *Count {
