@@ -42,7 +42,7 @@ type Symptom struct {
 	Requests      uint64                 `protobuf:"varint,8,opt,name=requests,proto3" json:"requests,omitempty"`
 	LastFailure   string                 `protobuf:"bytes,9,opt,name=last_failure,json=lastFailure,proto3" json:"last_failure,omitempty"`
 	LastFailureAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_failure_at,json=lastFailureAt,proto3" json:"last_failure_at,omitempty"`
-	// Of task_warning: what a check that passes says about the task.
+	// Of task_warning: what a check that passes says about the task. Of not_listening: set if connections time out.
 	Text   string `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`
 	Advice string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
 	// When the node's agent first reported it; unset: the agent is older.

@@ -90,7 +90,8 @@ func (s Standing) MayRecover() (names []string) {
 func standingAsReported(s *api.ServiceStatus) ServiceStanding {
 	return ServiceStanding{
 		Result: resultOf(s.Converged, s.Failed), Status: s,
-		Activity: s.State, Since: s.Since, Reason: rollout.Readable(s.Reason), MonitoredUntil: s.MonitoredUntil,
+		Activity: s.State, Since: startOfActivity(s), Reason: rollout.Readable(s.Reason),
+		MonitoredUntil: s.MonitoredUntil,
 	}
 }
 
@@ -123,4 +124,12 @@ func isStateOfRollout(s *api.ServiceStatus, newestRelease uint64) bool {
 		return true
 	}
 	return s.State == r.Outcome && r.Release == newestRelease
+}
+
+// startOfActivity returns since when a service has been in its state.
+func startOfActivity(s *api.ServiceStatus) *timestamppb.Timestamp {
+	if s.State == api.OutcomePaused {
+		return s.Rollout.GetEndedAt() // the status dates it from the start of the rollout
+	}
+	return s.Since
 }

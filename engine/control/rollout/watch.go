@@ -17,7 +17,6 @@ import (
 const (
 	// maxCountWindow is how far back nodes can count, however busy a service is.
 	maxCountWindow = 5 * time.Minute
-	halfSlice      = 2500 * time.Millisecond
 	// overtime is how much longer a watch may take while its count leaves doubts.
 	overtime = 30 * time.Second
 	// fewRequests is the number of requests below which a watch says that it has seen little.

@@ -8,8 +8,11 @@ import (
 	"orch/internal/span"
 )
 
-// Nodes count requests by version, not by rollout. So a version that is deployed again, as after a rollback, still has
-// the failures of its last deployment.
+// Older proxies only count requests by version. So a version that is deployed again, as after a rollback, still has the
+// failures of its last deployment.
+
+// halfSlice is how much longer or shorter a window may turn out, as those proxies count in slices of time.
+const halfSlice = 2500 * time.Millisecond
 
 // WholeWindow returns the window that covers the requests to a rollout's new version, as far back as nodes can count.
 // It leaves out that version's earlier deployments, and is negative if even the nodes' current slice may have one.
