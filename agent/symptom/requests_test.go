@@ -294,3 +294,18 @@ func TestMostRequestsHangOnASiteWithoutLongPolls(t *testing.T) {
 		require.Empty(t, s.symptoms)
 	})
 }
+
+func TestAllClientsLeaveTheirLongPolls(t *testing.T) {
+	s := newSite(0)
+	polls := make([]ledger.Entry, 20)
+	for i := range 20 * len(polls) {
+		polls[i%len(polls)].Set(ledger.Served, "", s.now)
+		polls[i%len(polls)] = s.begin()
+		s.wait(time.Second)
+	}
+	for i := range polls {
+		polls[i].Set(ledger.Abandoned, "", s.now)
+	}
+	s.wait(3 * time.Minute)
+	require.Empty(t, s.symptoms)
+}

@@ -68,7 +68,8 @@ func (q inquiry) mayBeLongPolls(s streak) bool {
 	if q.task != "" {
 		return q.polls.ofOneTask(q.tasks).explains(s)
 	}
-	return q.polls.ofVersion(q.now).explains(s)
+	// A service that answers nothing because all its clients have left isn't overdue.
+	return q.polls.ofVersion(s.requests.lastFailureAt(q.now)).explains(s)
 }
 
 // hasHadNoPolls reports whether the subject has served many requests before a streak, and hardly any long polls.

@@ -74,7 +74,8 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	}
 	// A task may fail because of its node, and then an old task there has done the same.
 	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
-	isWorse := hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive
+	isWorse := hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive ||
+		c.hangsAmongPolls(verdict.New, verdict.Old)
 	if latest := c.current.last(Telling); !isWorse && q.Method.UsesBaseline() && c.isCollapse(latest) {
 		isWorse = true
 		verdict.New = latest.Sum()
@@ -91,100 +92,4 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 		verdict.Finding = c.findWithoutProof(verdict.New, verdict.Old)
 	}
 	return verdict
-}
-
-// comparison is the working set of one call of Judge.
-type comparison struct {
-	Question
-	current Timeline // the new version's requests since Question.Since
-	record  Timeline // and since Question.RecordSince
-	old     Timeline // all that is known of the old version
-}
-
-// hasOldFailedAsOften reports whether the old version has failed at least half as often as the new one.
-func (c comparison) hasOldFailedAsOften(current Tally) bool {
-	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
-}
-
-// isCollapse reports whether the latest requests show that a version has stopped working. Against a short baseline,
-// its earlier successes would hide that for a long time.
-func (c comparison) isCollapse(latest Timeline) bool {
-	usual := c.current[:len(c.current)-len(latest)].Sum()
-	usual.add(c.old.Sum())
-	m := byFailures
-	if usual.polls() > 0 {
-		m = byErrors // once the other visitors have left, the latest requests are all long polls
-	}
-	// Each count tries another start, so it takes more than conclusive evidence.
-	return m.isBroken(latest, c.old, c.Margin) && m.evidence(latest.Sum(), usual, c.Margin) >= beyondChance
-}
-
-// mayBeBursts reports whether the new version's failures may be bursts that any version would have had.
-func (c comparison) mayBeBursts() bool {
-	if byFailures.areUsualBursts(c.current, c.old) {
-		return true
-	}
-	if c.current.keepsFailing() {
-		return false
-	}
-	// A version that has served nothing hasn't shown that its failures ever end.
-	return c.current.Sum().Served > 0 && c.current.failingSpells() < minFailingSpells
-}
-
-// minFailingSpells is in how many spells requests must fail before that isn't put down to one or two bursts.
-const minFailingSpells = 3
-
-// findWithoutProof returns how much speaks against a version that is neither broken nor clearly worse.
-func (c comparison) findWithoutProof(current, old Tally) string {
-	evidence := doubt(current, old, c.Margin)
-	if c.Method == SideBySide { // a baseline has no waiting requests, however slow its version was
-		evidence = max(evidence, byOutlook.evidence(current, old, c.Margin))
-	}
-	switch {
-	case evidence >= suspicious || c.hasOnlyFailed():
-		return api.FindingSuspicious
-	case evidence > neutral:
-		return api.FindingUnproven
-	}
-	return ""
-}
-
-// hasOnlyFailed reports whether the new version is on its way to being found broken.
-func (c comparison) hasOnlyFailed() bool {
-	sum := c.record.Sum()
-	if c.Margin >= 1 || byOutlook.against(sum) == 0 || sum.Served+sum.Slow > 0 {
-		return false
-	}
-	return !byOutlook.haveFailedToo(c.record, c.old)
-}
-
-// findOnRecheck returns what a recheck has found so far, if the comparison side by side isn't conclusive.
-func (c comparison) findOnRecheck(current, old Tally) string {
-	baseline := c.old.Before(c.Since)
-	if doubt(old, baseline.Sum(), c.Margin) >= suspicious {
-		return api.FindingBothFailing
-	}
-	// Sticky clients stay with the new version, so the old one may get no requests to compare with.
-	unexcused := c.record.Since(c.Since)
-	if len(unexcused.spells()) > 1 && isBroken(unexcused, c.old, c.Margin) {
-		return api.FindingWorse
-	}
-	if current.Decided() == 0 { // nothing has cleared it yet
-		// A burst in an earlier step, which the version has passed, doesn't make the latest one less usual.
-		if byFailures.areUsualBursts(c.record.last(minFailures), baseline) {
-			return api.FindingUnproven
-		}
-		return api.FindingSuspicious
-	}
-	if later := c.current.Since(c.Since.Add(burstTime)).Sum(); later.Decided() >= 2*Telling {
-		current = later // the burst that has caused the recheck may have reached into it
-	}
-	evidence := doubt(current, c.old.Sum(), c.Margin)
-	switch {
-	case evidence >= suspicious && !byFailures.areUsualBursts(c.current, baseline):
-		return api.FindingSuspicious
-	case evidence > neutral || current.Waiting > old.Waiting:
-		return api.FindingUnproven
-	}
-	return ""
 }

@@ -14,7 +14,11 @@ var (
 	byFailures = measure{against: Tally.Failures, alike: failedOrLate}
 	// byOutlook assumes that the requests which are waiting will hang. It is a reason to wait, and never proof.
 	byOutlook = measure{against: func(t Tally) int { return t.Failures() + t.Waiting }, alike: failedOrLate}
+	// byPromptness counts successes instead, so it takes the versions in the opposite order.
+	byPromptness = measure{against: prompt, alike: prompt}
 )
+
+func prompt(t Tally) int { return t.Served }
 
 func lost(t Tally) int { return t.Errors() + t.Abandoned }
 

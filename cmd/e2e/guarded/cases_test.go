@@ -238,3 +238,20 @@ func TestNodeThatWentDownIsNamed(t *testing.T) {
 	require.NoError(t, s.world.NodeDown("edge"))
 	requireSucceeded(t, s.finish(), "requests through edge could not be counted")
 }
+
+func TestLongPollsHideNoPageThatHangs(t *testing.T) {
+	for _, rate := range []float64{5, 50} {
+		s := newSite(t, testseed.Rand(t), rate)
+		s.respond = func(r request) response {
+			if r.number%3 > 0 {
+				return response{ledger.Served, 20 * time.Second}
+			}
+			if r.isNew {
+				return response{ledger.Abandoned, 5 * time.Minute}
+			}
+			return served
+		}
+		s.warmUp()
+		requireRolledBack(t, s.release(), "hanging")
+	}
+}
