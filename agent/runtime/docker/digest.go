@@ -28,6 +28,7 @@ func (r *Runtime) Resolve(ctx context.Context, q *api.ImageQuery) *api.ImageDige
 	if q.Pull == api.PullAlways {
 		timeout = resolveAlwaysTimeout
 	}
+	timeout = max(timeout, r.minResolveTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %s", timeout))
 	defer cancel()
 	image, err := reference.ParseNormalizedNamed(q.Image)

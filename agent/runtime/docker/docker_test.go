@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
@@ -105,6 +106,7 @@ func open(t testing.TB, cluster, secrets string) *docker.Runtime {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { rt.Close() })
+	rt.SetMinResolveTimeout(2 * time.Minute)
 	return rt
 }
 

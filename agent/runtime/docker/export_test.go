@@ -9,6 +9,9 @@ import (
 // SetStallTimeout replaces stallTimeout.
 func (r *Runtime) SetStallTimeout(d time.Duration) { r.pulls.timeout = d }
 
+// SetMinResolveTimeout lengthens the timeouts of Resolve.
+func (r *Runtime) SetMinResolveTimeout(d time.Duration) { r.minResolveTimeout = d }
+
 // SetEngines replaces the engines that r asks for logins.
 func (r *Runtime) SetEngines(s *engines.Set) { r.cfg.Engines = s }
 

@@ -59,6 +59,8 @@ type Runtime struct {
 	// subnetsLock.
 	busy  locks.Set
 	pulls pulls
+	// minResolveTimeout is only set by tests, whose daemon may be busy with other tests.
+	minResolveTimeout time.Duration
 
 	interrupted         wake.Signal   // see Interrupted
 	cgroups             cgroups       // see Find
