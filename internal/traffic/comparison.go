@@ -5,9 +5,10 @@ import "orch/engine/api"
 // comparison is the working set of one call of Judge.
 type comparison struct {
 	Question
-	current Timeline // the new version's requests since Question.Since
-	record  Timeline // and since Question.RecordSince
-	old     Timeline // all that is known of the old version
+	current  Timeline // the new version's requests since Question.Since
+	record   Timeline // and since Question.RecordSince
+	old      Timeline // all that is known of the old version
+	hasTimes bool     // false if older proxies have only reported sums
 }
 
 // hasOldFailedAsOften reports whether the old version has failed at least half as often as the new one.
@@ -15,16 +16,26 @@ func (c comparison) hasOldFailedAsOften(current Tally) bool {
 	return 2*byFailures.alikeShare(c.old.Sum()) >= share(current.Failures(), current.Decided())
 }
 
-// hangsAmongPolls reports whether only the old version answers requests promptly. Where most requests are long polls,
-// a page that hangs adds few stalls, so it shows better by the missing responses.
-func (c comparison) hangsAmongPolls(current, old Tally) bool {
+// evidenceOfWorse returns the evidence that the new version has fared worse than the old one.
+func (c comparison) evidenceOfWorse(current, old Tally) float64 {
+	if c.Method.UsesBaseline() && current.successes() > 0 {
+		// Clients may all leave their long polls at once. That didn't happen to the baseline, but it could have.
+		old.Abandoned += old.Slow
+		old.Slow = 0
+	}
+	return doubt(current, old, c.Margin)
+}
+
+// evidenceOfHangAmongPolls returns the evidence that only the old version answers requests promptly. Where most
+// requests are long polls, a page that hangs adds few stalls, so it shows better by the missing responses.
+func (c comparison) evidenceOfHangAmongPolls(current, old Tally) float64 {
 	if c.Method == WithBaseline {
-		return false // the other visitors may just have left, and no recheck would show that
+		return 0 // the other visitors may just have left, and no recheck would show that
 	}
-	if current.Served > 0 || current.Stalls() < Telling {
-		return false
+	if current.Served > 0 || current.Stalls() < minFailures {
+		return 0
 	}
-	return byPromptness.evidence(old, current, c.Margin) >= conclusive
+	return byPromptness.evidence(old, current, c.Margin)
 }
 
 // isCollapse reports whether the latest requests show that a version has stopped working. Against a short baseline,
@@ -42,6 +53,9 @@ func (c comparison) isCollapse(latest Timeline) bool {
 
 // mayBeBursts reports whether the new version's failures may be bursts that any version would have had.
 func (c comparison) mayBeBursts() bool {
+	if !c.hasTimes {
+		return false
+	}
 	if byFailures.areUsualBursts(c.current, c.old) {
 		return true
 	}
@@ -57,7 +71,7 @@ const minFailingSpells = 3
 
 // findWithoutProof returns how much speaks against a version that is neither broken nor clearly worse.
 func (c comparison) findWithoutProof(current, old Tally) string {
-	evidence := doubt(current, old, c.Margin)
+	evidence := max(c.evidenceOfWorse(current, old), c.evidenceOfHangAmongPolls(current, old))
 	if c.Method == SideBySide { // a baseline has no waiting requests, however slow its version was
 		evidence = max(evidence, byOutlook.evidence(current, old, c.Margin))
 	}
@@ -95,6 +109,9 @@ func (c comparison) findOnRecheck(current, old Tally) string {
 		if byFailures.areUsualBursts(c.record.last(minFailures), baseline) {
 			return api.FindingUnproven
 		}
+		return api.FindingSuspicious
+	}
+	if c.evidenceOfHangAmongPolls(current, old) >= suspicious {
 		return api.FindingSuspicious
 	}
 	if later := c.current.Since(c.Since.Add(burstTime)).Sum(); later.Decided() >= 2*Telling {

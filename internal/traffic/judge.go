@@ -44,6 +44,8 @@ type Verdict struct {
 	Finding  string   // as in api.Sample
 	New, Old Tally    // the requests that the finding rests on
 	Tasks    []string // ids of the broken tasks, if the version's other tasks serve
+
+	hasOldPolls bool // the old version has answered requests late
 }
 
 // IsBad reports whether the new version is worse or broken.
@@ -55,34 +57,45 @@ func (v Verdict) HasUsualStalls() bool {
 	return isAlike && v.New.Stalls() > 0 && v.Old.Stalls()+v.Old.Slow > 0
 }
 
+// OldFailures returns how many requests the old version has failed. If it answers long polls, the ones that are still
+// open haven't failed.
+func (v Verdict) OldFailures() int {
+	if v.hasOldPolls {
+		return v.Old.Failures() - v.Old.Hanging
+	}
+	return v.Old.Failures()
+}
+
 // Judge compares the requests to a new version with the requests to an old one, which may have had none.
 func Judge(q Question, newVersion, oldVersion Version) Verdict {
 	requests := newVersion.Timeline()
 	c := comparison{
 		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince),
-		old: oldVersion.Timeline(),
+		old: oldVersion.Timeline(), hasTimes: len(newVersion[unknownTask]) == 0,
 	}
-	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum()}
+	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum(), hasOldPolls: c.old.Sum().Slow > 0}
 	if q.Method.UsesBaseline() {
 		verdict.Old = c.old.Sum()
 	}
 	if isBroken(c.record, c.old, q.Margin) {
-		return Verdict{Finding: api.FindingBroken, New: c.record.Sum(), Old: c.old.Sum()}
+		verdict.Finding = api.FindingBroken
+		verdict.New = c.record.Sum()
+		verdict.Old = c.old.Sum()
+		return verdict
 	}
 	if share(verdict.New.Failures(), verdict.New.Decided()) > q.Margin {
 		verdict.Tasks = newVersion.Since(span.Later(q.Since, q.RecordSince)).BrokenTasks()
 	}
 	// A task may fail because of its node, and then an old task there has done the same.
 	hasNewBrokenTask := len(verdict.Tasks) > 0 && !c.hasOldFailedAsOften(verdict.New)
-	isWorse := hasNewBrokenTask || doubt(verdict.New, verdict.Old, q.Margin) >= conclusive ||
-		c.hangsAmongPolls(verdict.New, verdict.Old)
+	hangs := verdict.New.Stalls() >= Telling && c.evidenceOfHangAmongPolls(verdict.New, verdict.Old) >= conclusive
+	isWorse := hasNewBrokenTask || hangs || c.evidenceOfWorse(verdict.New, verdict.Old) >= conclusive
 	if latest := c.current.last(Telling); !isWorse && q.Method.UsesBaseline() && c.isCollapse(latest) {
 		isWorse = true
 		verdict.New = latest.Sum()
 	}
-	hasTimes := len(newVersion[unknownTask]) == 0
 	switch {
-	case isWorse && q.Method == WithBaseline && hasTimes && c.mayBeBursts():
+	case isWorse && q.Method == WithBaseline && c.mayBeBursts():
 		verdict.Finding = api.FindingSuspicious
 	case isWorse:
 		verdict.Finding = api.FindingWorse

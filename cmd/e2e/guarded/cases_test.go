@@ -240,8 +240,9 @@ func TestNodeThatWentDownIsNamed(t *testing.T) {
 }
 
 func TestLongPollsHideNoPageThatHangs(t *testing.T) {
-	for _, rate := range []float64{5, 50} {
-		s := newSite(t, testseed.Rand(t), rate)
+	random := testseed.Rand(t)
+	for _, rate := range []float64{2, 2, 2, 5, 50} {
+		s := newSite(t, random, rate)
 		s.respond = func(r request) response {
 			if r.number%3 > 0 {
 				return response{ledger.Served, 20 * time.Second}
@@ -252,6 +253,8 @@ func TestLongPollsHideNoPageThatHangs(t *testing.T) {
 			return served
 		}
 		s.warmUp()
-		requireRolledBack(t, s.release(), "hanging")
+		r := s.release()
+		requireRolledBack(t, r, "hanging")
+		require.NotRegexp(t, "the old one [1-9]", r.Reason, "its long polls were still open")
 	}
 }

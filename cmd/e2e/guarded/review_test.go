@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"orch/agent/dataplane/ledger"
 	"orch/agent/symptom"
 	"orch/engine/api"
 	"orch/engine/state"
@@ -55,4 +56,26 @@ func TestDoctorFindsOneBadReplicaOnAQuietSite(t *testing.T) {
 		most = max(most, s.failed)
 	}
 	t.Logf("after at most %d failures", most)
+}
+
+func TestClientsThatLeaveTheirLongPollsAtOnceEarnNoMark(t *testing.T) {
+	const pollTime = 25 * time.Second
+	s := newSite(t, testseed.Rand(t), 10)
+	leaveAt := s.world.Now.Add(24 * time.Hour)
+	s.onSwitch = func() { leaveAt = s.world.Now.Add(time.Minute) }
+	s.respond = func(r request) response {
+		if r.number%3 > 0 || r.at.After(leaveAt) {
+			return served
+		}
+		if left := leaveAt.Sub(r.at); left < pollTime {
+			return response{ledger.Abandoned, left}
+		}
+		return response{ledger.Served, pollTime}
+	}
+	s.warmUp()
+	require.Equal(t, api.OutcomeSucceeded, s.release().Outcome)
+	s.runUntil(func() bool { return s.world.Now.After(leaveAt) })
+	s.next = s.world.Now.Add(time.Hour)
+	s.run(2 * time.Minute)
+	require.False(t, s.isMarked())
 }

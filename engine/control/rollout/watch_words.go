@@ -34,6 +34,11 @@ func (s *step) describeCount(op *api.Op, got *api.Sample, elapsed time.Duration)
 	} else if op.Watch.ClearedAt != nil {
 		text += "; it had failed requests before that, but a recheck didn't show it to be worse"
 	}
+	isAfterOutage := op.Watch.ClearedAt != nil || op.Watch.ExcusedUntil.AsTime().After(op.BegunAt.AsTime())
+	isWithBaseline := state.IsStandingBy(s.rollout) && op.Watch.RecheckSince == nil
+	if isAfterOutage && isWithBaseline && got.OldFailures > 0 {
+		text += "; the old version's count includes that time"
+	}
 	var silent []string
 	for _, id := range got.SilentNodes {
 		silent = append(silent, cmp.Or(s.view.Node(id).GetName(), id))

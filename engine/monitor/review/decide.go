@@ -110,7 +110,7 @@ func (p *progress) judge(v state.View, requests traffic.Version, c Count) *api.R
 		p.badSince = c.at
 	}
 	mark := newRegression(p.rollout, verdict.New, c)
-	mark.OldFailed = uint32(verdict.Old.Failures())
+	mark.OldFailed = uint32(verdict.OldFailures())
 	mark.OldRequests = uint32(verdict.Old.Decided())
 	mark.AnnouncedBy = announcement(v, p.rollout)
 	return mark
@@ -136,7 +136,8 @@ func announcement(v state.View, r *api.Rollout) string {
 	}
 	for _, row := range v.Problems() {
 		isSameNews := row.Subject == r.ServiceId && row.Code == api.SymptomRequestsFailing
-		if isSameNews && !row.Ended && !row.Caused && row.BeganAt.AsTime().After(r.CreatedAt.AsTime()) {
+		isRaised := !row.Ended && !row.Caused
+		if isSameNews && isRaised && row.BeganAt.AsTime().After(r.CreatedAt.AsTime()) {
 			return api.ProblemRaised
 		}
 	}

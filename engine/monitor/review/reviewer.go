@@ -138,7 +138,8 @@ func DeployedBy(v state.View, svc *api.Service) *api.Rollout {
 	if release == nil || v.Stack(svc.Stack).GetStopped() {
 		return nil
 	}
-	if r.Plain || release.Repeats != 0 || release.Origins[svc.Name] != 0 || isUndone(release) {
+	isFromEarlierRelease := release.Repeats != 0 || release.Origins[svc.Name] != 0
+	if r.Plain || isFromEarlierRelease || isUndone(release) {
 		return nil // a version that a rollback returns to isn't new
 	}
 	return r

@@ -113,7 +113,7 @@ func (l *Loop) reviewDue(ctx context.Context) {
 	}
 }
 
-// decide reads the state anew, as the rollout may have turned back during the count.
+// decide reads the state again, as the rollout may have turned back during the count.
 func (l *Loop) decide(rolloutID string, count review.Count) *api.PutReview {
 	v := l.Store.View()
 	r := v.Rollout(rolloutID)
