@@ -44,8 +44,7 @@ type Verdict struct {
 	Finding  string   // as in api.Sample
 	New, Old Tally    // the requests that the finding rests on
 	Tasks    []string // ids of the broken tasks, if the version's other tasks serve
-
-	hasOldPolls bool // the old version has answered requests late
+	HasPolls bool     // the old version has answered requests late, so the service seems to have long polls
 }
 
 // IsBad reports whether the new version is worse or broken.
@@ -60,7 +59,7 @@ func (v Verdict) HasUsualStalls() bool {
 // OldFailures returns how many requests the old version has failed. If it answers long polls, the ones that are still
 // open haven't failed.
 func (v Verdict) OldFailures() int {
-	if v.hasOldPolls {
+	if v.HasPolls {
 		return v.Old.Failures() - v.Old.Hanging
 	}
 	return v.Old.Failures()
@@ -73,7 +72,7 @@ func Judge(q Question, newVersion, oldVersion Version) Verdict {
 		Question: q, current: requests.Since(q.Since), record: requests.Since(q.RecordSince),
 		old: oldVersion.Timeline(), hasTimes: len(newVersion[unknownTask]) == 0,
 	}
-	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum(), hasOldPolls: c.old.Sum().Slow > 0}
+	verdict := Verdict{New: c.current.Sum(), Old: c.old.Since(q.Since).Sum(), HasPolls: c.old.Sum().Slow > 0}
 	if q.Method.UsesBaseline() {
 		verdict.Old = c.old.Sum()
 	}

@@ -254,7 +254,7 @@ func TestLongPollsHideNoPageThatHangs(t *testing.T) {
 		}
 		s.warmUp()
 		r := s.release()
-		requireRolledBack(t, r, "hanging")
+		requireRolledBack(t, r, "hanging, some of which may be long polls")
 		require.NotRegexp(t, "the old one [1-9]", r.Reason, "its long polls were still open")
 	}
 }

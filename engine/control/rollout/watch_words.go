@@ -82,6 +82,9 @@ func failureDetails(verdict traffic.Verdict) (text string) {
 	}
 	if n := verdict.New.Stalls(); n > 0 {
 		text += fmt.Sprintf("; the new version left %s hanging", counted(n, "request"))
+		if verdict.HasPolls {
+			text += ", some of which may be long polls"
+		}
 	}
 	if len(verdict.Tasks) > 0 {
 		text += "; nearly all requests to " + prose.FirstFew(verdict.Tasks) + " failed"
