@@ -893,6 +893,7 @@ type BackupRun struct {
 	DeletesRepository bool `protobuf:"varint,28,opt,name=deletes_repository,json=deletesRepository,proto3" json:"deletes_repository,omitempty"`
 	// backup: unset if its volume is backed up alone. While it is queued, it is set if an operator has named its stack.
 	Set           *BackupSet `protobuf:"bytes,29,opt,name=set,proto3" json:"set,omitempty"`
+	Replay        *Replay    `protobuf:"bytes,30,opt,name=replay,proto3" json:"replay,omitempty"` // restore: as in its VolumeOperation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1130,6 +1131,13 @@ func (x *BackupRun) GetSet() *BackupSet {
 	return nil
 }
 
+func (x *BackupRun) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
 // RepositoryCheck has a run check and repair its repository before it makes its backup.
 type RepositoryCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1299,7 +1307,8 @@ type BackupWork struct {
 	Retrying   bool `protobuf:"varint,41,opt,name=retrying,proto3" json:"retrying,omitempty"` // progress: `doing` says why restic repeats a request
 	// damaged | keyless | wrong_password | no_restic | no_folder | no_repository | no_snapshot | other. It is the kind of
 	// `error`, and is empty if there is no error, or if an older node or leader has reported it.
-	ErrorCode     string `protobuf:"bytes,42,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	ErrorCode     string       `protobuf:"bytes,42,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
+	Replayed      *HistorySpan `protobuf:"bytes,43,opt,name=replayed,proto3" json:"replayed,omitempty"` // restore with a replay: the id of the span, and the time reached in `to`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1507,6 +1516,13 @@ func (x *BackupWork) GetErrorCode() string {
 		return x.ErrorCode
 	}
 	return ""
+}
+
+func (x *BackupWork) GetReplayed() *HistorySpan {
+	if x != nil {
+		return x.Replayed
+	}
+	return nil
 }
 
 // ChangeBackups stores and deletes rows, all or none. It is refused unless each row's epoch is that of the stored one;
@@ -2416,7 +2432,8 @@ func (x *ListBackupsRequest) GetSubject() string {
 type ListBackupsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Statuses      []*BackupStatus        `protobuf:"bytes,1,rep,name=statuses,proto3" json:"statuses,omitempty"`
-	Backups       []*Backup              `protobuf:"bytes,2,rep,name=backups,proto3" json:"backups,omitempty"` // newest first, without those that have expired
+	Backups       []*Backup              `protobuf:"bytes,2,rep,name=backups,proto3" json:"backups,omitempty"`     // newest first, without those that have expired
+	Discarded     []string               `protobuf:"bytes,3,rep,name=discarded,proto3" json:"discarded,omitempty"` // ids of those whose data an operator has since replaced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2461,6 +2478,13 @@ func (x *ListBackupsResponse) GetStatuses() []*BackupStatus {
 func (x *ListBackupsResponse) GetBackups() []*Backup {
 	if x != nil {
 		return x.Backups
+	}
+	return nil
+}
+
+func (x *ListBackupsResponse) GetDiscarded() []string {
+	if x != nil {
+		return x.Discarded
 	}
 	return nil
 }
@@ -3000,7 +3024,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\tB\x04\x88\xb5\x18\vR\x05error\x12-\n" +
 	"\rof_repository\x18\a \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\fofRepository\x12'\n" +
 	"\n" +
-	"error_code\x18\b \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\"\x92\t\n" +
+	"error_code\x18\b \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\"\xc1\t\n" +
 	"\tBackupRun\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -3037,7 +3061,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"disposable\x18\x1b \x01(\bB\x04\x88\xb5\x18\fR\n" +
 	"disposable\x127\n" +
 	"\x12deletes_repository\x18\x1c \x01(\bB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x11deletesRepository\x12.\n" +
-	"\x03set\x18\x1d \x01(\v2\x12.orch.v1.BackupSetB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x03set\"\x91\x01\n" +
+	"\x03set\x18\x1d \x01(\v2\x12.orch.v1.BackupSetB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x03set\x12-\n" +
+	"\x06replay\x18\x1e \x01(\v2\x0f.orch.v1.ReplayB\x04\x88\xb5\x18\x0eR\x06replay\"\x91\x01\n" +
 	"\x0fRepositoryCheck\x12\x1c\n" +
 	"\x04part\x18\x01 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x04part\x12\x1e\n" +
 	"\x05parts\x18\x02 \x01(\rB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05parts\x12\x1e\n" +
@@ -3046,7 +3071,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x10RepositoryDamage\x12\x1e\n" +
 	"\x05found\x18\x01 \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x05found\x12 \n" +
 	"\x06broken\x18\x02 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\x06broken\x12\"\n" +
-	"\acorrupt\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\x95\a\n" +
+	"\acorrupt\x18\x03 \x03(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\acorrupt\"\xcd\a\n" +
 	"\n" +
 	"BackupWork\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x16\n" +
@@ -3077,7 +3102,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"unreadable\x12 \n" +
 	"\bretrying\x18) \x01(\bB\x04\x88\xb5\x18\rR\bretrying\x12'\n" +
 	"\n" +
-	"error_code\x18* \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\"\x8f\x02\n" +
+	"error_code\x18* \x01(\tB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\terrorCode\x126\n" +
+	"\breplayed\x18+ \x01(\v2\x14.orch.v1.HistorySpanB\x04\x88\xb5\x18\x0eR\breplayed\"\x8f\x02\n" +
 	"\rChangeBackups\x12'\n" +
 	"\x03put\x18\x01 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x03put\x12-\n" +
 	"\x06delete\x18\x02 \x03(\v2\x0f.orch.v1.BackupB\x04\x88\xb5\x18\vR\x06delete\x123\n" +
@@ -3142,10 +3168,11 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\asecrets\x18\x02 \x01(\v2\x16.orch.v1.BackupSecretsR\asecrets\"D\n" +
 	"\x12ListBackupsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
-	"\asubject\x18\x02 \x01(\tR\asubject\"s\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\"\x91\x01\n" +
 	"\x13ListBackupsResponse\x121\n" +
 	"\bstatuses\x18\x01 \x03(\v2\x15.orch.v1.BackupStatusR\bstatuses\x12)\n" +
-	"\abackups\x18\x02 \x03(\v2\x0f.orch.v1.BackupR\abackups\"\x84\x01\n" +
+	"\abackups\x18\x02 \x03(\v2\x0f.orch.v1.BackupR\abackups\x12\x1c\n" +
+	"\tdiscarded\x18\x03 \x03(\tR\tdiscarded\"\x84\x01\n" +
 	"\x10RunBackupRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -3230,7 +3257,9 @@ var file_engine_api_backup_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),      // 39: google.protobuf.Timestamp
 	(*BackupSpec)(nil),                 // 40: orch.v1.BackupSpec
 	(*Phrase)(nil),                     // 41: orch.v1.Phrase
-	(*ChangeVolumes)(nil),              // 42: orch.v1.ChangeVolumes
+	(*Replay)(nil),                     // 42: orch.v1.Replay
+	(*HistorySpan)(nil),                // 43: orch.v1.HistorySpan
+	(*ChangeVolumes)(nil),              // 44: orch.v1.ChangeVolumes
 }
 var file_engine_api_backup_proto_depIdxs = []int32{
 	38, // 0: orch.v1.BackupTarget.cluster_every:type_name -> google.protobuf.Duration
@@ -3260,43 +3289,45 @@ var file_engine_api_backup_proto_depIdxs = []int32{
 	39, // 24: orch.v1.BackupRun.ended_at:type_name -> google.protobuf.Timestamp
 	10, // 25: orch.v1.BackupRun.repository_check:type_name -> orch.v1.RepositoryCheck
 	5,  // 26: orch.v1.BackupRun.set:type_name -> orch.v1.BackupSet
-	39, // 27: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
-	38, // 28: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
-	38, // 29: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
-	6,  // 30: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
-	11, // 31: orch.v1.BackupWork.damage:type_name -> orch.v1.RepositoryDamage
-	4,  // 32: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
-	4,  // 33: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
-	9,  // 34: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
-	9,  // 35: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
-	42, // 36: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
-	12, // 37: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
-	3,  // 38: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
-	40, // 39: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
-	4,  // 40: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
-	4,  // 41: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
-	39, // 42: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
-	39, // 43: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
-	9,  // 44: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
-	1,  // 45: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
-	38, // 46: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
-	0,  // 47: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
-	0,  // 48: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
-	0,  // 49: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
-	1,  // 50: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
-	18, // 51: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
-	4,  // 52: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
-	9,  // 53: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
-	9,  // 54: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
-	9,  // 55: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
-	12, // 56: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
-	4,  // 57: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
-	4,  // 58: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	42, // 27: orch.v1.BackupRun.replay:type_name -> orch.v1.Replay
+	39, // 28: orch.v1.BackupWork.taken_at:type_name -> google.protobuf.Timestamp
+	38, // 29: orch.v1.BackupWork.took:type_name -> google.protobuf.Duration
+	38, // 30: orch.v1.BackupWork.paused:type_name -> google.protobuf.Duration
+	6,  // 31: orch.v1.BackupWork.root:type_name -> orch.v1.FolderMode
+	11, // 32: orch.v1.BackupWork.damage:type_name -> orch.v1.RepositoryDamage
+	43, // 33: orch.v1.BackupWork.replayed:type_name -> orch.v1.HistorySpan
+	4,  // 34: orch.v1.ChangeBackups.put:type_name -> orch.v1.Backup
+	4,  // 35: orch.v1.ChangeBackups.delete:type_name -> orch.v1.Backup
+	9,  // 36: orch.v1.ChangeBackups.put_runs:type_name -> orch.v1.BackupRun
+	9,  // 37: orch.v1.ChangeBackups.delete_runs:type_name -> orch.v1.BackupRun
+	44, // 38: orch.v1.ChangeBackups.volumes:type_name -> orch.v1.ChangeVolumes
+	12, // 39: orch.v1.BackupReport.work:type_name -> orch.v1.BackupWork
+	3,  // 40: orch.v1.TargetQuery.repository:type_name -> orch.v1.BackupRepository
+	40, // 41: orch.v1.BackupStatus.spec:type_name -> orch.v1.BackupSpec
+	4,  // 42: orch.v1.BackupStatus.last:type_name -> orch.v1.Backup
+	4,  // 43: orch.v1.BackupStatus.verified:type_name -> orch.v1.Backup
+	39, // 44: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
+	39, // 45: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
+	9,  // 46: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
+	1,  // 47: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
+	38, // 48: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
+	0,  // 49: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
+	0,  // 50: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
+	0,  // 51: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
+	1,  // 52: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
+	18, // 53: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
+	4,  // 54: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
+	9,  // 55: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
+	9,  // 56: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
+	9,  // 57: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
+	12, // 58: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
+	4,  // 59: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
+	4,  // 60: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_backup_proto_init() }

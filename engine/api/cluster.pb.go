@@ -4475,6 +4475,7 @@ type VolumeRestore struct {
 	Volumes        []*RestoredVolume      `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Warnings       []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	WarningDetails []*RestoreWarning      `protobuf:"bytes,4,rep,name=warning_details,json=warningDetails,proto3" json:"warning_details,omitempty"` // one for each of `warnings`; older engines send none
+	Pauses         []string               `protobuf:"bytes,5,rep,name=pauses,proto3" json:"pauses,omitempty"`                                       // as in VolumeOperation
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4533,6 +4534,13 @@ func (x *VolumeRestore) GetWarnings() []string {
 func (x *VolumeRestore) GetWarningDetails() []*RestoreWarning {
 	if x != nil {
 		return x.WarningDetails
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetPauses() []string {
+	if x != nil {
+		return x.Pauses
 	}
 	return nil
 }
@@ -4596,10 +4604,13 @@ type RestoredVolume struct {
 	Id     string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // of the volume that gets the data
 	Backup *Backup                `protobuf:"bytes,2,opt,name=backup,proto3" json:"backup,omitempty"`
 	// What was written between the backup and this time is dropped; unset: the volume has no data yet.
-	WrittenUntil  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=written_until,json=writtenUntil,proto3" json:"written_until,omitempty"`
-	Loader        string                 `protobuf:"bytes,4,opt,name=loader,proto3" json:"loader,omitempty"`                              // id of the service that loads a dump
-	LoaderImage   string                 `protobuf:"bytes,5,opt,name=loader_image,json=loaderImage,proto3" json:"loader_image,omitempty"` // empty for a process
-	Node          string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`                                  // name of the one that gets the data
+	WrittenUntil *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=written_until,json=writtenUntil,proto3" json:"written_until,omitempty"`
+	Loader       string                 `protobuf:"bytes,4,opt,name=loader,proto3" json:"loader,omitempty"`                              // id of the service that loads a dump
+	LoaderImage  string                 `protobuf:"bytes,5,opt,name=loader_image,json=loaderImage,proto3" json:"loader_image,omitempty"` // empty for a process
+	Node         string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`                                  // name of the one that gets the data
+	// Set if it is filled from its history. For older clients, `backup` then stands for the replay: its taken_at is the
+	// promised time, and its id is only good for RestoreVolumeRequest.expected.
+	Replay        *Replay `protobuf:"bytes,7,opt,name=replay,proto3" json:"replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4674,6 +4685,13 @@ func (x *RestoredVolume) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *RestoredVolume) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
 }
 
 type WatchVolumeOperationRequest struct {
@@ -12434,22 +12452,24 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02as\x18\x06 \x01(\tR\x02as\x12\x18\n" +
 	"\arecover\x18\a \x01(\bR\arecover\x12\x1a\n" +
-	"\bexpected\x18\b \x03(\tR\bexpected\"\xc9\x01\n" +
+	"\bexpected\x18\b \x03(\tR\bexpected\"\xe1\x01\n" +
 	"\rVolumeRestore\x12'\n" +
 	"\x04move\x18\x01 \x01(\v2\x13.orch.v1.VolumeMoveR\x04move\x121\n" +
 	"\avolumes\x18\x02 \x03(\v2\x17.orch.v1.RestoredVolumeR\avolumes\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12@\n" +
-	"\x0fwarning_details\x18\x04 \x03(\v2\x17.orch.v1.RestoreWarningR\x0ewarningDetails\"G\n" +
+	"\x0fwarning_details\x18\x04 \x03(\v2\x17.orch.v1.RestoreWarningR\x0ewarningDetails\x12\x16\n" +
+	"\x06pauses\x18\x05 \x03(\tR\x06pauses\"G\n" +
 	"\x0eRestoreWarning\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12!\n" +
-	"\fother_backup\x18\x02 \x01(\tR\votherBackup\"\xd9\x01\n" +
+	"\fother_backup\x18\x02 \x01(\tR\votherBackup\"\x82\x02\n" +
 	"\x0eRestoredVolume\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x06backup\x18\x02 \x01(\v2\x0f.orch.v1.BackupR\x06backup\x12?\n" +
 	"\rwritten_until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\fwrittenUntil\x12\x16\n" +
 	"\x06loader\x18\x04 \x01(\tR\x06loader\x12!\n" +
 	"\floader_image\x18\x05 \x01(\tR\vloaderImage\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\tR\x04node\";\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\x12'\n" +
+	"\x06replay\x18\a \x01(\v2\x0f.orch.v1.ReplayR\x06replay\";\n" +
 	"\x1bWatchVolumeOperationRequest\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\"\xe1\x01\n" +
 	"\x15VolumeOperationStatus\x12)\n" +
@@ -13402,88 +13422,89 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*Network)(nil),                         // 223: orch.v1.Network
 	(*Finding)(nil),                         // 224: orch.v1.Finding
 	(*Backup)(nil),                          // 225: orch.v1.Backup
-	(*VolumeWork)(nil),                      // 226: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 227: orch.v1.BackupWork
-	(*Service)(nil),                         // 228: orch.v1.Service
-	(*Slot)(nil),                            // 229: orch.v1.Slot
-	(*Scale)(nil),                           // 230: orch.v1.Scale
-	(*Load)(nil),                            // 231: orch.v1.Load
-	(*LoadHistory)(nil),                     // 232: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 233: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 234: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 235: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 236: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 237: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 238: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 239: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 240: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 241: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 242: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 243: orch.v1.Phrase
-	(*Peer)(nil),                            // 244: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 245: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 246: orch.v1.Allowance
-	(*CiRule)(nil),                          // 247: orch.v1.CiRule
-	(*Operator)(nil),                        // 248: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 249: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 250: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 251: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 252: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 253: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 254: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 255: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 256: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 257: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 258: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 259: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 260: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 261: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 262: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 263: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 264: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 265: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 266: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 267: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 268: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 269: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 270: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 271: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 272: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 273: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 274: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 275: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 276: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 277: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 278: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 279: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 280: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 281: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 282: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 283: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 284: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 285: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 286: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 287: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 288: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 289: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 290: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 291: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 292: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 293: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 294: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 295: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 296: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 297: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 298: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 299: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 300: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 301: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 302: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 303: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 304: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 305: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 306: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 307: orch.v1.Membership
+	(*Replay)(nil),                          // 226: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 227: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 228: orch.v1.BackupWork
+	(*Service)(nil),                         // 229: orch.v1.Service
+	(*Slot)(nil),                            // 230: orch.v1.Slot
+	(*Scale)(nil),                           // 231: orch.v1.Scale
+	(*Load)(nil),                            // 232: orch.v1.Load
+	(*LoadHistory)(nil),                     // 233: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 234: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 235: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 236: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 237: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 238: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 239: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 240: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 241: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 242: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 243: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 244: orch.v1.Phrase
+	(*Peer)(nil),                            // 245: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 246: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 247: orch.v1.Allowance
+	(*CiRule)(nil),                          // 248: orch.v1.CiRule
+	(*Operator)(nil),                        // 249: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 250: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 251: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 252: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 253: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 254: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 255: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 256: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 257: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 258: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 259: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 260: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 261: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 262: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 263: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 264: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 265: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 266: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 267: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 268: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 269: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 270: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 271: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 272: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 273: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 274: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 275: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 276: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 277: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 278: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 279: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 280: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 281: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 282: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 283: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 284: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 285: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 286: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 287: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 288: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 289: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 290: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 291: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 292: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 293: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 294: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 295: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 296: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 297: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 298: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 299: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 300: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 301: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 302: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 303: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 304: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 305: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 306: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 307: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 308: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	200, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -13576,337 +13597,338 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	55,  // 87: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
 	225, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
 	202, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	212, // 90: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	226, // 91: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	227, // 92: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	228, // 93: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 94: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	229, // 95: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	220, // 96: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	215, // 97: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	194, // 98: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	217, // 99: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	230, // 100: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	231, // 101: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	202, // 102: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	232, // 103: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	233, // 104: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 105: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	234, // 106: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	235, // 107: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	235, // 108: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	202, // 109: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	235, // 110: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	215, // 111: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 112: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	202, // 113: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	202, // 114: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 115: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 116: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 117: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	209, // 118: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	209, // 119: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	211, // 120: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	201, // 121: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	202, // 122: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	236, // 123: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 124: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	201, // 125: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 126: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	93,  // 127: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	94,  // 128: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	220, // 129: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	195, // 130: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	95,  // 131: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	203, // 132: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	100, // 133: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	237, // 134: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	202, // 135: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	238, // 136: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	202, // 137: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	209, // 138: orch.v1.Event.source:type_name -> orch.v1.Source
-	103, // 139: orch.v1.Event.follows:type_name -> orch.v1.Event
-	239, // 140: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 141: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	240, // 142: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	240, // 143: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	196, // 144: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	241, // 145: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	222, // 146: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	220, // 147: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 148: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	197, // 149: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	242, // 150: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	222, // 151: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	128, // 152: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	198, // 153: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	243, // 154: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	201, // 155: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	244, // 156: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	202, // 157: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	199, // 158: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	201, // 159: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	244, // 160: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	245, // 161: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	245, // 162: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	244, // 163: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	201, // 164: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	246, // 165: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	247, // 166: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	247, // 167: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	248, // 168: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	162, // 169: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	249, // 170: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	163, // 171: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	250, // 172: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	202, // 173: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	202, // 174: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	202, // 175: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	251, // 176: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	252, // 177: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	253, // 178: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	254, // 179: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	255, // 180: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	256, // 181: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	257, // 182: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	258, // 183: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 184: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 185: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 186: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	259, // 187: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	260, // 188: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	261, // 189: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	262, // 190: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	263, // 191: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	264, // 192: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	265, // 193: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	266, // 194: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	267, // 195: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	268, // 196: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 197: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 198: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 199: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 200: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 201: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 202: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 203: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 204: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 205: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 206: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 207: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 208: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 209: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 210: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 211: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 212: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 213: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 214: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 215: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 216: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 217: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 218: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 219: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 220: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 221: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	269, // 222: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	270, // 223: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	271, // 224: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	272, // 225: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	273, // 226: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	274, // 227: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	275, // 228: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	276, // 229: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	277, // 230: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 231: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	91,  // 232: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	96,  // 233: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	98,  // 234: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 235: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 236: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 237: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 238: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	101, // 239: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 240: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 241: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 242: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 243: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 244: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 245: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 246: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 247: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 248: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 249: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 250: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	102, // 251: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	278, // 252: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	279, // 253: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	104, // 254: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	106, // 255: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	110, // 256: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	108, // 257: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	112, // 258: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	114, // 259: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	116, // 260: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	160, // 261: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	164, // 262: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	166, // 263: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	168, // 264: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	170, // 265: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	172, // 266: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	174, // 267: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	176, // 268: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	280, // 269: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	281, // 270: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	282, // 271: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	180, // 272: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	182, // 273: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	178, // 274: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	120, // 275: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	118, // 276: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	122, // 277: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 278: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	124, // 279: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	126, // 280: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	129, // 281: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	131, // 282: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	132, // 283: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	134, // 284: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	136, // 285: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	138, // 286: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	154, // 287: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	156, // 288: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	144, // 289: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	139, // 290: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	140, // 291: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	142, // 292: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	146, // 293: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	147, // 294: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	149, // 295: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	150, // 296: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	152, // 297: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	183, // 298: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	158, // 299: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 300: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 301: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 302: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	283, // 303: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	284, // 304: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	285, // 305: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	286, // 306: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	287, // 307: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	288, // 308: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	289, // 309: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	290, // 310: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	291, // 311: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	292, // 312: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 313: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 314: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 315: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 316: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 317: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 318: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 319: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 320: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 321: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 322: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 323: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 324: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 325: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 326: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 327: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 328: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 329: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 330: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 331: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 332: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 333: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 334: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 335: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 336: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 337: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	293, // 338: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	294, // 339: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	295, // 340: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	296, // 341: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	297, // 342: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	298, // 343: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	299, // 344: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	300, // 345: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	301, // 346: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 347: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 348: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 349: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 350: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 351: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 352: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 353: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 354: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 355: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 356: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 357: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 358: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 359: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 360: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 361: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 362: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 363: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 364: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	302, // 365: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 366: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 367: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	278, // 368: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	303, // 369: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 370: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 371: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 372: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 373: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 374: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 375: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 376: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	161, // 377: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	165, // 378: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	167, // 379: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	169, // 380: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	171, // 381: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	173, // 382: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	175, // 383: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	177, // 384: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	304, // 385: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	305, // 386: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	306, // 387: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	181, // 388: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	181, // 389: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 390: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	121, // 391: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	119, // 392: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	123, // 393: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 394: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	125, // 395: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	127, // 396: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	130, // 397: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	307, // 398: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	133, // 399: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	135, // 400: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	137, // 401: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	145, // 402: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	155, // 403: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	157, // 404: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	145, // 405: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	145, // 406: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	141, // 407: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	143, // 408: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	246, // 409: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	148, // 410: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	247, // 411: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	151, // 412: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	153, // 413: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	184, // 414: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	159, // 415: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	300, // [300:416] is the sub-list for method output_type
-	184, // [184:300] is the sub-list for method input_type
-	184, // [184:184] is the sub-list for extension type_name
-	184, // [184:184] is the sub-list for extension extendee
-	0,   // [0:184] is the sub-list for field type_name
+	226, // 90: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	212, // 91: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	227, // 92: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	228, // 93: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	229, // 94: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 95: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	230, // 96: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	220, // 97: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	215, // 98: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	194, // 99: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	217, // 100: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	231, // 101: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	232, // 102: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	202, // 103: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	233, // 104: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	234, // 105: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 106: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	235, // 107: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	236, // 108: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	236, // 109: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	202, // 110: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	236, // 111: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	215, // 112: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 113: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	202, // 114: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	202, // 115: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 116: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 117: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 118: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	209, // 119: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	209, // 120: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	211, // 121: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	201, // 122: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	202, // 123: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	237, // 124: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 125: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	201, // 126: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	17,  // 127: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	93,  // 128: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	94,  // 129: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	220, // 130: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	195, // 131: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	95,  // 132: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	203, // 133: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	100, // 134: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	238, // 135: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	202, // 136: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	239, // 137: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	202, // 138: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	209, // 139: orch.v1.Event.source:type_name -> orch.v1.Source
+	103, // 140: orch.v1.Event.follows:type_name -> orch.v1.Event
+	240, // 141: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 142: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	241, // 143: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	241, // 144: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	196, // 145: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	242, // 146: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	222, // 147: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	220, // 148: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 149: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	197, // 150: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	243, // 151: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	222, // 152: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	128, // 153: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	198, // 154: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	244, // 155: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	201, // 156: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	245, // 157: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	202, // 158: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	199, // 159: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	201, // 160: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	245, // 161: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	246, // 162: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	246, // 163: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	245, // 164: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	201, // 165: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	247, // 166: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	248, // 167: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	248, // 168: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	249, // 169: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	162, // 170: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	250, // 171: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	163, // 172: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	251, // 173: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	202, // 174: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	202, // 175: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	202, // 176: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	252, // 177: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	253, // 178: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	254, // 179: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	255, // 180: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	256, // 181: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	257, // 182: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	258, // 183: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	259, // 184: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 185: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 186: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 187: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	260, // 188: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	261, // 189: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	262, // 190: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	263, // 191: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	264, // 192: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	265, // 193: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	266, // 194: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	267, // 195: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	268, // 196: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	269, // 197: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 198: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 199: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 200: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 201: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 202: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 203: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 204: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 205: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 206: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 207: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 208: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 209: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 210: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 211: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 212: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 213: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 214: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 215: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 216: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 217: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 218: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 219: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 220: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 221: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 222: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	270, // 223: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	271, // 224: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	272, // 225: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	273, // 226: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	274, // 227: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	275, // 228: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	276, // 229: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	277, // 230: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	278, // 231: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 232: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	91,  // 233: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	96,  // 234: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	98,  // 235: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 236: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 237: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 238: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 239: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	101, // 240: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 241: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 242: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 243: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 244: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 245: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 246: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 247: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 248: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 249: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 250: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 251: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	102, // 252: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	279, // 253: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	280, // 254: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	104, // 255: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	106, // 256: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	110, // 257: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	108, // 258: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	112, // 259: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	114, // 260: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	116, // 261: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	160, // 262: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	164, // 263: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	166, // 264: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	168, // 265: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	170, // 266: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	172, // 267: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	174, // 268: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	176, // 269: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	281, // 270: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	282, // 271: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	283, // 272: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	180, // 273: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	182, // 274: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	178, // 275: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	120, // 276: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	118, // 277: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	122, // 278: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 279: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	124, // 280: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	126, // 281: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	129, // 282: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	131, // 283: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	132, // 284: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	134, // 285: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	136, // 286: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	138, // 287: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	154, // 288: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	156, // 289: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	144, // 290: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	139, // 291: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	140, // 292: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	142, // 293: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	146, // 294: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	147, // 295: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	149, // 296: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	150, // 297: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	152, // 298: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	183, // 299: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	158, // 300: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 301: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 302: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 303: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	284, // 304: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	285, // 305: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	286, // 306: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	287, // 307: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	288, // 308: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	289, // 309: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	290, // 310: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	291, // 311: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	292, // 312: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	293, // 313: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 314: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 315: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 316: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 317: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 318: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 319: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 320: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 321: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 322: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 323: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 324: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 325: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 326: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 327: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 328: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 329: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 330: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 331: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 332: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 333: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 334: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 335: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 336: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 337: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 338: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	294, // 339: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	295, // 340: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	296, // 341: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	297, // 342: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	298, // 343: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	299, // 344: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	300, // 345: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	301, // 346: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	302, // 347: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 348: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	92,  // 349: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	97,  // 350: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	99,  // 351: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 352: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 353: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 354: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 355: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 356: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 357: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 358: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 359: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 360: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 361: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 362: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 363: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 364: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 365: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	303, // 366: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 367: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	103, // 368: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	279, // 369: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	304, // 370: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	105, // 371: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	107, // 372: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	111, // 373: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	109, // 374: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	113, // 375: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	115, // 376: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	117, // 377: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	161, // 378: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	165, // 379: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	167, // 380: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	169, // 381: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	171, // 382: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	173, // 383: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	175, // 384: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	177, // 385: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	305, // 386: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	306, // 387: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	307, // 388: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	181, // 389: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	181, // 390: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	179, // 391: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	121, // 392: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	119, // 393: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	123, // 394: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 395: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	125, // 396: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	127, // 397: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	130, // 398: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	308, // 399: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	133, // 400: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	135, // 401: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	137, // 402: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	145, // 403: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	155, // 404: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	157, // 405: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	145, // 406: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	145, // 407: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	141, // 408: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	143, // 409: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	247, // 410: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	148, // 411: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	248, // 412: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	151, // 413: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	153, // 414: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	184, // 415: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	159, // 416: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	301, // [301:417] is the sub-list for method output_type
+	185, // [185:301] is the sub-list for method input_type
+	185, // [185:185] is the sub-list for extension type_name
+	185, // [185:185] is the sub-list for extension extendee
+	0,   // [0:185] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }

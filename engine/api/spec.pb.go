@@ -3382,8 +3382,9 @@ type VolumeSpec struct {
 	FileVersions []*FileRef `protobuf:"bytes,22,rep,name=file_versions,json=fileVersions,proto3" json:"file_versions,omitempty"`
 	// Only with file_versions: a mount of the volume in the task's release has Mount.files. Otherwise that release is
 	// from before edits were delivered, and has served whatever the volume had.
-	DeliversEdits bool   `protobuf:"varint,23,opt,name=delivers_edits,json=deliversEdits,proto3" json:"delivers_edits,omitempty"`
-	Origin        string `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
+	DeliversEdits bool         `protobuf:"varint,23,opt,name=delivers_edits,json=deliversEdits,proto3" json:"delivers_edits,omitempty"`
+	History       *HistorySpec `protobuf:"bytes,24,opt,name=history,proto3" json:"history,omitempty"` // unset: it isn't declared as one; see spec.Histories
+	Origin        string       `protobuf:"bytes,15,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3530,11 +3531,83 @@ func (x *VolumeSpec) GetDeliversEdits() bool {
 	return false
 }
 
+func (x *VolumeSpec) GetHistory() *HistorySpec {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 func (x *VolumeSpec) GetOrigin() string {
 	if x != nil {
 		return x.Origin
 	}
 	return ""
+}
+
+// HistorySpec says that a volume records the changes of another one, as an archive of a database's log does. Its
+// commands run in a task of the service that writes the history. Their times are microseconds since 1970.
+type HistorySpec struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Of    string                 `protobuf:"bytes,1,opt,name=of,proto3" json:"of,omitempty"` // name of the other volume, as it is declared
+	// Prints a line "ID FROM TO" for each HistorySpan, oldest first.
+	Spans []string `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"`
+	// Runs without a network on a copy of the history, and replaces that with the other volume's data. It gets
+	// api.EnvReplaySpan and api.EnvReplayUntil, and writes api.ReplayResultFile.
+	Replay        []string `protobuf:"bytes,3,rep,name=replay,proto3" json:"replay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistorySpec) Reset() {
+	*x = HistorySpec{}
+	mi := &file_engine_api_spec_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistorySpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistorySpec) ProtoMessage() {}
+
+func (x *HistorySpec) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_spec_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistorySpec.ProtoReflect.Descriptor instead.
+func (*HistorySpec) Descriptor() ([]byte, []int) {
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *HistorySpec) GetOf() string {
+	if x != nil {
+		return x.Of
+	}
+	return ""
+}
+
+func (x *HistorySpec) GetSpans() []string {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *HistorySpec) GetReplay() []string {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
 }
 
 // BackupSpec says how a volume is backed up. In a release, its defaults are filled in.
@@ -3561,7 +3634,7 @@ type BackupSpec struct {
 
 func (x *BackupSpec) Reset() {
 	*x = BackupSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3646,7 @@ func (x *BackupSpec) String() string {
 func (*BackupSpec) ProtoMessage() {}
 
 func (x *BackupSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[27]
+	mi := &file_engine_api_spec_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3659,7 @@ func (x *BackupSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSpec.ProtoReflect.Descriptor instead.
 func (*BackupSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BackupSpec) GetTarget() string {
@@ -3701,7 +3774,7 @@ type BackupKeep struct {
 
 func (x *BackupKeep) Reset() {
 	*x = BackupKeep{}
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3786,7 @@ func (x *BackupKeep) String() string {
 func (*BackupKeep) ProtoMessage() {}
 
 func (x *BackupKeep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[28]
+	mi := &file_engine_api_spec_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3799,7 @@ func (x *BackupKeep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupKeep.ProtoReflect.Descriptor instead.
 func (*BackupKeep) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BackupKeep) GetHourly() uint32 {
@@ -3781,7 +3854,7 @@ type SecretSpec struct {
 
 func (x *SecretSpec) Reset() {
 	*x = SecretSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3793,7 +3866,7 @@ func (x *SecretSpec) String() string {
 func (*SecretSpec) ProtoMessage() {}
 
 func (x *SecretSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[29]
+	mi := &file_engine_api_spec_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3806,7 +3879,7 @@ func (x *SecretSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSpec.ProtoReflect.Descriptor instead.
 func (*SecretSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SecretSpec) GetName() string {
@@ -3885,7 +3958,7 @@ type SecretSource struct {
 
 func (x *SecretSource) Reset() {
 	*x = SecretSource{}
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3897,7 +3970,7 @@ func (x *SecretSource) String() string {
 func (*SecretSource) ProtoMessage() {}
 
 func (x *SecretSource) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[30]
+	mi := &file_engine_api_spec_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3910,7 +3983,7 @@ func (x *SecretSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretSource.ProtoReflect.Descriptor instead.
 func (*SecretSource) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SecretSource) GetEnv() string {
@@ -3953,7 +4026,7 @@ type EncryptedFile struct {
 
 func (x *EncryptedFile) Reset() {
 	*x = EncryptedFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4038,7 @@ func (x *EncryptedFile) String() string {
 func (*EncryptedFile) ProtoMessage() {}
 
 func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[31]
+	mi := &file_engine_api_spec_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4051,7 @@ func (x *EncryptedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptedFile.ProtoReflect.Descriptor instead.
 func (*EncryptedFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *EncryptedFile) GetPath() string {
@@ -4013,7 +4086,7 @@ type GivenSecret struct {
 
 func (x *GivenSecret) Reset() {
 	*x = GivenSecret{}
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4098,7 @@ func (x *GivenSecret) String() string {
 func (*GivenSecret) ProtoMessage() {}
 
 func (x *GivenSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[32]
+	mi := &file_engine_api_spec_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4111,7 @@ func (x *GivenSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GivenSecret.ProtoReflect.Descriptor instead.
 func (*GivenSecret) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GivenSecret) GetName() string {
@@ -4071,7 +4144,7 @@ type ConfigSpec struct {
 
 func (x *ConfigSpec) Reset() {
 	*x = ConfigSpec{}
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4156,7 @@ func (x *ConfigSpec) String() string {
 func (*ConfigSpec) ProtoMessage() {}
 
 func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[33]
+	mi := &file_engine_api_spec_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4169,7 @@ func (x *ConfigSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigSpec.ProtoReflect.Descriptor instead.
 func (*ConfigSpec) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ConfigSpec) GetName() string {
@@ -4153,7 +4226,7 @@ type Bundle struct {
 
 func (x *Bundle) Reset() {
 	*x = Bundle{}
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4238,7 @@ func (x *Bundle) String() string {
 func (*Bundle) ProtoMessage() {}
 
 func (x *Bundle) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[34]
+	mi := &file_engine_api_spec_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4251,7 @@ func (x *Bundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bundle.ProtoReflect.Descriptor instead.
 func (*Bundle) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Bundle) GetRoot() string {
@@ -4212,7 +4285,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4224,7 +4297,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[35]
+	mi := &file_engine_api_spec_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4237,7 +4310,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -4271,7 +4344,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4283,7 +4356,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[36]
+	mi := &file_engine_api_spec_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4296,7 +4369,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Change) GetAction() string {
@@ -4360,7 +4433,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4372,7 +4445,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_spec_proto_msgTypes[37]
+	mi := &file_engine_api_spec_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4385,7 +4458,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_spec_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_spec_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -4846,7 +4919,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\fcompose_name\x18\b \x01(\tB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\vcomposeName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x06\n" +
 	"\n" +
 	"VolumeSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -4865,11 +4938,16 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x05files\x18\x14 \x03(\v2\x10.orch.v1.FileRefB\x04\x88\xb5\x18\fR\x05files\x12\"\n" +
 	"\areplica\x18\x15 \x01(\bB\b\x88\xb5\x18\f\x98\xb5\x18\x01R\areplica\x12?\n" +
 	"\rfile_versions\x18\x16 \x03(\v2\x10.orch.v1.FileRefB\b\x88\xb5\x18\r\x98\xb5\x18\x01R\ffileVersions\x12/\n" +
-	"\x0edelivers_edits\x18\x17 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rdeliversEdits\x12\x16\n" +
+	"\x0edelivers_edits\x18\x17 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\rdeliversEdits\x128\n" +
+	"\ahistory\x18\x18 \x01(\v2\x14.orch.v1.HistorySpecB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\ahistory\x12\x16\n" +
 	"\x06origin\x18\x0f \x01(\tR\x06origin\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc5\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
+	"\vHistorySpec\x12\x18\n" +
+	"\x02of\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02of\x12\x1e\n" +
+	"\x05spans\x18\x02 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05spans\x12 \n" +
+	"\x06replay\x18\x03 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\"\xc5\x04\n" +
 	"\n" +
 	"BackupSpec\x12\x1c\n" +
 	"\x06target\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x06target\x125\n" +
@@ -4962,7 +5040,7 @@ func file_engine_api_spec_proto_rawDescGZIP() []byte {
 	return file_engine_api_spec_proto_rawDescData
 }
 
-var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_engine_api_spec_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_engine_api_spec_proto_goTypes = []any{
 	(*StackSpec)(nil),           // 0: orch.v1.StackSpec
 	(*NotifySpec)(nil),          // 1: orch.v1.NotifySpec
@@ -4991,53 +5069,54 @@ var file_engine_api_spec_proto_goTypes = []any{
 	(*LogPolicy)(nil),           // 24: orch.v1.LogPolicy
 	(*NetworkSpec)(nil),         // 25: orch.v1.NetworkSpec
 	(*VolumeSpec)(nil),          // 26: orch.v1.VolumeSpec
-	(*BackupSpec)(nil),          // 27: orch.v1.BackupSpec
-	(*BackupKeep)(nil),          // 28: orch.v1.BackupKeep
-	(*SecretSpec)(nil),          // 29: orch.v1.SecretSpec
-	(*SecretSource)(nil),        // 30: orch.v1.SecretSource
-	(*EncryptedFile)(nil),       // 31: orch.v1.EncryptedFile
-	(*GivenSecret)(nil),         // 32: orch.v1.GivenSecret
-	(*ConfigSpec)(nil),          // 33: orch.v1.ConfigSpec
-	(*Bundle)(nil),              // 34: orch.v1.Bundle
-	(*BundleFile)(nil),          // 35: orch.v1.BundleFile
-	(*Change)(nil),              // 36: orch.v1.Change
-	(*FieldChange)(nil),         // 37: orch.v1.FieldChange
-	nil,                         // 38: orch.v1.StackSpec.LabelsEntry
-	nil,                         // 39: orch.v1.ServiceSpec.LabelsEntry
-	nil,                         // 40: orch.v1.ServiceSpec.FolderCopiesEntry
-	nil,                         // 41: orch.v1.ServiceSpec.NetworkNamesEntry
-	nil,                         // 42: orch.v1.RouteSpec.HeadersEntry
-	nil,                         // 43: orch.v1.RouteSpec.RequestHeadersEntry
-	nil,                         // 44: orch.v1.RouteSpec.DigestsEntry
-	nil,                         // 45: orch.v1.RouteSpec.ErrorPagesEntry
-	nil,                         // 46: orch.v1.TaskSpec.EnvEntry
-	nil,                         // 47: orch.v1.TaskSpec.SysctlsEntry
-	nil,                         // 48: orch.v1.TaskSpec.UlimitsEntry
-	nil,                         // 49: orch.v1.TaskSpec.ExtraHostsEntry
-	nil,                         // 50: orch.v1.BuildSpec.ArgsEntry
-	nil,                         // 51: orch.v1.BuildSpec.ContextsEntry
-	nil,                         // 52: orch.v1.HealthCheck.HttpHeadersEntry
-	nil,                         // 53: orch.v1.Probe.MarginsEntry
-	nil,                         // 54: orch.v1.LogPolicy.OptionsEntry
-	nil,                         // 55: orch.v1.NetworkSpec.LabelsEntry
-	nil,                         // 56: orch.v1.VolumeSpec.OptionsEntry
-	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
-	(*Compression)(nil),         // 58: orch.v1.Compression
-	(*Sticky)(nil),              // 59: orch.v1.Sticky
-	(*TaskTls)(nil),             // 60: orch.v1.TaskTls
-	(*Cors)(nil),                // 61: orch.v1.Cors
-	(*ForwardAuth)(nil),         // 62: orch.v1.ForwardAuth
-	(*RateLimit)(nil),           // 63: orch.v1.RateLimit
+	(*HistorySpec)(nil),         // 27: orch.v1.HistorySpec
+	(*BackupSpec)(nil),          // 28: orch.v1.BackupSpec
+	(*BackupKeep)(nil),          // 29: orch.v1.BackupKeep
+	(*SecretSpec)(nil),          // 30: orch.v1.SecretSpec
+	(*SecretSource)(nil),        // 31: orch.v1.SecretSource
+	(*EncryptedFile)(nil),       // 32: orch.v1.EncryptedFile
+	(*GivenSecret)(nil),         // 33: orch.v1.GivenSecret
+	(*ConfigSpec)(nil),          // 34: orch.v1.ConfigSpec
+	(*Bundle)(nil),              // 35: orch.v1.Bundle
+	(*BundleFile)(nil),          // 36: orch.v1.BundleFile
+	(*Change)(nil),              // 37: orch.v1.Change
+	(*FieldChange)(nil),         // 38: orch.v1.FieldChange
+	nil,                         // 39: orch.v1.StackSpec.LabelsEntry
+	nil,                         // 40: orch.v1.ServiceSpec.LabelsEntry
+	nil,                         // 41: orch.v1.ServiceSpec.FolderCopiesEntry
+	nil,                         // 42: orch.v1.ServiceSpec.NetworkNamesEntry
+	nil,                         // 43: orch.v1.RouteSpec.HeadersEntry
+	nil,                         // 44: orch.v1.RouteSpec.RequestHeadersEntry
+	nil,                         // 45: orch.v1.RouteSpec.DigestsEntry
+	nil,                         // 46: orch.v1.RouteSpec.ErrorPagesEntry
+	nil,                         // 47: orch.v1.TaskSpec.EnvEntry
+	nil,                         // 48: orch.v1.TaskSpec.SysctlsEntry
+	nil,                         // 49: orch.v1.TaskSpec.UlimitsEntry
+	nil,                         // 50: orch.v1.TaskSpec.ExtraHostsEntry
+	nil,                         // 51: orch.v1.BuildSpec.ArgsEntry
+	nil,                         // 52: orch.v1.BuildSpec.ContextsEntry
+	nil,                         // 53: orch.v1.HealthCheck.HttpHeadersEntry
+	nil,                         // 54: orch.v1.Probe.MarginsEntry
+	nil,                         // 55: orch.v1.LogPolicy.OptionsEntry
+	nil,                         // 56: orch.v1.NetworkSpec.LabelsEntry
+	nil,                         // 57: orch.v1.VolumeSpec.OptionsEntry
+	(*durationpb.Duration)(nil), // 58: google.protobuf.Duration
+	(*Compression)(nil),         // 59: orch.v1.Compression
+	(*Sticky)(nil),              // 60: orch.v1.Sticky
+	(*TaskTls)(nil),             // 61: orch.v1.TaskTls
+	(*Cors)(nil),                // 62: orch.v1.Cors
+	(*ForwardAuth)(nil),         // 63: orch.v1.ForwardAuth
+	(*RateLimit)(nil),           // 64: orch.v1.RateLimit
 }
 var file_engine_api_spec_proto_depIdxs = []int32{
 	2,  // 0: orch.v1.StackSpec.services:type_name -> orch.v1.ServiceSpec
 	25, // 1: orch.v1.StackSpec.networks:type_name -> orch.v1.NetworkSpec
 	26, // 2: orch.v1.StackSpec.volumes:type_name -> orch.v1.VolumeSpec
-	29, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
-	33, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
-	38, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
+	30, // 3: orch.v1.StackSpec.secrets:type_name -> orch.v1.SecretSpec
+	34, // 4: orch.v1.StackSpec.configs:type_name -> orch.v1.ConfigSpec
+	39, // 5: orch.v1.StackSpec.labels:type_name -> orch.v1.StackSpec.LabelsEntry
 	1,  // 6: orch.v1.StackSpec.notify:type_name -> orch.v1.NotifySpec
-	57, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
+	58, // 7: orch.v1.StackSpec.ttl:type_name -> google.protobuf.Duration
 	6,  // 8: orch.v1.ServiceSpec.task:type_name -> orch.v1.TaskSpec
 	13, // 9: orch.v1.ServiceSpec.ports:type_name -> orch.v1.PortSpec
 	18, // 10: orch.v1.ServiceSpec.placement:type_name -> orch.v1.Placement
@@ -5045,92 +5124,93 @@ var file_engine_api_spec_proto_depIdxs = []int32{
 	20, // 12: orch.v1.ServiceSpec.update:type_name -> orch.v1.RolloutPolicy
 	20, // 13: orch.v1.ServiceSpec.rollback:type_name -> orch.v1.RolloutPolicy
 	21, // 14: orch.v1.ServiceSpec.restart:type_name -> orch.v1.RestartPolicy
-	39, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
+	40, // 15: orch.v1.ServiceSpec.labels:type_name -> orch.v1.ServiceSpec.LabelsEntry
 	22, // 16: orch.v1.ServiceSpec.job:type_name -> orch.v1.JobPolicy
-	57, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
+	58, // 17: orch.v1.ServiceSpec.reschedule_after:type_name -> google.protobuf.Duration
 	5,  // 18: orch.v1.ServiceSpec.routes:type_name -> orch.v1.RouteSpec
 	4,  // 19: orch.v1.ServiceSpec.alerts:type_name -> orch.v1.AlertSpec
 	3,  // 20: orch.v1.ServiceSpec.autoscale:type_name -> orch.v1.AutoscaleSpec
-	40, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
-	41, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
-	57, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
-	57, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
-	57, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
+	41, // 21: orch.v1.ServiceSpec.folder_copies:type_name -> orch.v1.ServiceSpec.FolderCopiesEntry
+	42, // 22: orch.v1.ServiceSpec.network_names:type_name -> orch.v1.ServiceSpec.NetworkNamesEntry
+	58, // 23: orch.v1.AutoscaleSpec.down_after:type_name -> google.protobuf.Duration
+	58, // 24: orch.v1.AutoscaleSpec.sleep_after:type_name -> google.protobuf.Duration
+	58, // 25: orch.v1.AutoscaleSpec.warm_up:type_name -> google.protobuf.Duration
 	23, // 26: orch.v1.AlertSpec.check:type_name -> orch.v1.Probe
-	57, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
-	57, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
-	57, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
-	42, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
-	43, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
-	57, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
-	44, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
-	58, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
-	59, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
-	45, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
-	60, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
-	61, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
-	62, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
-	63, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
-	46, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
+	58, // 27: orch.v1.AlertSpec.after:type_name -> google.protobuf.Duration
+	58, // 28: orch.v1.AlertSpec.every:type_name -> google.protobuf.Duration
+	58, // 29: orch.v1.RouteSpec.hsts:type_name -> google.protobuf.Duration
+	43, // 30: orch.v1.RouteSpec.headers:type_name -> orch.v1.RouteSpec.HeadersEntry
+	44, // 31: orch.v1.RouteSpec.request_headers:type_name -> orch.v1.RouteSpec.RequestHeadersEntry
+	58, // 32: orch.v1.RouteSpec.timeout:type_name -> google.protobuf.Duration
+	45, // 33: orch.v1.RouteSpec.digests:type_name -> orch.v1.RouteSpec.DigestsEntry
+	59, // 34: orch.v1.RouteSpec.compress:type_name -> orch.v1.Compression
+	60, // 35: orch.v1.RouteSpec.sticky:type_name -> orch.v1.Sticky
+	46, // 36: orch.v1.RouteSpec.error_pages:type_name -> orch.v1.RouteSpec.ErrorPagesEntry
+	61, // 37: orch.v1.RouteSpec.task_tls:type_name -> orch.v1.TaskTls
+	62, // 38: orch.v1.RouteSpec.cors:type_name -> orch.v1.Cors
+	63, // 39: orch.v1.RouteSpec.forward_auth:type_name -> orch.v1.ForwardAuth
+	64, // 40: orch.v1.RouteSpec.rate_limit:type_name -> orch.v1.RateLimit
+	47, // 41: orch.v1.TaskSpec.env:type_name -> orch.v1.TaskSpec.EnvEntry
 	14, // 42: orch.v1.TaskSpec.mounts:type_name -> orch.v1.Mount
 	15, // 43: orch.v1.TaskSpec.secrets:type_name -> orch.v1.FileRef
 	15, // 44: orch.v1.TaskSpec.configs:type_name -> orch.v1.FileRef
 	16, // 45: orch.v1.TaskSpec.health:type_name -> orch.v1.HealthCheck
 	16, // 46: orch.v1.TaskSpec.liveness:type_name -> orch.v1.HealthCheck
 	17, // 47: orch.v1.TaskSpec.resources:type_name -> orch.v1.Resources
-	57, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
-	57, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
-	47, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
-	48, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
+	58, // 48: orch.v1.TaskSpec.stop_grace:type_name -> google.protobuf.Duration
+	58, // 49: orch.v1.TaskSpec.drain:type_name -> google.protobuf.Duration
+	48, // 50: orch.v1.TaskSpec.sysctls:type_name -> orch.v1.TaskSpec.SysctlsEntry
+	49, // 51: orch.v1.TaskSpec.ulimits:type_name -> orch.v1.TaskSpec.UlimitsEntry
 	24, // 52: orch.v1.TaskSpec.log:type_name -> orch.v1.LogPolicy
 	12, // 53: orch.v1.TaskSpec.host_ports:type_name -> orch.v1.HostPort
 	11, // 54: orch.v1.TaskSpec.sidecars:type_name -> orch.v1.Sidecar
-	49, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
+	50, // 55: orch.v1.TaskSpec.extra_hosts:type_name -> orch.v1.TaskSpec.ExtraHostsEntry
 	8,  // 56: orch.v1.TaskSpec.build:type_name -> orch.v1.BuildSpec
 	10, // 57: orch.v1.TaskSpec.images:type_name -> orch.v1.PlatformImage
 	7,  // 58: orch.v1.TaskSpec.roles:type_name -> orch.v1.Role
 	16, // 59: orch.v1.Role.check:type_name -> orch.v1.HealthCheck
-	50, // 60: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
+	51, // 60: orch.v1.BuildSpec.args:type_name -> orch.v1.BuildSpec.ArgsEntry
 	9,  // 61: orch.v1.BuildSpec.secrets:type_name -> orch.v1.BuildSecret
-	51, // 62: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
+	52, // 62: orch.v1.BuildSpec.contexts:type_name -> orch.v1.BuildSpec.ContextsEntry
 	6,  // 63: orch.v1.Sidecar.task:type_name -> orch.v1.TaskSpec
-	57, // 64: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	57, // 65: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	57, // 66: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	57, // 67: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	52, // 68: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
-	57, // 69: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
-	57, // 70: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
-	57, // 71: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
-	57, // 72: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
-	57, // 73: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	57, // 74: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
-	57, // 75: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	57, // 76: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
-	57, // 77: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
-	57, // 78: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
-	57, // 79: orch.v1.Probe.window:type_name -> google.protobuf.Duration
-	53, // 80: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
-	54, // 81: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
-	55, // 82: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
-	56, // 83: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
-	27, // 84: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
+	58, // 64: orch.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	58, // 65: orch.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	58, // 66: orch.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	58, // 67: orch.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	53, // 68: orch.v1.HealthCheck.http_headers:type_name -> orch.v1.HealthCheck.HttpHeadersEntry
+	58, // 69: orch.v1.Dependency.timeout:type_name -> google.protobuf.Duration
+	58, // 70: orch.v1.RolloutPolicy.delay:type_name -> google.protobuf.Duration
+	58, // 71: orch.v1.RolloutPolicy.monitor:type_name -> google.protobuf.Duration
+	58, // 72: orch.v1.RolloutPolicy.deadline:type_name -> google.protobuf.Duration
+	58, // 73: orch.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	58, // 74: orch.v1.RestartPolicy.max_delay:type_name -> google.protobuf.Duration
+	58, // 75: orch.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	58, // 76: orch.v1.JobPolicy.timeout:type_name -> google.protobuf.Duration
+	58, // 77: orch.v1.JobPolicy.starting_deadline:type_name -> google.protobuf.Duration
+	58, // 78: orch.v1.Probe.timeout:type_name -> google.protobuf.Duration
+	58, // 79: orch.v1.Probe.window:type_name -> google.protobuf.Duration
+	54, // 80: orch.v1.Probe.margins:type_name -> orch.v1.Probe.MarginsEntry
+	55, // 81: orch.v1.LogPolicy.options:type_name -> orch.v1.LogPolicy.OptionsEntry
+	56, // 82: orch.v1.NetworkSpec.labels:type_name -> orch.v1.NetworkSpec.LabelsEntry
+	57, // 83: orch.v1.VolumeSpec.options:type_name -> orch.v1.VolumeSpec.OptionsEntry
+	28, // 84: orch.v1.VolumeSpec.backup:type_name -> orch.v1.BackupSpec
 	15, // 85: orch.v1.VolumeSpec.files:type_name -> orch.v1.FileRef
 	15, // 86: orch.v1.VolumeSpec.file_versions:type_name -> orch.v1.FileRef
-	57, // 87: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
-	28, // 88: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
-	57, // 89: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
-	57, // 90: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
-	57, // 91: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
-	30, // 92: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
-	31, // 93: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
-	35, // 94: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
-	37, // 95: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
-	96, // [96:96] is the sub-list for method output_type
-	96, // [96:96] is the sub-list for method input_type
-	96, // [96:96] is the sub-list for extension type_name
-	96, // [96:96] is the sub-list for extension extendee
-	0,  // [0:96] is the sub-list for field type_name
+	27, // 87: orch.v1.VolumeSpec.history:type_name -> orch.v1.HistorySpec
+	58, // 88: orch.v1.BackupSpec.every:type_name -> google.protobuf.Duration
+	29, // 89: orch.v1.BackupSpec.keep:type_name -> orch.v1.BackupKeep
+	58, // 90: orch.v1.BackupSpec.max_pause:type_name -> google.protobuf.Duration
+	58, // 91: orch.v1.BackupSpec.timeout:type_name -> google.protobuf.Duration
+	58, // 92: orch.v1.BackupSpec.verify_every:type_name -> google.protobuf.Duration
+	31, // 93: orch.v1.SecretSpec.source:type_name -> orch.v1.SecretSource
+	32, // 94: orch.v1.SecretSource.encrypted:type_name -> orch.v1.EncryptedFile
+	36, // 95: orch.v1.Bundle.files:type_name -> orch.v1.BundleFile
+	38, // 96: orch.v1.Change.fields:type_name -> orch.v1.FieldChange
+	97, // [97:97] is the sub-list for method output_type
+	97, // [97:97] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_spec_proto_init() }
@@ -5142,14 +5222,14 @@ func file_engine_api_spec_proto_init() {
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_msgTypes[15].OneofWrappers = []any{}
 	file_engine_api_spec_proto_msgTypes[23].OneofWrappers = []any{}
-	file_engine_api_spec_proto_msgTypes[33].OneofWrappers = []any{}
+	file_engine_api_spec_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_spec_proto_rawDesc), len(file_engine_api_spec_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

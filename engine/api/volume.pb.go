@@ -305,6 +305,7 @@ type VolumeOrigin struct {
 	Generation uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // that the operation filled
 	// As in the Backup that was restored; unset: the data came from an archive, or from another volume's backup.
 	TakenAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
+	Replay        *Replay                `protobuf:"bytes,3,opt,name=replay,proto3" json:"replay,omitempty"` // set if the data came from its history
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -353,6 +354,162 @@ func (x *VolumeOrigin) GetTakenAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *VolumeOrigin) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+// HistorySpan is a period to any moment of which a history can take its volume. A gap ends it, and so does a restore.
+type HistorySpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // one word, which no other span of the history has
+	From          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"` // it may reach a little further
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistorySpan) Reset() {
+	*x = HistorySpan{}
+	mi := &file_engine_api_volume_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistorySpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistorySpan) ProtoMessage() {}
+
+func (x *HistorySpan) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_volume_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistorySpan.ProtoReflect.Descriptor instead.
+func (*HistorySpan) Descriptor() ([]byte, []int) {
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *HistorySpan) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *HistorySpan) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *HistorySpan) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+// Replay says that a volume is filled from its history (HistorySpec) instead of from a backup of its own.
+type Replay struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	History string                 `protobuf:"bytes,1,opt,name=history,proto3" json:"history,omitempty"` // id of the volume
+	// Id of a HistorySpan. Empty: the history couldn't be asked, so it is the span that has `until`, or else the newest.
+	Span  string                 `protobuf:"bytes,2,opt,name=span,proto3" json:"span,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"` // unset: the end of the span
+	// The plan has said that the data will have everything up to this time. A replay that falls short fails.
+	Promised *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=promised,proto3" json:"promised,omitempty"`
+	// No backup of the history reaches far enough, so a new one is made first.
+	Captures      bool                   `protobuf:"varint,5,opt,name=captures,proto3" json:"captures,omitempty"`
+	Reached       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=reached,proto3" json:"reached,omitempty"` // unset until the replay has succeeded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replay) Reset() {
+	*x = Replay{}
+	mi := &file_engine_api_volume_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replay) ProtoMessage() {}
+
+func (x *Replay) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_volume_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replay.ProtoReflect.Descriptor instead.
+func (*Replay) Descriptor() ([]byte, []int) {
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Replay) GetHistory() string {
+	if x != nil {
+		return x.History
+	}
+	return ""
+}
+
+func (x *Replay) GetSpan() string {
+	if x != nil {
+		return x.Span
+	}
+	return ""
+}
+
+func (x *Replay) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *Replay) GetPromised() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Promised
+	}
+	return nil
+}
+
+func (x *Replay) GetCaptures() bool {
+	if x != nil {
+		return x.Captures
+	}
+	return false
+}
+
+func (x *Replay) GetReached() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Reached
+	}
+	return nil
+}
+
 // VolumeNames has the names of a stack's renamed volumes. Each is still stored under its first name, which is in its
 // id. The row stays for as long as the stack, or any of its volumes and backups.
 type VolumeNames struct {
@@ -366,7 +523,7 @@ type VolumeNames struct {
 
 func (x *VolumeNames) Reset() {
 	*x = VolumeNames{}
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +535,7 @@ func (x *VolumeNames) String() string {
 func (*VolumeNames) ProtoMessage() {}
 
 func (x *VolumeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +548,7 @@ func (x *VolumeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
 func (*VolumeNames) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VolumeNames) GetStack() string {
@@ -429,13 +586,14 @@ type VolumeTrash struct {
 	// It was given up, and its node hasn't reported it since. When that happens, its time in the trash starts again.
 	Unseen        bool             `protobuf:"varint,8,opt,name=unseen,proto3" json:"unseen,omitempty"`
 	Snapshot      *ReleaseSnapshot `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"` // set if it is a copy that was made for a rollout
+	Pauses        []string         `protobuf:"bytes,10,rep,name=pauses,proto3" json:"pauses,omitempty"`    // as in that operation, for an undelete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeTrash) Reset() {
 	*x = VolumeTrash{}
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +605,7 @@ func (x *VolumeTrash) String() string {
 func (*VolumeTrash) ProtoMessage() {}
 
 func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +618,7 @@ func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTrash.ProtoReflect.Descriptor instead.
 func (*VolumeTrash) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeTrash) GetAt() *timestamppb.Timestamp {
@@ -526,6 +684,13 @@ func (x *VolumeTrash) GetSnapshot() *ReleaseSnapshot {
 	return nil
 }
 
+func (x *VolumeTrash) GetPauses() []string {
+	if x != nil {
+		return x.Pauses
+	}
+	return nil
+}
+
 // ReleaseSnapshot describes a copy of a volume from before a rollout.
 type ReleaseSnapshot struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -545,7 +710,7 @@ type ReleaseSnapshot struct {
 
 func (x *ReleaseSnapshot) Reset() {
 	*x = ReleaseSnapshot{}
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +722,7 @@ func (x *ReleaseSnapshot) String() string {
 func (*ReleaseSnapshot) ProtoMessage() {}
 
 func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +735,7 @@ func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSnapshot.ProtoReflect.Descriptor instead.
 func (*ReleaseSnapshot) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseSnapshot) GetRelease() uint64 {
@@ -672,14 +837,18 @@ type VolumeOperation struct {
 	OfStack bool `protobuf:"varint,30,opt,name=of_stack,json=ofStack,proto3" json:"of_stack,omitempty"`
 	// restore, recover, import: this row has never had data, because this restore or a failed one created it; see
 	// state.IsUnfilled. Such an import keeps the run_subject of the failed restore.
-	FillsNewRow   bool `protobuf:"varint,31,opt,name=fills_new_row,json=fillsNewRow,proto3" json:"fills_new_row,omitempty"`
+	FillsNewRow bool `protobuf:"varint,31,opt,name=fills_new_row,json=fillsNewRow,proto3" json:"fills_new_row,omitempty"`
+	// restore, recover: set if this row is filled from its history, which is then the run_subject.
+	Replay *Replay `protobuf:"bytes,32,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Ids of the services that stop for the commit although they may use none of the rows, sorted.
+	Pauses        []string `protobuf:"bytes,33,rep,name=pauses,proto3" json:"pauses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeOperation) Reset() {
 	*x = VolumeOperation{}
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +860,7 @@ func (x *VolumeOperation) String() string {
 func (*VolumeOperation) ProtoMessage() {}
 
 func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +873,7 @@ func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperation.ProtoReflect.Descriptor instead.
 func (*VolumeOperation) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeOperation) GetId() string {
@@ -924,6 +1093,20 @@ func (x *VolumeOperation) GetFillsNewRow() bool {
 	return false
 }
 
+func (x *VolumeOperation) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+func (x *VolumeOperation) GetPauses() []string {
+	if x != nil {
+		return x.Pauses
+	}
+	return nil
+}
+
 // VolumeWork is the result or the progress of what the target of an operation does for one row in one step.
 type VolumeWork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -945,7 +1128,7 @@ type VolumeWork struct {
 
 func (x *VolumeWork) Reset() {
 	*x = VolumeWork{}
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1140,7 @@ func (x *VolumeWork) String() string {
 func (*VolumeWork) ProtoMessage() {}
 
 func (x *VolumeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1153,7 @@ func (x *VolumeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeWork.ProtoReflect.Descriptor instead.
 func (*VolumeWork) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeWork) GetKey() string {
@@ -1071,7 +1254,7 @@ type ChangeVolumes struct {
 
 func (x *ChangeVolumes) Reset() {
 	*x = ChangeVolumes{}
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1266,7 @@ func (x *ChangeVolumes) String() string {
 func (*ChangeVolumes) ProtoMessage() {}
 
 func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1279,7 @@ func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumes.ProtoReflect.Descriptor instead.
 func (*ChangeVolumes) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ChangeVolumes) GetPut() []*Volume {
@@ -1138,7 +1321,7 @@ type FirstReport struct {
 
 func (x *FirstReport) Reset() {
 	*x = FirstReport{}
-	mi := &file_engine_api_volume_proto_msgTypes[8]
+	mi := &file_engine_api_volume_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1150,7 +1333,7 @@ func (x *FirstReport) String() string {
 func (*FirstReport) ProtoMessage() {}
 
 func (x *FirstReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[8]
+	mi := &file_engine_api_volume_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1163,7 +1346,7 @@ func (x *FirstReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstReport.ProtoReflect.Descriptor instead.
 func (*FirstReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FirstReport) GetNodeId() string {
@@ -1217,12 +1400,24 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\foptions_hash\x18\x1a \x01(\tB\f\x88\xb5\x18\f\x90\xb5\x18\x01\x98\xb5\x18\x01R\voptionsHash\x120\n" +
 	"\x05trash\x18\x13 \x01(\v2\x14.orch.v1.VolumeTrashB\x04\x88\xb5\x18\vR\x05trash\x12<\n" +
 	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\x127\n" +
-	"\x06origin\x18\x1c \x01(\v2\x15.orch.v1.VolumeOriginB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06origin\"y\n" +
+	"\x06origin\x18\x1c \x01(\v2\x15.orch.v1.VolumeOriginB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06origin\"\xac\x01\n" +
 	"\fVolumeOrigin\x12(\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04B\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
 	"generation\x12?\n" +
-	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\atakenAt\"\xa3\x02\n" +
+	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\atakenAt\x121\n" +
+	"\x06replay\x18\x03 \x01(\v2\x0f.orch.v1.ReplayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\"\x97\x01\n" +
+	"\vHistorySpan\x12\x18\n" +
+	"\x02id\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02id\x128\n" +
+	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04from\x124\n" +
+	"\x02to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02to\"\xae\x02\n" +
+	"\x06Replay\x12\"\n" +
+	"\ahistory\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\ahistory\x12\x1c\n" +
+	"\x04span\x18\x02 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04span\x12:\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05until\x12@\n" +
+	"\bpromised\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bpromised\x12$\n" +
+	"\bcaptures\x18\x05 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bcaptures\x12>\n" +
+	"\areached\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\areached\"\xa3\x02\n" +
 	"\vVolumeNames\x12\x1a\n" +
 	"\x05stack\x18\x01 \x01(\tB\x04\x88\xb5\x18\fR\x05stack\x12A\n" +
 	"\aaliases\x18\x02 \x03(\v2!.orch.v1.VolumeNames.AliasesEntryB\x04\x88\xb5\x18\fR\aaliases\x12>\n" +
@@ -1232,7 +1427,7 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vNewestEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa3\x03\n" +
 	"\vVolumeTrash\x120\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x02at\x126\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\x05until\x12\x1a\n" +
@@ -1242,7 +1437,9 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\rreason_phrase\x18\x06 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12\"\n" +
 	"\toperation\x18\a \x01(\tB\x04\x88\xb5\x18\vR\toperation\x12\x1c\n" +
 	"\x06unseen\x18\b \x01(\bB\x04\x88\xb5\x18\vR\x06unseen\x12:\n" +
-	"\bsnapshot\x18\t \x01(\v2\x18.orch.v1.ReleaseSnapshotB\x04\x88\xb5\x18\vR\bsnapshot\"\xca\x02\n" +
+	"\bsnapshot\x18\t \x01(\v2\x18.orch.v1.ReleaseSnapshotB\x04\x88\xb5\x18\vR\bsnapshot\x12 \n" +
+	"\x06pauses\x18\n" +
+	" \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06pauses\"\xca\x02\n" +
 	"\x0fReleaseSnapshot\x12\x1e\n" +
 	"\arelease\x18\x01 \x01(\x04B\x04\x88\xb5\x18\vR\arelease\x12\x1e\n" +
 	"\arollout\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\arollout\x12\x16\n" +
@@ -1252,7 +1449,7 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\tserved_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\bservedAt\x12!\n" +
 	"\tserved_by\x18\a \x01(\tB\x04\x88\xb5\x18\vR\bservedBy\x12#\n" +
 	"\n" +
-	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\x8d\n" +
+	"changed_by\x18\b \x01(\tB\x04\x88\xb5\x18\vR\tchangedBy\"\xe2\n" +
 	"\n" +
 	"\x0fVolumeOperation\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x18\n" +
@@ -1291,7 +1488,9 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\btaken_at\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\vR\atakenAt\x12\x1c\n" +
 	"\x06forced\x18\x1d \x01(\bB\x04\x88\xb5\x18\fR\x06forced\x12\x1f\n" +
 	"\bof_stack\x18\x1e \x01(\bB\x04\x88\xb5\x18\rR\aofStack\x120\n" +
-	"\rfills_new_row\x18\x1f \x01(\bB\f\x88\xb5\x18\x0e\x90\xb5\x18\x01\x98\xb5\x18\x01R\vfillsNewRow\"\xe9\x02\n" +
+	"\rfills_new_row\x18\x1f \x01(\bB\f\x88\xb5\x18\x0e\x90\xb5\x18\x01\x98\xb5\x18\x01R\vfillsNewRow\x121\n" +
+	"\x06replay\x18  \x01(\v2\x0f.orch.v1.ReplayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\x12 \n" +
+	"\x06pauses\x18! \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06pauses\"\xe9\x02\n" +
 	"\n" +
 	"VolumeWork\x12\x16\n" +
 	"\x03key\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x03key\x12\"\n" +
@@ -1328,60 +1527,69 @@ func file_engine_api_volume_proto_rawDescGZIP() []byte {
 	return file_engine_api_volume_proto_rawDescData
 }
 
-var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_engine_api_volume_proto_goTypes = []any{
 	(*Volume)(nil),                // 0: orch.v1.Volume
 	(*VolumeOrigin)(nil),          // 1: orch.v1.VolumeOrigin
-	(*VolumeNames)(nil),           // 2: orch.v1.VolumeNames
-	(*VolumeTrash)(nil),           // 3: orch.v1.VolumeTrash
-	(*ReleaseSnapshot)(nil),       // 4: orch.v1.ReleaseSnapshot
-	(*VolumeOperation)(nil),       // 5: orch.v1.VolumeOperation
-	(*VolumeWork)(nil),            // 6: orch.v1.VolumeWork
-	(*ChangeVolumes)(nil),         // 7: orch.v1.ChangeVolumes
-	(*FirstReport)(nil),           // 8: orch.v1.FirstReport
-	nil,                           // 9: orch.v1.VolumeNames.AliasesEntry
-	nil,                           // 10: orch.v1.VolumeNames.NewestEntry
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
-	(*Phrase)(nil),                // 12: orch.v1.Phrase
-	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
-	(*Wait)(nil),                  // 14: orch.v1.Wait
+	(*HistorySpan)(nil),           // 2: orch.v1.HistorySpan
+	(*Replay)(nil),                // 3: orch.v1.Replay
+	(*VolumeNames)(nil),           // 4: orch.v1.VolumeNames
+	(*VolumeTrash)(nil),           // 5: orch.v1.VolumeTrash
+	(*ReleaseSnapshot)(nil),       // 6: orch.v1.ReleaseSnapshot
+	(*VolumeOperation)(nil),       // 7: orch.v1.VolumeOperation
+	(*VolumeWork)(nil),            // 8: orch.v1.VolumeWork
+	(*ChangeVolumes)(nil),         // 9: orch.v1.ChangeVolumes
+	(*FirstReport)(nil),           // 10: orch.v1.FirstReport
+	nil,                           // 11: orch.v1.VolumeNames.AliasesEntry
+	nil,                           // 12: orch.v1.VolumeNames.NewestEntry
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*Phrase)(nil),                // 14: orch.v1.Phrase
+	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
+	(*Wait)(nil),                  // 16: orch.v1.Wait
 }
 var file_engine_api_volume_proto_depIdxs = []int32{
-	11, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
-	11, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
-	3,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
-	5,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
+	13, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
+	13, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
+	5,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
+	7,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
 	1,  // 4: orch.v1.Volume.origin:type_name -> orch.v1.VolumeOrigin
-	11, // 5: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
-	9,  // 6: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
-	10, // 7: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
-	11, // 8: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	11, // 9: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	12, // 10: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	4,  // 11: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	11, // 12: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	11, // 13: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	11, // 14: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	13, // 15: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	11, // 16: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	11, // 17: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	14, // 18: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	6,  // 19: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	6,  // 20: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	12, // 21: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	11, // 22: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	13, // 23: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	11, // 24: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	11, // 25: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	13, // 26: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 27: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 28: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	8,  // 29: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	13, // 5: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
+	3,  // 6: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
+	13, // 7: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
+	13, // 8: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
+	13, // 9: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
+	13, // 10: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
+	13, // 11: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
+	11, // 12: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	12, // 13: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	13, // 14: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	13, // 15: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	14, // 16: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	6,  // 17: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	13, // 18: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	13, // 19: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	13, // 20: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	15, // 21: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	13, // 22: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	13, // 23: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	16, // 24: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	8,  // 25: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	8,  // 26: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	14, // 27: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	13, // 28: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	15, // 29: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	13, // 30: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	13, // 31: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	3,  // 32: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
+	15, // 33: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 34: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 35: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	10, // 36: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }
@@ -1397,7 +1605,7 @@ func file_engine_api_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_volume_proto_rawDesc), len(file_engine_api_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

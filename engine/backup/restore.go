@@ -75,18 +75,19 @@ func startRestore(
 ) (*operation.Started, error) {
 	if !r.Recover || c.row == nil {
 		return operation.Restore(v, operation.RestoreRequest{
-			ID: id, By: by, Volume: cmp.Or(r.As, r.Volume), Row: c.row, Node: c.node.GetId(), Backup: c.backup,
+			ID: id, By: by, Volume: cmp.Or(r.As, r.Volume), Row: c.row, Node: c.node.GetId(),
+			Content: operation.Content{Backup: c.backup},
 		}, now)
 	}
 	// A recovery also brings back the other volumes that the same tasks need.
-	backupOf := func(row *api.Volume) *api.Backup {
+	contentOf := func(row *api.Volume) operation.Content {
 		if row.Id == r.Volume {
-			return c.backup
+			return operation.Content{Backup: c.backup}
 		}
 		unmatched := source{row, backupsOfRow(v, row)}.bestBackup(v, r)
-		return cmp.Or(matched.chosenFor(row), unmatched)
+		return operation.Content{Backup: cmp.Or(matched.chosenFor(row), unmatched)}
 	}
-	request := operation.RecoverRequest{ID: id, By: by, Row: c.row, Node: c.node.GetId(), BackupOf: backupOf}
+	request := operation.RecoverRequest{ID: id, By: by, Row: c.row, Node: c.node.GetId(), ContentOf: contentOf}
 	return operation.Recover(v, request, now)
 }
 

@@ -109,7 +109,7 @@ func (all parts) startOrResume(
 			running = resumed(v, p.row.Operation)
 		} else if !p.keepsData() {
 			requests = append(requests, operation.RestoreRequest{
-				ID: id, By: by, Volume: p.id, Row: p.row, Backup: p.chosen,
+				ID: id, By: by, Volume: p.id, Row: p.row, Content: operation.Content{Backup: p.chosen},
 			})
 		}
 	}

@@ -21,8 +21,8 @@ type RecoverRequest struct {
 	By   string // name of the operator
 	Row  *api.Volume
 	Node string // id of the node that gets the data; empty: one that fits
-	// BackupOf returns the backup for a row, or nil if it has none.
-	BackupOf func(*api.Volume) *api.Backup
+	// ContentOf returns the content for a row, or the zero value if it has no backup.
+	ContentOf func(*api.Volume) Content
 }
 
 // Recover starts a recovery. Errors are refusals.
@@ -43,7 +43,7 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	if err := checkIdle(v, g); err != nil { // no row or slot may be part of another operation
 		return nil, cannot("recover", row.Id, err)
 	}
-	backups, err := backupsOf(v, g, r.BackupOf)
+	contents, err := contentsOf(v, g, r.ContentOf)
 	if err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
@@ -57,7 +57,7 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 		g = g.withoutGlobalUsers()
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRecover, By: r.By, Target: target.Id}
-	return beginRestore(v, g, op, backups, now), nil
+	return beginRestore(v, g, op, contents, now), nil
 }
 
 // newerReplicas returns why a lost replica doesn't get its backup: its peers would follow it back in time.
@@ -86,14 +86,14 @@ func lostWith(v state.View, row *api.Volume) (lost group, intact *api.Volume) {
 	return lost, intact
 }
 
-// backupsOf returns the backup of each row of a group. Tasks need all of their volumes, and only an operator may decide
-// that one of them starts empty.
-func backupsOf(v state.View, g group, backupOf func(*api.Volume) *api.Backup) ([]*api.Backup, error) {
-	backups := make([]*api.Backup, len(g.rows))
+// contentsOf returns the content for each row of a group. Tasks need all of their volumes, and only an operator may
+// decide that one of them starts empty.
+func contentsOf(v state.View, g group, contentOf func(*api.Volume) Content) ([]Content, error) {
+	contents := make([]Content, len(g.rows))
 	var lacking, commands []string
 	for i, row := range g.rows {
-		backups[i] = backupOf(row)
-		if backups[i] == nil {
+		contents[i] = contentOf(row)
+		if contents[i].Backup == nil {
 			lacking = append(lacking, strconv.Quote(row.Id))
 			commands = append(commands, fmt.Sprintf("`orch volume abandon %s --node %s`", row.Id, row.NodeName))
 		}
@@ -104,11 +104,11 @@ func backupsOf(v state.View, g group, backupOf func(*api.Volume) *api.Backup) ([
 	}
 	for i, row := range g.rows {
 		// For example, orch only fills managed volumes, and a dump needs a service that loads it.
-		if err := checkFillable(v, row, backups[i]); err != nil {
+		if err := checkFillable(v, row, contents[i].Backup); err != nil {
 			return nil, err
 		}
 	}
-	return backups, nil
+	return contents, nil
 }
 
 // recoveryTarget returns the node on which a group comes back, preferably one with the name of its old node. intact is

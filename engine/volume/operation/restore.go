@@ -30,7 +30,14 @@ type RestoreRequest struct {
 	Volume string
 	Row    *api.Volume // the copy that gets the data; nil: a new one
 	Node   string      // id of the node that gets the data; empty: Row's node, or one that fits
+	Content
+}
+
+// Content is what a restore or a recovery fills a row with.
+type Content struct {
+	// With a replay, Backup is the history's. If the replay captures, it only stands in for the new one.
 	Backup *api.Backup
+	Replay *api.Replay // nil: the backup itself is the data
 }
 
 // Restore starts a restore. It doesn't wait for releases and rollouts, as they may be stuck on the damaged data. Errors
@@ -41,7 +48,7 @@ func Restore(v state.View, r RestoreRequest, now time.Time) (*Started, error) {
 		return nil, err
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRestore, By: r.By, Target: target.Id}
-	return beginRestore(v, g, op, []*api.Backup{r.Backup}, now), nil
+	return beginRestore(v, g, op, []Content{r.Content}, now), nil
 }
 
 // RestoreStack starts one operation for several requests without a node, so that their tasks stop once, and their rows
@@ -52,18 +59,18 @@ func RestoreStack(v state.View, requests []RestoreRequest, now time.Time) (*Star
 		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Row.GetNumber(), b.Row.GetNumber()))
 	})
 	all := group{users: map[string]*user{}}
-	var backups []*api.Backup
+	var contents []Content
 	for _, r := range sorted {
 		g, _, err := planRestore(v, r)
 		if err != nil {
 			return nil, err
 		}
 		all.rows = append(all.rows, g.rows[0])
-		backups = append(backups, r.Backup)
+		contents = append(contents, r.Content)
 		maps.Copy(all.users, g.users)
 	}
 	op := &api.VolumeOperation{Id: requests[0].ID, Kind: api.OperationRestore, By: requests[0].By, OfStack: true}
-	return beginRestore(v, all, op, backups, now), nil
+	return beginRestore(v, all, op, contents, now), nil
 }
 
 // planRestore returns the group and the target of a restore.
@@ -162,14 +169,14 @@ func imageVolumeOfTask(v state.View, t *api.Task, row *api.Volume) string {
 	return ""
 }
 
-// beginRestore starts an operation that fills each row of a group from the backup with the same index, with a run on
+// beginRestore starts an operation that fills each row of a group with the content at the same index, with a run on
 // the target.
-func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []*api.Backup, now time.Time) *Started {
+func beginRestore(v state.View, g group, common *api.VolumeOperation, contents []Content, now time.Time) *Started {
 	common.Deadline = timestamppb.New(now.Add(receiveTimeout)) // for reading the backups
 	started := begin(v, g, common, now)
 	// Each row has its own copy of the operation, which gets what differs between them. started.Change has these rows.
 	for i, row := range started.Rows {
-		b := backups[i]
+		b := contents[i].Backup
 		op := row.Operation
 		op.Source = row.NodeId
 		if op.OfStack {
@@ -178,6 +185,10 @@ func beginRestore(v state.View, g group, common *api.VolumeOperation, backups []
 		op.RunSubject = b.Subject
 		op.Run = fmt.Sprintf("%s-%d", op.Id, i+1)
 		op.TakenAt = b.TakenAt
+		op.Replay = contents[i].Replay
+		if op.Replay != nil {
+			op.TakenAt = op.Replay.Promised
+		}
 		stored := v.Volume(row.Key())
 		op.FillsNewRow = stored == nil || state.IsUnfilled(stored)
 		started.Runs = append(started.Runs, newRestoreRun(v, row, b))
@@ -198,6 +209,7 @@ func newRestoreRun(v state.View, row *api.Volume, b *api.Backup) *api.BackupRun 
 		CreatedAt:  op.StartedAt,
 		Deadline:   op.Deadline,
 		Backup:     b,
+		Replay:     op.Replay,
 		Target:     b.Target,
 		Copy:       b.Copy,
 		NodeId:     op.Target,

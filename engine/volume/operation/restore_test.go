@@ -24,7 +24,7 @@ func (c *cluster) backupOf(row *api.Volume) *api.Backup {
 func (c *cluster) askRestore(volume, node string) (*operation.Started, error) {
 	r := operation.RestoreRequest{
 		ID: fmt.Sprint("op", c.Entries), By: "ann", Volume: volume, Node: node,
-		Backup: c.backupOf(&api.Volume{Id: "shop/data"}),
+		Content: operation.Content{Backup: c.backupOf(&api.Volume{Id: "shop/data"})},
 	}
 	if rows := slices.DeleteFunc(c.view().Copies(volume), (*api.Volume).InTrash); len(rows) > 0 {
 		r.Row = rows[0]
@@ -36,11 +36,11 @@ func (c *cluster) askRestore(volume, node string) (*operation.Started, error) {
 func (c *cluster) askRecover(node string, without ...string) (*operation.Started, error) {
 	return operation.Recover(c.view(), operation.RecoverRequest{
 		ID: fmt.Sprint("op", c.Entries), By: "ann", Row: c.row("data"), Node: node,
-		BackupOf: func(row *api.Volume) *api.Backup {
+		ContentOf: func(row *api.Volume) operation.Content {
 			if slices.Contains(without, row.Name()) {
-				return nil
+				return operation.Content{}
 			}
-			return c.backupOf(row)
+			return operation.Content{Backup: c.backupOf(row)}
 		},
 	}, c.Now)
 }
@@ -272,7 +272,8 @@ func TestRestoreOfAStackOnlySurvivesItsStartIfAllRowsAreNew(t *testing.T) {
 			var requests []operation.RestoreRequest
 			for _, id := range volumes {
 				requests = append(requests, operation.RestoreRequest{
-					ID: "op", Volume: id, Row: c.view().CopyOn(id, "n1"), Backup: c.backupOf(&api.Volume{Id: id}),
+					ID: "op", Volume: id, Row: c.view().CopyOn(id, "n1"),
+					Content: operation.Content{Backup: c.backupOf(&api.Volume{Id: id})},
 				})
 			}
 			c.start(operation.RestoreStack(c.view(), requests, c.Now))
