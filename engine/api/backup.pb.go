@@ -876,8 +876,9 @@ type BackupRun struct {
 	Forget    []string `protobuf:"bytes,16,rep,name=forget,proto3" json:"forget,omitempty"`                  // forget: ids of backups
 	Operation string   `protobuf:"bytes,17,opt,name=operation,proto3" json:"operation,omitempty"`            // id of the VolumeOperation that waits for it, or that stops its tasks
 	IntoKey   string   `protobuf:"bytes,18,opt,name=into_key,json=intoKey,proto3" json:"into_key,omitempty"` // snapshot: key of the row in the trash whose generation it fills
-	// run | copy | stop | last_pass | upload. Most runs have only the first. Those whose tasks the engine stops have the
-	// others instead: the node has no work in `stop`, and a snapshot ends after `last_pass`.
+	// run | copy | stop | last_pass | upload | capture. Most runs have only the first. Those whose tasks the engine stops
+	// have the next four instead: the node has no work in `stop`, and a snapshot ends after `last_pass`. A restore whose
+	// replay captures begins in `capture`, in which it waits for its backup, and its node gets no order.
 	Step            string                 `protobuf:"bytes,19,opt,name=step,proto3" json:"step,omitempty"`
 	Work            *BackupWork            `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`       // of the latest step whose end the node has reported
 	Outcome         string                 `protobuf:"bytes,21,opt,name=outcome,proto3" json:"outcome,omitempty"` // empty while in progress; succeeded | failed | cancelled

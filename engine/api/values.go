@@ -186,13 +186,14 @@ const (
 	RunSnapshot = "snapshot"
 )
 
-// Steps of a BackupRun: the first one alone, or the others in their order.
+// Steps of a BackupRun: the first one alone, or the next four in their order.
 const (
 	BackupRunning  = "run"
 	BackupCopy     = "copy"
 	BackupStop     = "stop"
 	BackupLastPass = "last_pass"
 	BackupUpload   = "upload"
+	BackupCapture  = "capture" // precedes BackupRunning in a restore whose replay captures
 )
 
 // States of a BackupStatus.
