@@ -20,7 +20,7 @@ type choice struct {
 	node   *api.Node   // that the operator has named; may be nil
 }
 
-// choose resolves a request. It never guesses between the copies of a volume. unlisted is as in RestoreUnlisted.
+// choose resolves a request. It never guesses between the copies of a volume. unlisted is as in Findings.
 func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (choice, error) {
 	if err := checkRestoreRequest(v, r, unlisted); err != nil {
 		return choice{}, err

@@ -36,19 +36,17 @@ func (r *Restoration) Changes() *api.ChangeBackups {
 // Restore decides a request for a restore or a recovery. id is the id for a new operation, and by is the operator's
 // name. Errors are of the type *state.Refusal.
 func Restore(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
-	return RestoreUnlisted(v, r, nil, id, by, now)
+	return RestoreWith(v, r, Findings{}, id, by, now)
 }
 
-// RestoreUnlisted is like Restore, but can also restore a backup of which the cluster has no record. If IsUnlisted
-// holds for the request, the caller looks the backup up with target.Unlisted, and passes it as unlisted. Otherwise
-// unlisted is nil.
-func RestoreUnlisted(
-	v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup, id, by string, now time.Time,
+// RestoreWith is like Restore, but also uses what the caller has found outside the cluster's state.
+func RestoreWith(
+	v state.View, r *api.RestoreVolumeRequest, found Findings, id, by string, now time.Time,
 ) (*Restoration, error) {
 	if api.IsStackName(r.Volume) {
 		return restoreStack(v, r, id, by, now)
 	}
-	c, err := choose(v, r, unlisted)
+	c, err := choose(v, r, found.Unlisted)
 	if err != nil {
 		return nil, err
 	}

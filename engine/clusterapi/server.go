@@ -14,6 +14,7 @@ import (
 	"orch/engine/membership/enroll"
 	"orch/engine/monitor/event"
 	"orch/engine/security/seal"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -83,6 +84,8 @@ type Server struct {
 	Scaling func(svc *api.Service, history bool) *api.GetScalingResponse
 	// NoteTunnel keeps a service with autoscale, given by id, awake while an operator opens a tunnel to it.
 	NoteTunnel func(service string)
+	// Spans asks a task, given by id, for the spans of the history that it writes. If it is nil, no history responds.
+	Spans func(ctx context.Context, task string, h spec.History) ([]*api.HistorySpan, error)
 
 	links    links
 	claimsMu sync.Mutex // held from the check of a command's claims until its commit

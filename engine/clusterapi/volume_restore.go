@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -22,12 +23,12 @@ import (
 func (s *Server) PlanVolumeRestore(
 	ctx context.Context, r *connect.Request[api.RestoreVolumeRequest],
 ) (*connect.Response[api.VolumeRestore], error) {
-	unlisted, err := s.findUnlisted(ctx, r.Msg)
+	found, err := s.findForRestore(ctx, r.Msg)
 	if err != nil {
 		return nil, err
 	}
 	v := s.Store.View()
-	plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, previewOperationID, ca.From(ctx).ID, time.Now())
+	plan, err := backup.RestoreWith(v, r.Msg, found, previewOperationID, ca.From(ctx).ID, time.Now())
 	if err != nil {
 		return nil, withRefusalCode(err)
 	}
@@ -43,14 +44,14 @@ func (s *Server) RestoreVolume(
 	if err := s.mayChange(ctx, api.StackOfSubject(r.Msg.Volume)); err != nil {
 		return nil, err
 	}
-	unlisted, err := s.findUnlisted(ctx, r.Msg)
+	found, err := s.findForRestore(ctx, r.Msg)
 	if err != nil {
 		return nil, err
 	}
 	var out *api.VolumeRestore
 	receivingStack := stackOfVolume(cmp.Or(r.Msg.As, r.Msg.Volume))
 	err = s.decideAndPropose(ctx, receivingStack, func(v state.View) (*api.Command, error) {
-		plan, err := backup.RestoreUnlisted(v, r.Msg, unlisted, newOperationID(), ca.From(ctx).ID, time.Now())
+		plan, err := backup.RestoreWith(v, r.Msg, found, newOperationID(), ca.From(ctx).ID, time.Now())
 		if err != nil {
 			return nil, withRefusalCode(err)
 		}
@@ -68,31 +69,59 @@ func (s *Server) RestoreVolume(
 	return respond(out, err)
 }
 
-// findUnlisted looks on the backup target for the restic snapshot that a request names, if the state has no row for it.
-// Otherwise it returns nil. With nil, backup.RestoreUnlisted is an ordinary restore, which only knows the backups that
-// have rows.
-func (s *Server) findUnlisted(ctx context.Context, r *api.RestoreVolumeRequest) (*api.Backup, error) {
+// findForRestore looks up what the state can't say about a request: how far the stack's histories reach, and the restic
+// snapshot that the request names, if that has no row.
+func (s *Server) findForRestore(ctx context.Context, r *api.RestoreVolumeRequest) (found backup.Findings, err error) {
 	v := s.Store.View()
-	if !backup.IsUnlisted(v, r) {
-		return nil, nil
-	}
-	// Only those who may restore it can make the engine run restic.
+	// Only those who may restore it can make the engine run restic, or a command in a task.
 	if roleOf(v, ca.From(ctx)) == api.RoleView || s.mayChange(ctx, api.StackOfSubject(r.Volume)) != nil {
-		return nil, nil
+		return found, nil
 	}
-	b, err := target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)
-	if err != nil {
-		// No target had the snapshot to offer, and the message names each one that couldn't be read, with its error.
-		// With Unavailable, clients would retry as if the cluster had no leader, even for a mistyped id.
-		return nil, connect.NewError(connect.CodeNotFound, err)
+	if backup.IsUnlisted(v, r) {
+		found.Unlisted, err = target.Unlisted(ctx, v, s.Key, r.Volume, r.Backup)
+		if err != nil {
+			// No target had the snapshot to offer, and the message names each one that couldn't be read, with its
+			// error. With Unavailable, clients would retry as if the cluster had no leader, even for a mistyped id.
+			return found, connect.NewError(connect.CodeNotFound, err)
+		}
 	}
-	return b, nil
+	found.Spans = s.findSpans(ctx, backup.SpanQueries(v, r))
+	return found, nil
+}
+
+// spansTimeout is the time limit for the histories of a stack to list their spans.
+const spansTimeout = 8 * time.Second
+
+// findSpans asks histories concurrently. It leaves out those that fail, whose backups the plan then goes by.
+func (s *Server) findSpans(ctx context.Context, queries []backup.SpanQuery) map[string][]*api.HistorySpan {
+	if s.Spans == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, spansTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	byVolume := map[string][]*api.HistorySpan{}
+	for _, q := range queries {
+		asking.Go(func() {
+			spans, err := s.Spans(ctx, q.Task.Id, q.History)
+			if err != nil {
+				s.Logger.Warn("cannot list the spans of a history", "volume", q.Volume, "error", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			byVolume[q.Volume] = spans
+		})
+	}
+	asking.Wait()
+	return byVolume
 }
 
 // describeRestore returns a restore as clients get it.
 func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
 	return &api.VolumeRestore{
-		Move: describeOperation(v, r.Started), Volumes: r.Volumes,
+		Move: describeOperation(v, r.Started), Volumes: r.Volumes, Pauses: r.Operation.GetPauses(),
 		Warnings: r.Warnings, WarningDetails: r.WarningDetails,
 	}
 }
