@@ -35,7 +35,7 @@ the task.`,
 		Example: "  orch exec shop/web                         a shell\n" +
 			"  orch exec -it shop/web.2 vi /etc/hosts     a program with a terminal\n" +
 			"  orch exec shop/db pg_dump shop >dump.sql\n" +
-			"  orch exec -i shop/db psql shop <dump.sql\n" +
+			"  orch exec -i shop/db psql shop -c 'SET ROLE shop' -f - <dump.sql\n" +
 			"  orch exec shop/db --role primary psql      in the task with a role",
 		Args: cobra.MatchAll(cli.AtLeastOne("a task, a slot or a service, such as shop/web"), cli.ServiceFirst),
 	}
