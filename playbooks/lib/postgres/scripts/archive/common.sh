@@ -16,6 +16,9 @@
 #   undo.pending          the token of a switch whose outcome is unknown, and what undo becomes if it has happened
 # Backups read the files in the order of their names, so they have the WAL that `last` promises.
 #
+# The engine runs this file, replay.sh, partial.sh and fetch-wal.sh on the archives of all releases, so they may only
+# rely on files and variables that all of those have. After a change, run `go generate ./engine/dispatch`.
+#
 # The task's processes signal each other through files in $RUN, which isn't in the volume:
 #   well                  was touched when receive.sh started, or last saw a commit arrive
 #   begun                 was touched when receive.sh or the newest history started
@@ -73,6 +76,13 @@ backup_advice() {
 }
 
 is_single_server() { [ -z "$ORCH_PG_MEMBERS" ]; }
+
+# major_version prints the major version of the image's PostgreSQL.
+major_version() (
+	version=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/')
+	[ -n "$version" ] || refuse "Cannot find out the version of PostgreSQL."
+	echo "$version"
+)
 
 now() { date +%s%6N; }
 

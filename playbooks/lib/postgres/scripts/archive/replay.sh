@@ -1,7 +1,6 @@
 # shellcheck shell=dash
-# Recovers the database in the task's own file system, which isn't backed up.
-installed_version=$(postgres -V | sed 's/[^0-9]*\([0-9]*\).*/\1/')
-[ -n "$installed_version" ] || refuse "Cannot find out the version of PostgreSQL."
+# Recovers the database in $WORK, which isn't backed up.
+installed_version=$(major_version) || exit
 max_recovery_seconds=$((12 * 3600))
 
 # exec_postgres FOLDER OPTIONS... replaces the shell with a server that can't write to an archive or follow a primary.
@@ -97,9 +96,15 @@ half_dropped() (
 # Deletes: the previous $WORK.
 replay_once() {
 	local number="$1" base="$2" listen="$3" target_option="$4"
+	copy_base "$number" "$base"
+	recover_work "$number" "$listen" "$target_option"
+}
+
+# recover_work N [LISTEN [OPTION]] starts a server that replays a history on the base backup in $WORK, or exits.
+recover_work() {
+	local number="$1" listen="$2" target_option="$3"
 	local history="$ARCHIVE/$number" last timeline script_folder status replayed
 	last=$(last_commit_time "$number") || exit # before the replay, as the history keeps growing
-	copy_base "$number" "$base"
 	configure_recovery
 	timeline=$(newest_timeline "$history") || exit
 	script_folder=$(cd "${0%/*}" && pwd) || exit # the server has another working folder
@@ -127,10 +132,9 @@ copy_base() {
 		refuse "That time is from PostgreSQL $version, which version $installed_version can't read."
 	discard "$WORK"
 	has_room "$RUN" "$(size_of "$base")" ||
-		refuse "The archive's node has no room for a copy of the database: free some space in Docker's folder."
+		refuse "The task's node has no room for a copy of the database: free some space in Docker's folder."
 	mkdir "$WORK" || exit
 	cp -a --reflink=auto "$base/data" "$WORK/data" || exit
-	chmod 700 "$WORK/data" || exit
 	pg_verifybackup -q --no-parse-wal "$WORK/data" ||
 		refuse "A base backup of history $number is damaged. $(backup_advice)"
 }
@@ -138,6 +142,7 @@ copy_base() {
 # configure_recovery makes the data in $WORK recover at its next start, or exits.
 # Deletes: only files and settings of that copy.
 configure_recovery() {
+	chmod 700 "$WORK/data" || exit
 	rm -f "$WORK/data/backup_manifest" "$WORK/data/standby.signal" || exit
 	# Patroni leaves empty targets, which would count as second ones, and the name of a standby to wait for.
 	sed -i -E '/^(recovery_target|primary_|synchronous_standby_names|cluster_name)/d' "$WORK/data/postgresql.conf" ||
@@ -164,7 +169,7 @@ last_replayed_time() (
 refuse_replay() {
 	local number="$1" replayed="$2" unreadable
 	grep -v 'restored log file' "$WORK/log" | tail -n 12 >&2
-	has_room "$RUN" 0 || refuse "The archive's node has run out of room: free some space in Docker's folder."
+	has_room "$RUN" 0 || refuse "The task's node has run out of room: free some space in Docker's folder."
 	unreadable=$(grep -m 1 '^cp: ' "$WORK/log") # from fetch-wal.sh
 	[ -z "$unreadable" ] || refuse "Cannot read the WAL of history $number ($unreadable). Make that file readable," \
 		"and try again. $(backup_advice)"
@@ -178,11 +183,14 @@ say_replayed() { [ -z "$1" ] || echo "The last replayed commit is from $(format_
 # set_password PASSWORD gives the user in $WORK a password. It isn't among psql's arguments, which ps shows.
 set_password() {
 	[ -n "$1" ] || refuse "Cannot get a password for $PGUSER."
-	PASSWORD=$1 psql -Xq -h "$WORK" -p 5433 -v ON_ERROR_STOP=1 -v user="$PGUSER" <<-'END' ||
+	PASSWORD=$1 psql -Xq -h "$WORK" -p 5433 -v ON_ERROR_STOP=1 -v user="$PGUSER" <<-'END' || refuse_login
 		\set password `printf %s "$PASSWORD"`
 		ALTER ROLE :"user" PASSWORD :'password';
 	END
-		refuse "Cannot log in as $PGUSER to the database $PGDATABASE of that time: choose one at which both existed."
+}
+
+refuse_login() {
+	refuse "Cannot log in as $PGUSER to the database $PGDATABASE of that time: choose one at which both existed."
 }
 
 # verify_history N replays a history from its oldest base backup to its end, and reads the other ones, or exits.
