@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,29 +25,49 @@ import (
 
 // restore fills the generation that a row's operation brings to this node.
 func (n *Node) restore(ctx context.Context, o *api.BackupOrder, progress progressFunc) (*api.BackupWork, error) {
-	// This comes first, because it removes the loader of an agent that was killed, which may still write to the folder.
+	// This comes first, because it removes the task of an agent that was killed, which may still write to the folder.
 	space, err := n.cfg.Scratch.Open(ctx, follow.FileName(o.Run.Id))
 	if err != nil {
 		return nil, err
 	}
 	defer space.Close()
-	if err := n.checkNotHidden(o.Run, cmp.Or(o.Loader.GetService(), o.Run.Backup.GetSpec().GetService())); err != nil {
-		return nil, err
+	for _, service := range n.servicesOfRestore(o) {
+		if err := n.checkNotHidden(o.Run, service); err != nil {
+			return nil, err
+		}
 	}
 	folder, mark, err := n.claimIncoming(ctx, o.Run)
 	if err != nil {
 		return nil, err
 	}
+	work := &api.BackupWork{Mark: mark, Size: o.Run.Backup.Size, Files: o.Run.Backup.Files}
 	err = withRoom(ctx, folder, o.Run.Backup, func(ctx context.Context) error {
 		return syncing(ctx, folder, func() error {
 			defer progress("writing to the disk", o.Run.Backup.Size, o.Run.Backup.Size)
-			return n.fill(ctx, o, space, folder, progress)
+			err := n.fill(ctx, o, space, folder, progress)
+			if err == nil && o.Run.Replay != nil {
+				work.Replayed, err = replay(ctx, o, space, folder, progress)
+			}
+			return err
 		})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &api.BackupWork{Mark: mark, Size: o.Run.Backup.Size, Files: o.Run.Backup.Files}, nil
+	return work, nil
+}
+
+// servicesOfRestore returns the names of the services whose data a restore replaces.
+func (n *Node) servicesOfRestore(o *api.BackupOrder) (names []string) {
+	if o.Run.Replay == nil {
+		return []string{cmp.Or(o.Loader.GetService(), o.Run.Backup.GetSpec().GetService())}
+	}
+	// The backup only names the history's service.
+	for _, slot := range n.row(o.Run.VolumeKey).GetSlots() { // such as shop/db.1
+		name, _, _ := strings.Cut(filepath.Base(slot), ".")
+		names = append(names, name)
+	}
+	return names
 }
 
 // claimIncoming returns the folder that a restore fills, which is empty, and its mark. It only empties a folder that

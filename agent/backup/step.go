@@ -52,6 +52,9 @@ const maxConcurrentRuns = 2
 func (n *Node) inTurn(
 	ctx context.Context, o *api.BackupOrder, progress progressFunc, work stepFunc,
 ) (*api.BackupWork, error) {
+	if o.Run.Replay != nil { // A restore waits for this backup of a history.
+		return work(ctx, o, progress)
+	}
 	progress("waiting for other backups on the node", 0, 0)
 	select {
 	case n.turns <- struct{}{}:

@@ -894,7 +894,7 @@ type BackupRun struct {
 	DeletesRepository bool `protobuf:"varint,28,opt,name=deletes_repository,json=deletesRepository,proto3" json:"deletes_repository,omitempty"`
 	// backup: unset if its volume is backed up alone. While it is queued, it is set if an operator has named its stack.
 	Set           *BackupSet `protobuf:"bytes,29,opt,name=set,proto3" json:"set,omitempty"`
-	Replay        *Replay    `protobuf:"bytes,30,opt,name=replay,proto3" json:"replay,omitempty"` // restore: as in its VolumeOperation
+	Replay        *Replay    `protobuf:"bytes,30,opt,name=replay,proto3" json:"replay,omitempty"` // restore: as in its VolumeOperation. backup: the one that it captures for.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

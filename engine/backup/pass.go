@@ -34,7 +34,8 @@ func (p *pass) plan(s *subject) {
 	if len(p.commands) > before {
 		return
 	}
-	// A run that starts may block the later ones. So queued runs go first, and removals last.
+	// A run that starts may block the later ones. So captures go first, then queued runs, and removals last.
+	p.advanceCaptures(s)
 	p.startQueued(s)
 	for _, t := range s.tracks {
 		p.scheduleBackup(t)

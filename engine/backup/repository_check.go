@@ -70,6 +70,9 @@ func (t *track) depthOfCheck(run *api.BackupRun) checkDepth {
 	if t.foundDamageSince(t.repairedUntil(run), run.Target) {
 		return readAllData // this run is the repair
 	}
+	if isCapture(run) {
+		return noCheck // a restore waits for it, and is about to read all of its data anyway
+	}
 	// Frequent backups would spend most of their time on checks, so one in an hour is enough. That includes the
 	// search for corrupt files below, which may stay for days.
 	if scheduled && attempt == 1 && isSamePeriod(t.startOf(previous), run.CreatedAt.AsTime(), time.Hour) {

@@ -85,7 +85,7 @@ func Request(
 
 // isSameRequest reports whether an operator has already asked for what a new run would do.
 func isSameRequest(open, run *api.BackupRun) bool {
-	if !isRequested(open) || open.Kind != run.Kind {
+	if !isRequested(open) || isCapture(open) || open.Kind != run.Kind {
 		return false
 	}
 	if run.Kind == api.RunVerify && open.Backup.GetId() != run.Backup.GetId() {

@@ -50,6 +50,7 @@ func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 
 	// Data that has replaced what the newest backup has is unprotected, so it doesn't wait for the schedule.
 	replacedAt := span.Later(t.importedAt(), t.undeletedAt(newest))
+	replacedAt = span.Later(replacedAt, t.replayedAt(newest))
 	if takenAt(newest).Before(replacedAt) {
 		return span.Earlier(due, replacedAt)
 	}
@@ -61,7 +62,7 @@ func (t *track) backupNeededAt(last *api.BackupRun) time.Time {
 // newest, just when the operator wants to restore the one before.
 func (t *track) importedAt() time.Time {
 	op := t.row.GetOperation()
-	isFromOtherVolume := op.GetKind() == api.OperationRestore && op.RunSubject != t.id
+	isFromOtherVolume := op.GetKind() == api.OperationRestore && state.RestoredFrom(t.row) != t.id
 	isForeign := isFromOtherVolume || op.GetKind() == api.OperationImport
 	if !isForeign || op.Outcome != api.OutcomeSucceeded {
 		return time.Time{}
@@ -70,6 +71,14 @@ func (t *track) importedAt() time.Time {
 		return time.Time{} // the row has other data by now
 	}
 	return t.row.ChosenAt.AsTime() // set by the operation's commit
+}
+
+// replayedAt returns when a track's copy was filled from its history in place of the data in b, or else the zero time.
+func (t *track) replayedAt(b *api.Backup) time.Time {
+	if t.row.GetOrigin().GetReplay() == nil || isSinceOrigin(b, t.row) {
+		return time.Time{}
+	}
+	return t.row.ChosenAt.AsTime()
 }
 
 // retryAt returns the end of the pause after a run that didn't succeed, or else the zero time. last may be nil.

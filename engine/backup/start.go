@@ -13,7 +13,7 @@ import (
 	"orch/engine/volume/operation"
 )
 
-// How runs start. There are two ways, which both end in pass.start:
+// How runs start. Apart from captures (capture.go), there are two ways, which both end in pass.start:
 //
 //   - An operator's request is stored as a queued run. startQueued starts it once nothing is in its way, or fails it.
 //   - A scheduled run is normally only stored if it can start at once. Otherwise startScheduled drops it, and a later

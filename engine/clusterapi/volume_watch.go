@@ -10,6 +10,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/engine/state"
 	"orch/engine/volume/operation"
 )
 
@@ -85,10 +86,31 @@ func (s *Server) copyProgress(ctx context.Context, op *api.VolumeOperation) []*a
 func (s *Server) restoreProgress(ctx context.Context, rows []*api.Volume) (all []*api.BackupWork) {
 	for _, row := range rows {
 		if op := row.Operation; op.Step == api.VolumeRestoring {
-			if work := s.progressOfRun(ctx, s.Store.View().BackupRun(op.RunSubject, op.Run)); work != nil {
+			if work := s.progressOfRestore(ctx, s.Store.View().BackupRun(op.RunSubject, op.Run)); work != nil {
 				all = append(all, work)
 			}
 		}
 	}
 	return all
+}
+
+// progressOfRestore is progressOfRun for the run of a restore, which may be nil. While that waits for its capture, it
+// has the capture's progress.
+func (s *Server) progressOfRestore(ctx context.Context, run *api.BackupRun) *api.BackupWork {
+	if run.GetStep() != api.BackupCapture {
+		return s.progressOfRun(ctx, run)
+	}
+	work := &api.BackupWork{Subject: run.Subject, Run: run.Id, Step: run.Step}
+	capture := s.Store.View().BackupRun(run.Subject, state.CaptureID(run))
+	if capture == nil {
+		work.Doing = "waiting to back up " + run.Subject
+		return work
+	}
+	work.Doing = "backing up " + run.Subject
+	if progress := s.progressOfRun(ctx, capture); progress != nil {
+		work.Doing += ": " + progress.Doing
+		work.Done, work.Size = progress.Done, progress.Size
+		work.Retrying = progress.Retrying
+	}
+	return work
 }

@@ -28,6 +28,7 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 	w.Error = shortened(w.Error)
 	w.Mark = shortened(w.Mark) // identifies the folder that a restore or a volume snapshot has filled
 	w.Doing, w.Done = "", 0    // progress isn't stored
+	w.Replayed = checkedReplay(run, w.Replayed)
 
 	// A backup has either the single step BackupRunning, or several steps that end with BackupUpload.
 	uploads := run.Kind == api.RunBackup && (w.Step == api.BackupRunning || w.Step == api.BackupUpload)
@@ -58,6 +59,14 @@ func checkedWork(run *api.BackupRun, reported *api.BackupWork, now time.Time) *a
 		w.TakenAt = run.CreatedAt
 	}
 	return w
+}
+
+// checkedReplay returns the result of a replay as it is stored, or nil unless the run has a valid one.
+func checkedReplay(run *api.BackupRun, reported *api.HistorySpan) *api.HistorySpan {
+	if run.Replay == nil || !reported.GetTo().IsValid() {
+		return nil
+	}
+	return &api.HistorySpan{Id: shortened(reported.Id), To: timestamppb.New(reported.To.AsTime())}
 }
 
 // checkRemainingBackups checks the list of restic snapshots that a backup reports if its repository has lost one. All

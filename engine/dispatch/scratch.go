@@ -14,12 +14,15 @@ import (
 )
 
 // addScratchTasks adds the temporary tasks that an order's run needs: the loader, a copy of the database's task into
-// which a dump is loaded, and the job that verifies the restored data. They are made from the services as they are now.
-// The agent isolates them.
+// which a dump is loaded, and the job that verifies or replays the restored data. They are made from the services as
+// they are now. The agent isolates them.
 func (b builder) addScratchTasks(o *api.BackupOrder) error {
 	run := o.Run
 	if !state.RunsTasks(run) {
 		return nil
+	}
+	if run.Replay != nil {
+		return b.addReplayJob(o)
 	}
 	// This is the service that mounts the volume. The job needs it even without a dump, for the path of the data.
 	loader, err := b.view.LoaderOf(run)

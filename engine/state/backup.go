@@ -87,7 +87,7 @@ func (v View) OpenBackupRuns() []*api.BackupRun {
 	return find[*api.BackupRun](v, openBackupRuns, marked)
 }
 
-// BackupRunsAt returns the runs in progress on a node.
+// BackupRunsAt returns the runs in progress on a node, without the restores that still wait for their capture.
 func (v View) BackupRunsAt(node string) []*api.BackupRun {
 	return find[*api.BackupRun](v, backupRunsByNode, node)
 }
@@ -108,7 +108,7 @@ func (v View) ReleaseInForce(name string) *api.Release {
 }
 
 func nodeOfOpenRun(r *api.BackupRun) []string {
-	if !r.Open() || r.NodeId == "" {
+	if !r.Open() || r.NodeId == "" || r.Step == api.BackupCapture {
 		return nil
 	}
 	return []string{r.NodeId}

@@ -29,7 +29,7 @@ type Loader struct {
 	Command  []string        // reads the dump
 }
 
-// LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks).
+// LoaderOf returns the loader for a run that starts scratch tasks (see RunsTasks), except for a replay.
 func (v View) LoaderOf(run *api.BackupRun) (*Loader, error) {
 	origin := v.originOfDump(run)
 	loader, err := v.chooseLoader(run, origin)

@@ -119,8 +119,8 @@ func checkRestic(n *api.Node) error {
 	return nil
 }
 
-// checkFillable returns why a row can't get the data of a backup on any node, or nil.
-func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
+// checkFillable returns why a row can't get some content on any node, or nil.
+func checkFillable(v state.View, row *api.Volume, c Content) error {
 	switch {
 	case v.Stack(row.Stack()).GetRemoved():
 		return fmt.Errorf("stack %q is being removed; try again when it is gone", row.Stack())
@@ -133,8 +133,10 @@ func checkFillable(v state.View, row *api.Volume, b *api.Backup) error {
 		// These also prevent a move. With an outdated row, an operator first has to choose between the volume's copies.
 		// The tasks of an unpinned volume ignore its rows, so they wouldn't switch to the restored generation.
 		return fmt.Errorf("%q %s", row.Id, whyImmovable(v, row))
-	case b.Spec.GetConsistency() == api.ConsistencyDump:
-		return checkLoader(v, row, b)
+	case c.Replay != nil:
+		return checkReplayable(v, row, c.Backup)
+	case c.Backup.Spec.GetConsistency() == api.ConsistencyDump:
+		return checkLoader(v, row, c.Backup)
 	}
 	return nil
 }

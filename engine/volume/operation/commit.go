@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -88,8 +89,8 @@ func (r *runner) recordOrigin(row *api.Volume) {
 		return
 	}
 	op := row.Operation
-	row.Origin = &api.VolumeOrigin{Generation: op.Generation}
-	if op.RunSubject == row.Id { // it has restored a backup of this volume
+	row.Origin = &api.VolumeOrigin{Generation: op.Generation, Replay: op.Replay}
+	if state.RestoredFrom(row) == row.Id { // the data is this volume's own, from an earlier time
 		row.Origin.TakenAt = op.TakenAt
 	}
 }

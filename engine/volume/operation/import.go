@@ -61,7 +61,7 @@ func Import(v state.View, r ImportRequest, now time.Time) (*Started, error) {
 	// and their wait advises repeating that restore.
 	if state.IsUnfilled(row) {
 		op.FillsNewRow = true
-		op.RunSubject = row.Operation.RunSubject
+		op.RunSubject = state.RestoredFrom(row)
 	}
 	return begin(v, g, op, now), nil
 }

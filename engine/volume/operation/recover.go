@@ -47,7 +47,7 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	if err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
-	target, err := recoveryTarget(v, g, r, intact)
+	target, err := recoveryTarget(v, g, r, intact, contents)
 	if err != nil {
 		return nil, cannot("recover", row.Id, err)
 	}
@@ -104,7 +104,7 @@ func contentsOf(v state.View, g group, contentOf func(*api.Volume) Content) ([]C
 	}
 	for i, row := range g.rows {
 		// For example, orch only fills managed volumes, and a dump needs a service that loads it.
-		if err := checkFillable(v, row, contents[i].Backup); err != nil {
+		if err := checkFillable(v, row, contents[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -113,7 +113,9 @@ func contentsOf(v state.View, g group, contentOf func(*api.Volume) Content) ([]C
 
 // recoveryTarget returns the node on which a group comes back, preferably one with the name of its old node. intact is
 // a tied row that isn't lost, or nil.
-func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume) (*api.Node, error) {
+func recoveryTarget(
+	v state.View, g group, r RecoverRequest, intact *api.Volume, contents []Content,
+) (*api.Node, error) {
 	namesake := v.NodeNamed(r.Row.NodeName) // the old node itself, a new host with its name, or nil
 	required, err := r.requiredNode(intact, namesake)
 	if err != nil {
@@ -121,11 +123,11 @@ func recoveryTarget(v state.View, g group, r RecoverRequest, intact *api.Volume)
 	}
 	return firstFit(v, nodeRequest{required: required, preferred: namesake.GetId()}, func(n *api.Node) error {
 		if n.Id == r.Row.NodeId { // no task changes its node
-			return firstError(checkAgent(n), checkRestic(n))
+			return firstError(checkAgent(n), checkCanFill(n, contents...))
 		}
 		// checkTarget tries to place the group's tasks on n. Global tasks are left out even for a namesake,
 		// where Recover keeps them in the operation: they don't follow the data, but belong to their node.
-		return firstError(checkTarget(v, g.withoutGlobalUsers(), n), checkRestic(n))
+		return firstError(checkTarget(v, g.withoutGlobalUsers(), n), checkCanFill(n, contents...))
 	})
 }
 

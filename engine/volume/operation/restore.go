@@ -82,7 +82,7 @@ func planRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	if err != nil {
 		return group{}, nil, cannot("restore", r.Volume, err)
 	}
-	if err := firstError(checkFillable(v, g.rows[0], r.Backup), checkIdle(v, g)); err != nil {
+	if err := firstError(checkFillable(v, g.rows[0], r.Content), checkIdle(v, g)); err != nil {
 		return group{}, nil, cannot("restore", r.Volume, err)
 	}
 	return g, target, nil
@@ -103,7 +103,7 @@ func groupToRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 			"for good, run `orch volume recover %s`", row.NodeName, row.Id)
 	}
 	if r.Node == "" || r.Node == source.Id {
-		return groupOfRow(v, row), source, firstError(checkAgent(source), checkRestic(source))
+		return groupOfRow(v, row), source, firstError(checkAgent(source), checkCanFill(source, r.Content))
 	}
 	return groupToRelocate(v, r, source)
 }
@@ -133,7 +133,7 @@ func groupToRelocate(v state.View, r RestoreRequest, source *api.Node) (group, *
 	}
 	g.rows = []*api.Volume{row} // the other rows have no data, as was checked above
 	target, err := firstFit(v, nodeRequest{required: r.Node}, func(n *api.Node) error {
-		return firstError(checkTarget(v, g, n), checkRestic(n))
+		return firstError(checkTarget(v, g, n), checkCanFill(n, r.Content))
 	})
 	return g, target, err
 }
@@ -199,11 +199,15 @@ func beginRestore(v state.View, g group, common *api.VolumeOperation, contents [
 // newRestoreRun returns the run that fills the next generation of a row, as the row's operation describes it.
 func newRestoreRun(v state.View, row *api.Volume, b *api.Backup) *api.BackupRun {
 	op := row.Operation
+	step := api.BackupRunning
+	if op.Replay.GetCaptures() {
+		step = api.BackupCapture // package backup replaces b with a new backup first
+	}
 	return &api.BackupRun{
 		Subject:    op.RunSubject,
 		Id:         op.Run,
 		Kind:       api.RunRestore,
-		Step:       api.BackupRunning,
+		Step:       step,
 		Operation:  op.Id,
 		By:         op.By,
 		CreatedAt:  op.StartedAt,

@@ -20,6 +20,9 @@ func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 		return group{}, nil, errors.New("that is not the id of a managed volume, such as shop/data")
 	}
 	preferred := v.NodeNamed(r.Backup.NodeName).GetId()
+	if r.Replay != nil {
+		preferred = "" // that is the history's node, whose loss would then take both
+	}
 	target, err := firstFit(v, nodeRequest{required: r.Node, preferred: preferred}, func(n *api.Node) error {
 		row := newRowForBackup(v, r, n)
 		if row.PerNode && r.Node == "" && n.Name != r.Backup.NodeName {
@@ -27,7 +30,7 @@ func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 				n.Name)
 		}
 		g := group{rows: []*api.Volume{row}}
-		return firstError(checkTarget(v, g, n), checkRestic(n), checkMounters(v, row, n))
+		return firstError(checkTarget(v, g, n), checkCanFill(n, r.Content), checkMounters(v, row, n))
 	})
 	if err != nil {
 		return group{}, nil, err

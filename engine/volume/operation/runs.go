@@ -37,12 +37,26 @@ func (r *runner) endedRun() *ending {
 		case run.Outcome == api.OutcomeCancelled:
 			return cancellation(phrase.ReasonOf(run))
 		case run.Work.GetError() != "": // package backup may not have ended the run yet
-			return failure(phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.Quote(run.Work.Error)))
+			return r.failureOfRun(row, phrase.Quote(run.Work.Error))
 		case run.Outcome == api.OutcomeFailed:
-			return failure(phrase.WorkFailed(row.Id, r.nodeName(op.Target), phrase.ReasonOf(run)))
+			return r.failureOfRun(row, phrase.ReasonOf(run))
+		case run.Outcome == api.OutcomeSucceeded:
+			if why := flawOfReplay(op.Replay, run.Work.GetReplayed()); why != nil {
+				return r.failureOfRun(row, why)
+			}
 		}
 	}
 	return nil
+}
+
+// failureOfRun returns the ending of an operation because the run of one of its rows has failed.
+func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
+	op := row.Operation
+	why := phrase.WorkFailed(row.Id, r.nodeName(op.Target), cause)
+	if op.Replay != nil {
+		why = phrase.ReplayFailed(op.Kind, row.Id, why)
+	}
+	return failure(why)
 }
 
 // collectRuns stores the result of each run of a restore that has succeeded as the work of its row.
@@ -50,9 +64,13 @@ func (r *runner) collectRuns() {
 	for i, row := range r.rows {
 		if run := r.runOf(row); row.Operation.Work == nil && run.GetOutcome() == api.OutcomeSucceeded {
 			w := run.Work
-			r.editRows()[i].Operation.Work = &api.VolumeWork{
+			op := r.editRows()[i].Operation
+			op.Work = &api.VolumeWork{
 				Key: row.Key(), Operation: r.op.Id, Seq: r.op.Seq,
 				Size: w.GetSize(), Files: w.GetFiles(), Took: w.GetTook(), Mark: w.GetMark(),
+			}
+			if op.Replay != nil {
+				recordReplay(op, w.Replayed) // endedRun has checked it
 			}
 		}
 	}

@@ -79,10 +79,10 @@ func Fault(v state.View, row *api.Volume) *api.Phrase {
 		return Lost(v, row, phrase.VolumeMissing(row.Id, node))
 	case state.IsUnfilled(row) && row.Busy(): // a restore has created it, and is still filling it
 		return phrase.AwaitsVolumeOperation(row.Id)
-	case state.IsUnfilled(row) && row.Operation.RunSubject == row.Id: // that restore has ended without data
+	case state.IsUnfilled(row) && state.RestoredFrom(row) == row.Id: // that restore has ended without data
 		return phrase.VolumeUnfilled(row.Id, row.Id, node)
 	case state.IsUnfilled(row): // the same, from the backup of another volume
-		return phrase.VolumeUnfilled(row.Id, row.Operation.RunSubject+" --as "+row.Id, node)
+		return phrase.VolumeUnfilled(row.Id, state.RestoredFrom(row)+" --as "+row.Id, node)
 	}
 	return phrase.VolumeOutdated(row.Id, node)
 }
