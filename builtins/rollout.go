@@ -155,12 +155,7 @@ func (c *call) jobNames(param string) []string {
 func (c *call) volumeNames(param string) []string {
 	var names []string
 	for _, x := range get[[]any](c, param) {
-		switch x := x.(type) {
-		case *Value:
-			names = append(names, x.name)
-		case starlark.String:
-			names = append(names, string(x))
-		}
+		names = append(names, volumeName(x))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

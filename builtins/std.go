@@ -93,7 +93,7 @@ var Funcs = slices.Concat(
 	[]*Func{portFunc, routeFunc, certFunc, networkFunc},
 	[]*Func{forwardAuthFunc, corsFunc, rateLimitFunc},
 	[]*Func{compressFunc, stickyFunc, taskTLSFunc},
-	[]*Func{volumeFunc, mountFunc, bindFunc, tmpfsFunc, backupFunc, dumpFunc, secretFunc, configFunc},
+	[]*Func{volumeFunc, mountFunc, bindFunc, tmpfsFunc, backupFunc, dumpFunc, historyFunc, secretFunc, configFunc},
 	healthFuncs,
 	[]*Func{roleFunc},
 	taskAttributes,

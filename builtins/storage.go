@@ -53,6 +53,8 @@ var volumeFunc = &Func{
 		{Name: "replica", Kind: boolKind, Default: "False",
 			Doc: "Its service can fill it again from its other replicas, as the members of a replicated database do. " +
 				"If its node is lost, it starts empty instead of from a backup. Only slot 1's volume is backed up."},
+		{Name: "history", Kind: kindOf("history"), Default: "None",
+			Doc: "Set if it records the changes of another volume: history()."},
 	},
 	Example: `data = volume("influx-data")`,
 	build: func(c *call) (starlark.Value, error) {
@@ -81,6 +83,9 @@ var volumeFunc = &Func{
 			c.errorf("replica", "a replica is one of several copies that orch creates, so it can't have external = "+
 				`True, pin = False or copies = "one"`)
 		}
+		if history := get[*Value](c, "history"); history != nil {
+			v.History = history.spec.(*api.HistorySpec)
+		}
 		c.setVolumeFiles(v)
 		out := c.newValue("volume", v.Name, v, nil)
 		out.files = get[*Value](c, "files")
@@ -101,6 +106,15 @@ var mountedKind = Kind{Name: "volume or name", Stub: "volume_ | str", read: func
 	}
 	return nil, wrong("a volume or a volume's name", v)
 }}
+
+// volumeName returns the name in an argument of mountedKind.
+func volumeName(argument any) string {
+	if v, ok := argument.(*Value); ok {
+		return v.name
+	}
+	name, _ := argument.(starlark.String)
+	return string(name)
+}
 
 var mountFunc = &Func{
 	Name:    "mount",

@@ -90,6 +90,7 @@ func (c *call) newValue(kind, name string, spec any, attrs starlark.StringDict) 
 var constructors = map[string]string{
 	"autoscale":  `autoscale(max = 10, requests = 70)`,
 	"backup":     `backup("TARGET", every = "1h")`,
+	"history":    `history(of = VOLUME, spans = ["COMMAND"], replay = ["COMMAND"])`,
 	"dump":       `dump(["COMMAND"], restore = ["COMMAND"])`,
 	"build":      `build(".")`,
 	"cert":       "cert(SECRET, SECRET)",

@@ -156,6 +156,7 @@ func withoutBackup(vol *api.VolumeSpec) *api.VolumeSpec {
 	if vol.Backup != nil {
 		vol = proto.CloneOf(vol)
 		vol.Backup = nil
+		vol.History = nil // only a volume with a backup has one
 	}
 	return vol
 }

@@ -136,11 +136,16 @@ func checkBackup(b *api.BackupSpec, problem func(string, ...any)) {
 	default:
 		problem("consistency is %q, not one of pause, stop, live, dump", b.Consistency)
 	}
-	// Placeholders start with "${orch:".
-	if slices.ContainsFunc(backupWords(b), func(word string) bool { return strings.Contains(word, "${orch:") }) {
-		problem(`its commands can't contain secrets, addresses or values of task: they get the task's environment ` +
-			`and files, so use ["sh", "-c", "... $NAME"]`)
+	if hasPlaceholder(backupWords(b)) {
+		problem(placeholdersInCommands)
 	}
+}
+
+const placeholdersInCommands = `its commands can't contain secrets, addresses or values of task: they get the task's ` +
+	`environment and files, so use ["sh", "-c", "... $NAME"]`
+
+func hasPlaceholder(command []string) bool {
+	return slices.ContainsFunc(command, func(word string) bool { return strings.Contains(word, "${orch:") })
 }
 
 // checkBackupService reports what is wrong with the service that a backup uses.

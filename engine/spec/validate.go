@@ -46,6 +46,7 @@ func Validate(s *api.StackSpec) error {
 	v.checkCopies()
 	v.checkFiles()
 	v.checkBackups()
+	v.checkHistories()
 	v.checkRenames()
 	v.checkComposeProjects()
 	v.checkNetworks()

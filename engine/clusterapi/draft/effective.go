@@ -67,6 +67,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		}
 	}
 	dropOrphanedBackups(effective)
+	dropInvalidHistories(effective)
 	return effective
 }
 
@@ -109,6 +110,19 @@ func dropOrphanedBackups(s *api.StackSpec) {
 			withoutBackup := proto.CloneOf(vol)
 			withoutBackup.Backup = nil
 			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{withoutBackup}, vol.Name)
+		}
+	}
+}
+
+// dropInvalidHistories removes the histories that only fit another release. For example, a failed release has updated
+// the archive to record a new volume, but hasn't reached the database that would mount it. The spec would be invalid,
+// which would prevent scaling and restarts.
+func dropInvalidHistories(s *api.StackSpec) {
+	for _, vol := range s.Volumes {
+		if spec.WhyHistoryIsInvalid(s, vol) != "" {
+			ordinary := proto.CloneOf(vol)
+			ordinary.History = nil
+			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{ordinary}, vol.Name)
 		}
 	}
 }

@@ -111,16 +111,18 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"VolumeSpec": {
 		examined: "name driver options external formerly",
 		harmless: "on_remove shared owner unpinned backup copies renamed_from files replica file_versions " +
-			"delivers_edits",
+			"delivers_edits history",
 	},
 	// Each volume has its own repository, and the commands run in the stack's own tasks.
 	"BackupSpec": {
 		harmless: "target every keep consistency dump restore before after service max_pause timeout verify " +
 			"verify_every",
 	},
-	"BackupKeep": {harmless: "hourly daily weekly monthly yearly"},
-	"SecretSpec": {examined: "name external own", harmless: "generate digest source fixed fixed_advice"},
-	"ConfigSpec": {examined: "content external", harmless: "name digest private"},
+	// It names a volume of its own stack, and its commands run in that stack's tasks.
+	"HistorySpec": {harmless: "of spans replay"},
+	"BackupKeep":  {harmless: "hourly daily weekly monthly yearly"},
+	"SecretSpec":  {examined: "name external own", harmless: "generate digest source fixed fixed_advice"},
+	"ConfigSpec":  {examined: "content external", harmless: "name digest private"},
 }
 
 func TestEveryFieldIsClassified(t *testing.T) {

@@ -50,6 +50,11 @@ func (n *Names) Resolve(stack *api.StackSpec) error {
 	for _, svc := range stack.Services {
 		replaceNames(svc, stored)
 	}
+	for _, vol := range stack.Volumes {
+		if h := vol.History; h != nil {
+			h.Of = cmp.Or(stored[h.Of], h.Of)
+		}
+	}
 	spec.Normalize(stack)
 	return nil
 }
