@@ -63,7 +63,13 @@ func (w *World) RunBackup(r *api.RunBackupRequest) error {
 
 // Restore starts a restore or a recovery, as `orch volume restore` and `orch volume recover` do.
 func (w *World) Restore(r *api.RestoreVolumeRequest) (*backup.Restoration, error) {
-	plan, err := backup.Restore(w.State.View(), r, w.nextOperationID(), operator, w.Now)
+	found := backup.Findings{Spans: map[string][]*api.HistorySpan{}}
+	for _, q := range backup.SpanQueries(w.State.View(), r) {
+		if spans, err := w.Spans(q.Task.Id, q.History.Volume); err == nil {
+			found.Spans[q.Volume] = spans
+		}
+	}
+	plan, err := backup.RestoreWith(w.State.View(), r, found, w.nextOperationID(), operator, w.Now)
 	if err != nil {
 		return nil, err
 	}

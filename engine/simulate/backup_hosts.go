@@ -44,6 +44,7 @@ func (a *agent) readInput(w *World, run *api.BackupRun, p *runProgress) error {
 	if from == nil || isGone(row, from) {
 		return fmt.Errorf("node %q doesn't have the volume", a.host)
 	}
+	w.flush(from)
 	p.content = from.Writes
 	a.writeAll(w) // a pass misses what is written while it runs
 	return nil
@@ -57,14 +58,28 @@ func (a *agent) storeOutput(w *World, run *api.BackupRun, p *runProgress) error 
 		into := v.Volume(run.IntoKey)
 		return a.fill(w, into, into.GetGeneration(), run.Id, p.content, p.result)
 	case api.RunRestore:
-		id := run.Backup.GetId()
-		if !w.isBackupIntact(id) {
-			return errBackupDamaged
-		}
-		return a.fill(w, v.Volume(run.VolumeKey), run.Generation, run.Operation, w.targets.snapshots[id], p.result)
+		return a.restore(w, run, p.result)
 	default:
 		return w.finishOnTarget(run, p)
 	}
+}
+
+// restore fills a volume with a backup, or with what a replay makes of it.
+func (a *agent) restore(w *World, run *api.BackupRun, result *api.BackupWork) (err error) {
+	id := run.Backup.GetId()
+	if !w.isBackupIntact(id) {
+		return errBackupDamaged
+	}
+	content := w.targets.snapshots[id]
+	if run.Replay != nil && w.origin != nil { // the copy of a cluster assumes that the real history is good
+		result.Replayed = &api.HistorySpan{Id: run.Replay.Span, To: run.Replay.Promised}
+	} else if run.Replay != nil {
+		content, result.Replayed, err = w.replayHistory(content, run.Replay)
+		if err != nil {
+			return err
+		}
+	}
+	return a.fill(w, w.State.View().Volume(run.VolumeKey), run.Generation, run.Operation, content, result)
 }
 
 // finishOnTarget ends a step that writes to no volume.

@@ -66,6 +66,9 @@ func (b *backupWorker) advance(w *World, host backupHost, runs []*api.BackupRun)
 		if run.Step == api.BackupStop {
 			continue // the leader stops the tasks
 		}
+		if run.Step == api.BackupCapture {
+			continue // another run backs up the history
+		}
 		hasBegun := p.isWorking && p.step == run.Step
 		if !hasBegun {
 			p.beginStep(w, host, run)

@@ -17,6 +17,9 @@ import (
 type Write struct {
 	By     string // id of a task, or what else has put the data there
 	Number int    // distinguishes all writes of a world, from 1
+	At     time.Time
+
+	recording *recording // only in the copy of a history
 }
 
 // Copy is a volume or a folder on the disk of a host.
@@ -37,6 +40,7 @@ type Copy struct {
 	// uncommittedOp is the id of the operation or backup run that is filling the copy, and may overwrite it. purge
 	// clears it once the agent sees the commit.
 	uncommittedOp string
+	unflushed     *recording // what a history has recorded since its newest write; see Copy.recording
 }
 
 func (c *Copy) isManaged() bool { return c.ID != "" }
@@ -120,7 +124,8 @@ func (w *World) write(c *Copy, by string) {
 	if len(c.Writes) == 0 {
 		w.markDiskChanged(c.Host) // reports only say whether a copy is empty, so only the first write is news
 	}
-	c.Writes = append(slices.Clip(c.Writes), Write{by, w.writesMade}) // Clip, as other copies share the array
+	write := Write{By: by, Number: w.writesMade, At: w.Now, recording: c.recording()}
+	c.Writes = append(slices.Clip(c.Writes), write) // Clip, as other copies share the array
 	c.writtenAt = w.Now
 	if w.Witness != nil {
 		w.Witness.Wrote(c)

@@ -101,6 +101,7 @@ func (w *World) Write() {
 	for _, id := range sortedKeys(w.agents) {
 		w.agents[id].writeAll(w)
 	}
+	w.recordHistories()
 }
 
 func (a *agent) writeAll(w *World) {

@@ -53,6 +53,7 @@ func (w *World) settle(makesProgress func([]*api.Changes) bool) error {
 		a.stopOverdue(w) // once is enough, as the clock stands still below
 	}
 	for left := maxPasses; left > 0; left-- {
+		w.recordHistories()
 		changes, err := w.pass()
 		if err != nil {
 			return err
