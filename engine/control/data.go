@@ -48,6 +48,9 @@ func (p *planner) sendToData(r *schedule.Request, home *place.Home) {
 		r.PinWhy = tieOf(home)
 		r.PinIsOptional = home.NodeIsOptional
 	}
+	if !r.IsTied() {
+		r.Apart = p.apartFor(*r)
+	}
 	// A group consists of the slots that share volumes, and so have to run on one node.
 	if home.Group != nil || len(home.Globals) > 0 {
 		r.Together = &schedule.Together{Globals: home.Globals}

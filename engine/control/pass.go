@@ -68,6 +68,7 @@ type planner struct {
 	noAddress map[string]*api.Phrase // whyNoAddress, by version id
 	written   map[string]*api.Slot   // writtenSlots
 	declaring *api.Release           // stackOf
+	apart     keptApart              // of the last request with a new volume
 	expired   map[string]bool        // expireOperations, by operation id
 	restarted map[string]bool        // hasJustReturned, by node id
 }

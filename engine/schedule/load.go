@@ -63,12 +63,13 @@ type placer struct {
 	failures  map[versionKey]failures
 	paths     map[string][][]string // caches the results of domains, by the joined spread keys
 	groupNode map[string]string     // the node of each Together, by its id
+	apartNode map[string]string     // the node that was chosen for each Apart.Own
 }
 
 func newPlacer(cluster Cluster) *placer {
 	return &placer{
 		nodeSet: newNodeSet(cluster), services: map[string]*serviceCounts{},
-		failures: map[versionKey]failures{}, groupNode: map[string]string{},
+		failures: map[versionKey]failures{}, groupNode: map[string]string{}, apartNode: map[string]string{},
 	}
 }
 

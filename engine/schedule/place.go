@@ -81,6 +81,9 @@ func (p *placer) placeBatch(requests []Request, out []Decision, extra ...filter)
 			continue
 		}
 		out[i].Node = c.Id
+		if r.Apart.Own != "" {
+			p.apartNode[r.Apart.Own] = c.Id
+		}
 		p.addTask(c, r.Service.Id, r.Task.Id, r.Spec)
 		queue.reorder()
 	}

@@ -35,6 +35,8 @@ type Request struct {
 	Unfit func(node string) *api.Phrase
 	// Together is set if the task has to run with others, or should.
 	Together *Together
+	// Apart is set if the task's new volume should not share a node with another one.
+	Apart Apart
 
 	Predecessor Predecessor
 	// IsMove says that the slot has a task which keeps running until there is room for this one.
@@ -61,6 +63,13 @@ func NewRequest(v state.View, stack *api.StackSpec, svc *api.Service, t *api.Tas
 		ExternalVolumes:  v.ExternalVolumes(t),
 		FailuresAfter:    now.Add(-failureMemory),
 	}
+}
+
+// Apart makes the node of another volume the last choice. If both volumes are new, the one that is placed second avoids
+// the first.
+type Apart struct {
+	Own, From string // ids of the volumes
+	Node      string // id of the node that has From; empty: none yet
 }
 
 // Predecessor is the task that a new one replaces in its slot. With the zero value, there is no room to take over.
@@ -127,6 +136,7 @@ func canShareBatch(a, b Request) bool {
 		a.Pin == b.Pin &&
 		a.RebalanceFrom == b.RebalanceFrom &&
 		a.AvoidNode == b.AvoidNode &&
+		a.Apart == b.Apart &&
 		a.PreferNode == b.PreferNode &&
 		a.AcceptsInactive == b.AcceptsInactive &&
 		a.AvoidsFailedNodes == b.AvoidsFailedNodes &&

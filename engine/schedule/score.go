@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"container/heap"
 	"strconv"
 	"strings"
@@ -16,7 +17,8 @@ func (p *placer) setPreferences(c *candidate, r Request) {
 		return
 	}
 	c.failed = p.hasFailed(r, c.Id)
-	c.avoided = c.Id == r.AvoidNode || (c.failed && r.AvoidsFailedNodes)
+	hasOtherVolume := c.Id == cmp.Or(p.apartNode[r.Apart.From], r.Apart.Node)
+	c.avoided = c.Id == r.AvoidNode || hasOtherVolume || (c.failed && r.AvoidsFailedNodes)
 }
 
 // orderByScore returns a queue of the nodes that fit a request.

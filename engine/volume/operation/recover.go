@@ -121,7 +121,8 @@ func recoveryTarget(
 	if err != nil {
 		return nil, err
 	}
-	return firstFit(v, nodeRequest{required: required, preferred: namesake.GetId()}, func(n *api.Node) error {
+	want := nodeRequest{required: required, preferred: namesake.GetId(), avoided: g.nodesToAvoid(v)}
+	return firstFit(v, want, func(n *api.Node) error {
 		if n.Id == r.Row.NodeId { // no task changes its node
 			return firstError(checkAgent(n), checkCanFill(n, contents...))
 		}

@@ -23,7 +23,8 @@ func groupToCreate(v state.View, r RestoreRequest) (group, *api.Node, error) {
 	if r.Replay != nil {
 		preferred = "" // that is the history's node, whose loss would then take both
 	}
-	target, err := firstFit(v, nodeRequest{required: r.Node, preferred: preferred}, func(n *api.Node) error {
+	want := nodeRequest{required: r.Node, preferred: preferred, avoided: nodesToAvoid(v, r.Volume)}
+	target, err := firstFit(v, want, func(n *api.Node) error {
 		row := newRowForBackup(v, r, n)
 		if row.PerNode && r.Node == "" && n.Name != r.Backup.NodeName {
 			return fmt.Errorf("each node has its own copy, and the backup is not that of %q: choose a node with --node",

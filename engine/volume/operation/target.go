@@ -23,7 +23,7 @@ const maxListed = 5
 // chooseTarget returns the node with that id if it can take a group or, for "", the least busy one that can. id is
 // never the source, because the caller treats such a move as done.
 func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
-	return firstFit(v, nodeRequest{required: id}, func(n *api.Node) error {
+	return firstFit(v, nodeRequest{required: id, avoided: g.nodesToAvoid(v)}, func(n *api.Node) error {
 		if id == "" && n.Id == g.rows[0].NodeId {
 			return errSource
 		}
@@ -34,10 +34,11 @@ func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
 // errSource rules out a node without a reason that is worth listing.
 var errSource = errors.New("it is the source")
 
-// nodeRequest has the ids of the nodes that a request or its data ask for. Both are optional.
+// nodeRequest has the ids of the nodes that a request or its data ask for. All are optional.
 type nodeRequest struct {
-	required  string // no other node is tried
-	preferred string // it is tried first
+	required  string   // no other node is tried
+	preferred string   // it is tried first
+	avoided   []string // they are the last choice, even if one of them is preferred
 }
 
 // firstFit returns a node that check accepts: a requested one, or else the least busy one.
@@ -49,22 +50,28 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		}
 		return n, check(n)
 	}
-	if n := v.Node(want.preferred); n != nil && check(n) == nil {
+	if n := v.Node(want.preferred); n != nil && !slices.Contains(want.avoided, n.Id) && check(n) == nil {
 		return n, nil
 	}
 	var reasons []string
+	var lastChoice *api.Node
 	for id := range v.NodesByLoad() {
 		n := v.Node(id)
 		if n == nil {
 			continue
 		}
 		err := check(n)
-		if err == nil {
+		switch {
+		case err == nil && slices.Contains(want.avoided, id):
+			lastChoice = cmp.Or(lastChoice, n)
+		case err == nil:
 			return n, nil
-		}
-		if !errors.Is(err, errSource) {
+		case !errors.Is(err, errSource):
 			reasons = append(reasons, err.Error())
 		}
+	}
+	if lastChoice != nil {
+		return lastChoice, nil
 	}
 	if len(reasons) == 0 {
 		return nil, errors.New("the cluster has no other node")
