@@ -3710,7 +3710,10 @@ type VolumeStatus struct {
 	Replica    bool   `protobuf:"varint,16,opt,name=replica,proto3" json:"replica,omitempty"`                        // its stack declares that its service can fill it again from its peers
 	AdviceCode string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"` // as in BackupStatus
 	// If `advice` also says how to do without the data of a node that is down: the advice without those steps.
-	SafeAdvice    string `protobuf:"bytes,18,opt,name=safe_advice,json=safeAdvice,proto3" json:"safe_advice,omitempty"`
+	SafeAdvice string `protobuf:"bytes,18,opt,name=safe_advice,json=safeAdvice,proto3" json:"safe_advice,omitempty"`
+	HistoryOf  string `protobuf:"bytes,19,opt,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"` // id of the volume whose history it is; empty: it is an ordinary volume
+	// Set if it is on the node of that volume, and could move away from it: the name of a node that can take it.
+	SaferNode     string `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3867,6 +3870,20 @@ func (x *VolumeStatus) GetAdviceCode() string {
 func (x *VolumeStatus) GetSafeAdvice() string {
 	if x != nil {
 		return x.SafeAdvice
+	}
+	return ""
+}
+
+func (x *VolumeStatus) GetHistoryOf() string {
+	if x != nil {
+		return x.HistoryOf
+	}
+	return ""
+}
+
+func (x *VolumeStatus) GetSaferNode() string {
+	if x != nil {
+		return x.SaferNode
 	}
 	return ""
 }
@@ -6792,6 +6809,7 @@ type PreviewLossResponse struct {
 	Tasks         []*PlannedTask         `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`                        // successors of the node's tasks, by slot
 	Takes         *durationpb.Duration   `protobuf:"bytes,2,opt,name=takes,proto3" json:"takes,omitempty"`                        // until all that have a place are ready, if they are at once
 	NoQuorum      bool                   `protobuf:"varint,3,opt,name=no_quorum,json=noQuorum,proto3" json:"no_quorum,omitempty"` // no engine could lead any more
+	Risk          *NodeRisk              `protobuf:"bytes,4,opt,name=risk,proto3" json:"risk,omitempty"`                          // unset: nothing depends on the node, or the engine is older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6847,6 +6865,241 @@ func (x *PreviewLossResponse) GetNoQuorum() bool {
 	return false
 }
 
+func (x *PreviewLossResponse) GetRisk() *NodeRisk {
+	if x != nil {
+		return x.Risk
+	}
+	return nil
+}
+
+type ListNodeRisksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNodeRisksRequest) Reset() {
+	*x = ListNodeRisksRequest{}
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNodeRisksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNodeRisksRequest) ProtoMessage() {}
+
+func (x *ListNodeRisksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNodeRisksRequest.ProtoReflect.Descriptor instead.
+func (*ListNodeRisksRequest) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *ListNodeRisksRequest) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+type ListNodeRisksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Risks []*NodeRisk            `protobuf:"bytes,1,rep,name=risks,proto3" json:"risks,omitempty"` // by name of the node; none in a cluster of one node
+	// With a stack: sentences on each site that needs several particular nodes, and on how to join its data.
+	Advice        []string `protobuf:"bytes,2,rep,name=advice,proto3" json:"advice,omitempty"`
+	HasSucceeded  bool     `protobuf:"varint,3,opt,name=has_succeeded,json=hasSucceeded,proto3" json:"has_succeeded,omitempty"` // with a stack: one of its releases has succeeded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNodeRisksResponse) Reset() {
+	*x = ListNodeRisksResponse{}
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNodeRisksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNodeRisksResponse) ProtoMessage() {}
+
+func (x *ListNodeRisksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNodeRisksResponse.ProtoReflect.Descriptor instead.
+func (*ListNodeRisksResponse) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *ListNodeRisksResponse) GetRisks() []*NodeRisk {
+	if x != nil {
+		return x.Risks
+	}
+	return nil
+}
+
+func (x *ListNodeRisksResponse) GetAdvice() []string {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
+}
+
+func (x *ListNodeRisksResponse) GetHasSucceeded() bool {
+	if x != nil {
+		return x.HasSucceeded
+	}
+	return false
+}
+
+// NodeRisk is what depends on one particular node.
+type NodeRisk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // name
+	// Those that are down for as long as the node is, sorted: "shop.example.com", "shop/web on port 8080".
+	Sites         []string      `protobuf:"bytes,2,rep,name=sites,proto3" json:"sites,omitempty"`
+	Volumes       []*VolumeRisk `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"` // by id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeRisk) Reset() {
+	*x = NodeRisk{}
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeRisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeRisk) ProtoMessage() {}
+
+func (x *NodeRisk) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeRisk.ProtoReflect.Descriptor instead.
+func (*NodeRisk) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *NodeRisk) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeRisk) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *NodeRisk) GetVolumes() []*VolumeRisk {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+// VolumeRisk is data that no other node has.
+type VolumeRisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Protection    string                 `protobuf:"bytes,2,opt,name=protection,proto3" json:"protection,omitempty"`    // what would be left of it, in words: "no backup", "last backup 5m ago"
+	Unprotected   bool                   `protobuf:"varint,3,opt,name=unprotected,proto3" json:"unprotected,omitempty"` // nothing would be left
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeRisk) Reset() {
+	*x = VolumeRisk{}
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeRisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeRisk) ProtoMessage() {}
+
+func (x *VolumeRisk) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeRisk.ProtoReflect.Descriptor instead.
+func (*VolumeRisk) Descriptor() ([]byte, []int) {
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *VolumeRisk) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *VolumeRisk) GetProtection() string {
+	if x != nil {
+		return x.Protection
+	}
+	return ""
+}
+
+func (x *VolumeRisk) GetUnprotected() bool {
+	if x != nil {
+		return x.Unprotected
+	}
+	return false
+}
+
 type ExplainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -6856,7 +7109,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6868,7 +7121,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[91]
+	mi := &file_engine_api_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6881,7 +7134,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{91}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ExplainRequest) GetId() string {
@@ -6907,7 +7160,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7172,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[92]
+	mi := &file_engine_api_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7185,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{92}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Explanation) GetService() string {
@@ -6989,7 +7242,7 @@ type DependencyStatus struct {
 
 func (x *DependencyStatus) Reset() {
 	*x = DependencyStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7001,7 +7254,7 @@ func (x *DependencyStatus) String() string {
 func (*DependencyStatus) ProtoMessage() {}
 
 func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[93]
+	mi := &file_engine_api_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7014,7 +7267,7 @@ func (x *DependencyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyStatus.ProtoReflect.Descriptor instead.
 func (*DependencyStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{93}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DependencyStatus) GetService() string {
@@ -7059,7 +7312,7 @@ type SlotExplanation struct {
 
 func (x *SlotExplanation) Reset() {
 	*x = SlotExplanation{}
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7071,7 +7324,7 @@ func (x *SlotExplanation) String() string {
 func (*SlotExplanation) ProtoMessage() {}
 
 func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[94]
+	mi := &file_engine_api_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7084,7 +7337,7 @@ func (x *SlotExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotExplanation.ProtoReflect.Descriptor instead.
 func (*SlotExplanation) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{94}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SlotExplanation) GetId() string {
@@ -7133,7 +7386,7 @@ type NodeFit struct {
 
 func (x *NodeFit) Reset() {
 	*x = NodeFit{}
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7145,7 +7398,7 @@ func (x *NodeFit) String() string {
 func (*NodeFit) ProtoMessage() {}
 
 func (x *NodeFit) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[95]
+	mi := &file_engine_api_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7158,7 +7411,7 @@ func (x *NodeFit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFit.ProtoReflect.Descriptor instead.
 func (*NodeFit) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{95}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *NodeFit) GetNode() string {
@@ -7185,7 +7438,7 @@ type GetPlaybookRequest struct {
 
 func (x *GetPlaybookRequest) Reset() {
 	*x = GetPlaybookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7197,7 +7450,7 @@ func (x *GetPlaybookRequest) String() string {
 func (*GetPlaybookRequest) ProtoMessage() {}
 
 func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[96]
+	mi := &file_engine_api_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7210,7 +7463,7 @@ func (x *GetPlaybookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookRequest.ProtoReflect.Descriptor instead.
 func (*GetPlaybookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{96}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *GetPlaybookRequest) GetStack() string {
@@ -7239,7 +7492,7 @@ type GetPlaybookResponse struct {
 
 func (x *GetPlaybookResponse) Reset() {
 	*x = GetPlaybookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7504,7 @@ func (x *GetPlaybookResponse) String() string {
 func (*GetPlaybookResponse) ProtoMessage() {}
 
 func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[97]
+	mi := &file_engine_api_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7517,7 @@ func (x *GetPlaybookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPlaybookResponse.ProtoReflect.Descriptor instead.
 func (*GetPlaybookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{97}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *GetPlaybookResponse) GetRelease() uint64 {
@@ -7304,7 +7557,7 @@ type ListConfigsRequest struct {
 
 func (x *ListConfigsRequest) Reset() {
 	*x = ListConfigsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7316,7 +7569,7 @@ func (x *ListConfigsRequest) String() string {
 func (*ListConfigsRequest) ProtoMessage() {}
 
 func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[98]
+	mi := &file_engine_api_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7329,7 +7582,7 @@ func (x *ListConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{98}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListConfigsRequest) GetStack() string {
@@ -7348,7 +7601,7 @@ type ListConfigsResponse struct {
 
 func (x *ListConfigsResponse) Reset() {
 	*x = ListConfigsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7360,7 +7613,7 @@ func (x *ListConfigsResponse) String() string {
 func (*ListConfigsResponse) ProtoMessage() {}
 
 func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[99]
+	mi := &file_engine_api_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7373,7 +7626,7 @@ func (x *ListConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{99}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListConfigsResponse) GetConfigs() []*ConfigStatus {
@@ -7397,7 +7650,7 @@ type ConfigStatus struct {
 
 func (x *ConfigStatus) Reset() {
 	*x = ConfigStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7662,7 @@ func (x *ConfigStatus) String() string {
 func (*ConfigStatus) ProtoMessage() {}
 
 func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[100]
+	mi := &file_engine_api_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7675,7 @@ func (x *ConfigStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigStatus.ProtoReflect.Descriptor instead.
 func (*ConfigStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{100}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ConfigStatus) GetStack() string {
@@ -7475,7 +7728,7 @@ type UpdateServiceRequest struct {
 
 func (x *UpdateServiceRequest) Reset() {
 	*x = UpdateServiceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7487,7 +7740,7 @@ func (x *UpdateServiceRequest) String() string {
 func (*UpdateServiceRequest) ProtoMessage() {}
 
 func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[101]
+	mi := &file_engine_api_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7500,7 +7753,7 @@ func (x *UpdateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{101}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UpdateServiceRequest) GetService() string {
@@ -7534,7 +7787,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7546,7 +7799,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[102]
+	mi := &file_engine_api_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7559,7 +7812,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{102}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *EventsRequest) GetStack() string {
@@ -7607,7 +7860,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7619,7 +7872,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[103]
+	mi := &file_engine_api_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7632,7 +7885,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{103}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -7786,7 +8039,7 @@ type PutSecretRequest struct {
 
 func (x *PutSecretRequest) Reset() {
 	*x = PutSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7798,7 +8051,7 @@ func (x *PutSecretRequest) String() string {
 func (*PutSecretRequest) ProtoMessage() {}
 
 func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[104]
+	mi := &file_engine_api_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7811,7 +8064,7 @@ func (x *PutSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretRequest.ProtoReflect.Descriptor instead.
 func (*PutSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{104}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PutSecretRequest) GetName() string {
@@ -7845,7 +8098,7 @@ type PutSecretResponse struct {
 
 func (x *PutSecretResponse) Reset() {
 	*x = PutSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7857,7 +8110,7 @@ func (x *PutSecretResponse) String() string {
 func (*PutSecretResponse) ProtoMessage() {}
 
 func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[105]
+	mi := &file_engine_api_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7870,7 +8123,7 @@ func (x *PutSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecretResponse.ProtoReflect.Descriptor instead.
 func (*PutSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{105}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutSecretResponse) GetDigest() string {
@@ -7895,7 +8148,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7907,7 +8160,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[106]
+	mi := &file_engine_api_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7920,7 +8173,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{106}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 type ListSecretsResponse struct {
@@ -7932,7 +8185,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7944,7 +8197,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[107]
+	mi := &file_engine_api_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7957,7 +8210,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{107}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*SecretValue {
@@ -7976,7 +8229,7 @@ type GetRecipientRequest struct {
 
 func (x *GetRecipientRequest) Reset() {
 	*x = GetRecipientRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8241,7 @@ func (x *GetRecipientRequest) String() string {
 func (*GetRecipientRequest) ProtoMessage() {}
 
 func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[108]
+	mi := &file_engine_api_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8254,7 @@ func (x *GetRecipientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientRequest.ProtoReflect.Descriptor instead.
 func (*GetRecipientRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{108}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GetRecipientRequest) GetStack() string {
@@ -8020,7 +8273,7 @@ type GetRecipientResponse struct {
 
 func (x *GetRecipientResponse) Reset() {
 	*x = GetRecipientResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8032,7 +8285,7 @@ func (x *GetRecipientResponse) String() string {
 func (*GetRecipientResponse) ProtoMessage() {}
 
 func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[109]
+	mi := &file_engine_api_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8045,7 +8298,7 @@ func (x *GetRecipientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecipientResponse.ProtoReflect.Descriptor instead.
 func (*GetRecipientResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{109}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GetRecipientResponse) GetRecipient() string {
@@ -8065,7 +8318,7 @@ type RemoveSecretRequest struct {
 
 func (x *RemoveSecretRequest) Reset() {
 	*x = RemoveSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8077,7 +8330,7 @@ func (x *RemoveSecretRequest) String() string {
 func (*RemoveSecretRequest) ProtoMessage() {}
 
 func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[110]
+	mi := &file_engine_api_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8090,7 +8343,7 @@ func (x *RemoveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{110}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RemoveSecretRequest) GetName() string {
@@ -8116,7 +8369,7 @@ type RemoveSecretResponse struct {
 
 func (x *RemoveSecretResponse) Reset() {
 	*x = RemoveSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8381,7 @@ func (x *RemoveSecretResponse) String() string {
 func (*RemoveSecretResponse) ProtoMessage() {}
 
 func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[111]
+	mi := &file_engine_api_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8394,7 @@ func (x *RemoveSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecretResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{111}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RemoveSecretResponse) GetNote() string {
@@ -8166,7 +8419,7 @@ type RotateSecretRequest struct {
 
 func (x *RotateSecretRequest) Reset() {
 	*x = RotateSecretRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8178,7 +8431,7 @@ func (x *RotateSecretRequest) String() string {
 func (*RotateSecretRequest) ProtoMessage() {}
 
 func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[112]
+	mi := &file_engine_api_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8191,7 +8444,7 @@ func (x *RotateSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{112}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RotateSecretRequest) GetName() string {
@@ -8240,7 +8493,7 @@ type RotateSecretResponse struct {
 
 func (x *RotateSecretResponse) Reset() {
 	*x = RotateSecretResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8252,7 +8505,7 @@ func (x *RotateSecretResponse) String() string {
 func (*RotateSecretResponse) ProtoMessage() {}
 
 func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[113]
+	mi := &file_engine_api_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8265,7 +8518,7 @@ func (x *RotateSecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{113}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RotateSecretResponse) GetDigest() string {
@@ -8299,7 +8552,7 @@ type StartSecretRotationRequest struct {
 
 func (x *StartSecretRotationRequest) Reset() {
 	*x = StartSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8564,7 @@ func (x *StartSecretRotationRequest) String() string {
 func (*StartSecretRotationRequest) ProtoMessage() {}
 
 func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[114]
+	mi := &file_engine_api_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8577,7 @@ func (x *StartSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{114}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StartSecretRotationRequest) GetName() string {
@@ -8350,7 +8603,7 @@ type StartSecretRotationResponse struct {
 
 func (x *StartSecretRotationResponse) Reset() {
 	*x = StartSecretRotationResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8362,7 +8615,7 @@ func (x *StartSecretRotationResponse) String() string {
 func (*StartSecretRotationResponse) ProtoMessage() {}
 
 func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[115]
+	mi := &file_engine_api_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8375,7 +8628,7 @@ func (x *StartSecretRotationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSecretRotationResponse.ProtoReflect.Descriptor instead.
 func (*StartSecretRotationResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{115}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StartSecretRotationResponse) GetRotation() *SecretRotation {
@@ -8394,7 +8647,7 @@ type WatchSecretRotationRequest struct {
 
 func (x *WatchSecretRotationRequest) Reset() {
 	*x = WatchSecretRotationRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8406,7 +8659,7 @@ func (x *WatchSecretRotationRequest) String() string {
 func (*WatchSecretRotationRequest) ProtoMessage() {}
 
 func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[116]
+	mi := &file_engine_api_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8419,7 +8672,7 @@ func (x *WatchSecretRotationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSecretRotationRequest.ProtoReflect.Descriptor instead.
 func (*WatchSecretRotationRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{116}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *WatchSecretRotationRequest) GetName() string {
@@ -8439,7 +8692,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8451,7 +8704,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[117]
+	mi := &file_engine_api_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8464,7 +8717,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{117}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SecretRotationStatus) GetRotation() *SecretRotation {
@@ -8490,7 +8743,7 @@ type GetNodeCleanupRequest struct {
 
 func (x *GetNodeCleanupRequest) Reset() {
 	*x = GetNodeCleanupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8755,7 @@ func (x *GetNodeCleanupRequest) String() string {
 func (*GetNodeCleanupRequest) ProtoMessage() {}
 
 func (x *GetNodeCleanupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[118]
+	mi := &file_engine_api_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8768,7 @@ func (x *GetNodeCleanupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeCleanupRequest.ProtoReflect.Descriptor instead.
 func (*GetNodeCleanupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{118}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetNodeCleanupRequest) GetNode() string {
@@ -8534,7 +8787,7 @@ type GetNodeCleanupResponse struct {
 
 func (x *GetNodeCleanupResponse) Reset() {
 	*x = GetNodeCleanupResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8546,7 +8799,7 @@ func (x *GetNodeCleanupResponse) String() string {
 func (*GetNodeCleanupResponse) ProtoMessage() {}
 
 func (x *GetNodeCleanupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[119]
+	mi := &file_engine_api_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8559,7 +8812,7 @@ func (x *GetNodeCleanupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeCleanupResponse.ProtoReflect.Descriptor instead.
 func (*GetNodeCleanupResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{119}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetNodeCleanupResponse) GetCleanup() *NodeCleanup {
@@ -8578,7 +8831,7 @@ type InspectNodeRequest struct {
 
 func (x *InspectNodeRequest) Reset() {
 	*x = InspectNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8590,7 +8843,7 @@ func (x *InspectNodeRequest) String() string {
 func (*InspectNodeRequest) ProtoMessage() {}
 
 func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[120]
+	mi := &file_engine_api_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8603,7 +8856,7 @@ func (x *InspectNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeRequest.ProtoReflect.Descriptor instead.
 func (*InspectNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{120}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *InspectNodeRequest) GetNode() string {
@@ -8624,7 +8877,7 @@ type InspectNodeResponse struct {
 
 func (x *InspectNodeResponse) Reset() {
 	*x = InspectNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8636,7 +8889,7 @@ func (x *InspectNodeResponse) String() string {
 func (*InspectNodeResponse) ProtoMessage() {}
 
 func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[121]
+	mi := &file_engine_api_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8649,7 +8902,7 @@ func (x *InspectNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectNodeResponse.ProtoReflect.Descriptor instead.
 func (*InspectNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{121}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *InspectNodeResponse) GetNode() *Node {
@@ -8688,7 +8941,7 @@ type UpdateNodeRequest struct {
 
 func (x *UpdateNodeRequest) Reset() {
 	*x = UpdateNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8700,7 +8953,7 @@ func (x *UpdateNodeRequest) String() string {
 func (*UpdateNodeRequest) ProtoMessage() {}
 
 func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[122]
+	mi := &file_engine_api_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8713,7 +8966,7 @@ func (x *UpdateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeRequest.ProtoReflect.Descriptor instead.
 func (*UpdateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{122}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *UpdateNodeRequest) GetNode() string {
@@ -8774,7 +9027,7 @@ type UpdateNodeResponse struct {
 
 func (x *UpdateNodeResponse) Reset() {
 	*x = UpdateNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8786,7 +9039,7 @@ func (x *UpdateNodeResponse) String() string {
 func (*UpdateNodeResponse) ProtoMessage() {}
 
 func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[123]
+	mi := &file_engine_api_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8799,7 +9052,7 @@ func (x *UpdateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNodeResponse.ProtoReflect.Descriptor instead.
 func (*UpdateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{123}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *UpdateNodeResponse) GetNode() *Node {
@@ -8820,7 +9073,7 @@ type DeleteNodeRequest struct {
 
 func (x *DeleteNodeRequest) Reset() {
 	*x = DeleteNodeRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8832,7 +9085,7 @@ func (x *DeleteNodeRequest) String() string {
 func (*DeleteNodeRequest) ProtoMessage() {}
 
 func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[124]
+	mi := &file_engine_api_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8845,7 +9098,7 @@ func (x *DeleteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{124}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DeleteNodeRequest) GetNode() string {
@@ -8877,7 +9130,7 @@ type DeleteNodeResponse struct {
 
 func (x *DeleteNodeResponse) Reset() {
 	*x = DeleteNodeResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8889,7 +9142,7 @@ func (x *DeleteNodeResponse) String() string {
 func (*DeleteNodeResponse) ProtoMessage() {}
 
 func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[125]
+	mi := &file_engine_api_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8902,7 +9155,7 @@ func (x *DeleteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteNodeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{125}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 type RebalanceRequest struct {
@@ -8915,7 +9168,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9180,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[126]
+	mi := &file_engine_api_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9193,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{126}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -8967,7 +9220,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9232,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[127]
+	mi := &file_engine_api_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9245,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{127}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -9023,7 +9276,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9035,7 +9288,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[128]
+	mi := &file_engine_api_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9048,7 +9301,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{128}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Move) GetTaskId() string {
@@ -9097,7 +9350,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9109,7 +9362,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[129]
+	mi := &file_engine_api_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9122,7 +9375,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{129}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CreateTokenRequest) GetRole() string {
@@ -9157,7 +9410,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9169,7 +9422,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[130]
+	mi := &file_engine_api_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9182,7 +9435,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{130}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -9221,7 +9474,7 @@ type AdmitRequest struct {
 
 func (x *AdmitRequest) Reset() {
 	*x = AdmitRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9233,7 +9486,7 @@ func (x *AdmitRequest) String() string {
 func (*AdmitRequest) ProtoMessage() {}
 
 func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[131]
+	mi := &file_engine_api_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9246,7 +9499,7 @@ func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
 func (*AdmitRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{131}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *AdmitRequest) GetCsr() []byte {
@@ -9306,7 +9559,7 @@ type RotateCARequest struct {
 
 func (x *RotateCARequest) Reset() {
 	*x = RotateCARequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9571,7 @@ func (x *RotateCARequest) String() string {
 func (*RotateCARequest) ProtoMessage() {}
 
 func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[132]
+	mi := &file_engine_api_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9584,7 @@ func (x *RotateCARequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCARequest.ProtoReflect.Descriptor instead.
 func (*RotateCARequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{132}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 type RotateCAResponse struct {
@@ -9342,7 +9595,7 @@ type RotateCAResponse struct {
 
 func (x *RotateCAResponse) Reset() {
 	*x = RotateCAResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9354,7 +9607,7 @@ func (x *RotateCAResponse) String() string {
 func (*RotateCAResponse) ProtoMessage() {}
 
 func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[133]
+	mi := &file_engine_api_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9367,7 +9620,7 @@ func (x *RotateCAResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateCAResponse.ProtoReflect.Descriptor instead.
 func (*RotateCAResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{133}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 type AutolockRequest struct {
@@ -9380,7 +9633,7 @@ type AutolockRequest struct {
 
 func (x *AutolockRequest) Reset() {
 	*x = AutolockRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9392,7 +9645,7 @@ func (x *AutolockRequest) String() string {
 func (*AutolockRequest) ProtoMessage() {}
 
 func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[134]
+	mi := &file_engine_api_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9405,7 +9658,7 @@ func (x *AutolockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockRequest.ProtoReflect.Descriptor instead.
 func (*AutolockRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{134}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AutolockRequest) GetOff() bool {
@@ -9431,7 +9684,7 @@ type AutolockResponse struct {
 
 func (x *AutolockResponse) Reset() {
 	*x = AutolockResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9443,7 +9696,7 @@ func (x *AutolockResponse) String() string {
 func (*AutolockResponse) ProtoMessage() {}
 
 func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[135]
+	mi := &file_engine_api_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9456,7 +9709,7 @@ func (x *AutolockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutolockResponse.ProtoReflect.Descriptor instead.
 func (*AutolockResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{135}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AutolockResponse) GetKey() string {
@@ -9474,7 +9727,7 @@ type UnlockKeyRequest struct {
 
 func (x *UnlockKeyRequest) Reset() {
 	*x = UnlockKeyRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9486,7 +9739,7 @@ func (x *UnlockKeyRequest) String() string {
 func (*UnlockKeyRequest) ProtoMessage() {}
 
 func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[136]
+	mi := &file_engine_api_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9499,7 +9752,7 @@ func (x *UnlockKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyRequest.ProtoReflect.Descriptor instead.
 func (*UnlockKeyRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{136}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 type UnlockKeyResponse struct {
@@ -9511,7 +9764,7 @@ type UnlockKeyResponse struct {
 
 func (x *UnlockKeyResponse) Reset() {
 	*x = UnlockKeyResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9523,7 +9776,7 @@ func (x *UnlockKeyResponse) String() string {
 func (*UnlockKeyResponse) ProtoMessage() {}
 
 func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[137]
+	mi := &file_engine_api_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9536,7 +9789,7 @@ func (x *UnlockKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockKeyResponse.ProtoReflect.Descriptor instead.
 func (*UnlockKeyResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{137}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UnlockKeyResponse) GetKey() string {
@@ -9559,7 +9812,7 @@ type AddOperatorRequest struct {
 
 func (x *AddOperatorRequest) Reset() {
 	*x = AddOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9824,7 @@ func (x *AddOperatorRequest) String() string {
 func (*AddOperatorRequest) ProtoMessage() {}
 
 func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[138]
+	mi := &file_engine_api_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9837,7 @@ func (x *AddOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddOperatorRequest.ProtoReflect.Descriptor instead.
 func (*AddOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{138}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AddOperatorRequest) GetName() string {
@@ -9636,7 +9889,7 @@ type LoginRequest struct {
 
 func (x *LoginRequest) Reset() {
 	*x = LoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9648,7 +9901,7 @@ func (x *LoginRequest) String() string {
 func (*LoginRequest) ProtoMessage() {}
 
 func (x *LoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[139]
+	mi := &file_engine_api_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9661,7 +9914,7 @@ func (x *LoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRequest.ProtoReflect.Descriptor instead.
 func (*LoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{139}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *LoginRequest) GetIdToken() string {
@@ -9714,7 +9967,7 @@ type GetLoginRequest struct {
 
 func (x *GetLoginRequest) Reset() {
 	*x = GetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9726,7 +9979,7 @@ func (x *GetLoginRequest) String() string {
 func (*GetLoginRequest) ProtoMessage() {}
 
 func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[140]
+	mi := &file_engine_api_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9739,7 +9992,7 @@ func (x *GetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoginRequest.ProtoReflect.Descriptor instead.
 func (*GetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{140}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 // LoginInfo is a context without credentials. Its settings include the OAuth client secret, if there is one.
@@ -9757,7 +10010,7 @@ type LoginInfo struct {
 
 func (x *LoginInfo) Reset() {
 	*x = LoginInfo{}
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9769,7 +10022,7 @@ func (x *LoginInfo) String() string {
 func (*LoginInfo) ProtoMessage() {}
 
 func (x *LoginInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[141]
+	mi := &file_engine_api_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9782,7 +10035,7 @@ func (x *LoginInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginInfo.ProtoReflect.Descriptor instead.
 func (*LoginInfo) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{141}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *LoginInfo) GetClusterId() string {
@@ -9836,7 +10089,7 @@ type SetLoginRequest struct {
 
 func (x *SetLoginRequest) Reset() {
 	*x = SetLoginRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9848,7 +10101,7 @@ func (x *SetLoginRequest) String() string {
 func (*SetLoginRequest) ProtoMessage() {}
 
 func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[142]
+	mi := &file_engine_api_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9861,7 +10114,7 @@ func (x *SetLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginRequest.ProtoReflect.Descriptor instead.
 func (*SetLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{142}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SetLoginRequest) GetSettings() *LoginSettings {
@@ -9879,7 +10132,7 @@ type SetLoginResponse struct {
 
 func (x *SetLoginResponse) Reset() {
 	*x = SetLoginResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9891,7 +10144,7 @@ func (x *SetLoginResponse) String() string {
 func (*SetLoginResponse) ProtoMessage() {}
 
 func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[143]
+	mi := &file_engine_api_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9904,7 +10157,7 @@ func (x *SetLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoginResponse.ProtoReflect.Descriptor instead.
 func (*SetLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{143}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 type RenewOperatorRequest struct {
@@ -9916,7 +10169,7 @@ type RenewOperatorRequest struct {
 
 func (x *RenewOperatorRequest) Reset() {
 	*x = RenewOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9928,7 +10181,7 @@ func (x *RenewOperatorRequest) String() string {
 func (*RenewOperatorRequest) ProtoMessage() {}
 
 func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[144]
+	mi := &file_engine_api_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9941,7 +10194,7 @@ func (x *RenewOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{144}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RenewOperatorRequest) GetCsr() []byte {
@@ -9968,7 +10221,7 @@ type OperatorCredentials struct {
 
 func (x *OperatorCredentials) Reset() {
 	*x = OperatorCredentials{}
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9980,7 +10233,7 @@ func (x *OperatorCredentials) String() string {
 func (*OperatorCredentials) ProtoMessage() {}
 
 func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[145]
+	mi := &file_engine_api_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9993,7 +10246,7 @@ func (x *OperatorCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCredentials.ProtoReflect.Descriptor instead.
 func (*OperatorCredentials) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{145}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *OperatorCredentials) GetClusterId() string {
@@ -10069,7 +10322,7 @@ type ChangeAllowanceRequest struct {
 
 func (x *ChangeAllowanceRequest) Reset() {
 	*x = ChangeAllowanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10334,7 @@ func (x *ChangeAllowanceRequest) String() string {
 func (*ChangeAllowanceRequest) ProtoMessage() {}
 
 func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[146]
+	mi := &file_engine_api_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10347,7 @@ func (x *ChangeAllowanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAllowanceRequest.ProtoReflect.Descriptor instead.
 func (*ChangeAllowanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{146}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ChangeAllowanceRequest) GetHolder() string {
@@ -10161,7 +10414,7 @@ type ListAllowancesRequest struct {
 
 func (x *ListAllowancesRequest) Reset() {
 	*x = ListAllowancesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10173,7 +10426,7 @@ func (x *ListAllowancesRequest) String() string {
 func (*ListAllowancesRequest) ProtoMessage() {}
 
 func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[147]
+	mi := &file_engine_api_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10186,7 +10439,7 @@ func (x *ListAllowancesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesRequest.ProtoReflect.Descriptor instead.
 func (*ListAllowancesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{147}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 type ListAllowancesResponse struct {
@@ -10198,7 +10451,7 @@ type ListAllowancesResponse struct {
 
 func (x *ListAllowancesResponse) Reset() {
 	*x = ListAllowancesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10210,7 +10463,7 @@ func (x *ListAllowancesResponse) String() string {
 func (*ListAllowancesResponse) ProtoMessage() {}
 
 func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[148]
+	mi := &file_engine_api_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10223,7 +10476,7 @@ func (x *ListAllowancesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAllowancesResponse.ProtoReflect.Descriptor instead.
 func (*ListAllowancesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{148}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListAllowancesResponse) GetAllowances() []*Allowance {
@@ -10243,7 +10496,7 @@ type PutCiRuleRequest struct {
 
 func (x *PutCiRuleRequest) Reset() {
 	*x = PutCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10255,7 +10508,7 @@ func (x *PutCiRuleRequest) String() string {
 func (*PutCiRuleRequest) ProtoMessage() {}
 
 func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[149]
+	mi := &file_engine_api_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10268,7 +10521,7 @@ func (x *PutCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*PutCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{149}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PutCiRuleRequest) GetRule() *CiRule {
@@ -10293,7 +10546,7 @@ type ListCiRulesRequest struct {
 
 func (x *ListCiRulesRequest) Reset() {
 	*x = ListCiRulesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10305,7 +10558,7 @@ func (x *ListCiRulesRequest) String() string {
 func (*ListCiRulesRequest) ProtoMessage() {}
 
 func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[150]
+	mi := &file_engine_api_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10318,7 +10571,7 @@ func (x *ListCiRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListCiRulesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{150}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 type ListCiRulesResponse struct {
@@ -10330,7 +10583,7 @@ type ListCiRulesResponse struct {
 
 func (x *ListCiRulesResponse) Reset() {
 	*x = ListCiRulesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10342,7 +10595,7 @@ func (x *ListCiRulesResponse) String() string {
 func (*ListCiRulesResponse) ProtoMessage() {}
 
 func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[151]
+	mi := &file_engine_api_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10355,7 +10608,7 @@ func (x *ListCiRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCiRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListCiRulesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{151}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListCiRulesResponse) GetRules() []*CiRule {
@@ -10374,7 +10627,7 @@ type DeleteCiRuleRequest struct {
 
 func (x *DeleteCiRuleRequest) Reset() {
 	*x = DeleteCiRuleRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10386,7 +10639,7 @@ func (x *DeleteCiRuleRequest) String() string {
 func (*DeleteCiRuleRequest) ProtoMessage() {}
 
 func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[152]
+	mi := &file_engine_api_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10399,7 +10652,7 @@ func (x *DeleteCiRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{152}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteCiRuleRequest) GetName() string {
@@ -10417,7 +10670,7 @@ type DeleteCiRuleResponse struct {
 
 func (x *DeleteCiRuleResponse) Reset() {
 	*x = DeleteCiRuleResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10429,7 +10682,7 @@ func (x *DeleteCiRuleResponse) String() string {
 func (*DeleteCiRuleResponse) ProtoMessage() {}
 
 func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[153]
+	mi := &file_engine_api_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10442,7 +10695,7 @@ func (x *DeleteCiRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCiRuleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCiRuleResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{153}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 type ListOperatorsRequest struct {
@@ -10453,7 +10706,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10465,7 +10718,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[154]
+	mi := &file_engine_api_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10478,7 +10731,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{154}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 type ListOperatorsResponse struct {
@@ -10490,7 +10743,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10502,7 +10755,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[155]
+	mi := &file_engine_api_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10515,7 +10768,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{155}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*Operator {
@@ -10534,7 +10787,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10546,7 +10799,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[156]
+	mi := &file_engine_api_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10559,7 +10812,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{156}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -10577,7 +10830,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10842,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[157]
+	mi := &file_engine_api_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10855,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{157}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 type BackupRequest struct {
@@ -10613,7 +10866,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10625,7 +10878,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[158]
+	mi := &file_engine_api_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10638,7 +10891,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{158}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 type BackupChunk struct {
@@ -10650,7 +10903,7 @@ type BackupChunk struct {
 
 func (x *BackupChunk) Reset() {
 	*x = BackupChunk{}
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10662,7 +10915,7 @@ func (x *BackupChunk) String() string {
 func (*BackupChunk) ProtoMessage() {}
 
 func (x *BackupChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[159]
+	mi := &file_engine_api_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10675,7 +10928,7 @@ func (x *BackupChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChunk.ProtoReflect.Descriptor instead.
 func (*BackupChunk) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{159}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BackupChunk) GetData() []byte {
@@ -10693,7 +10946,7 @@ type ListRoutesRequest struct {
 
 func (x *ListRoutesRequest) Reset() {
 	*x = ListRoutesRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10705,7 +10958,7 @@ func (x *ListRoutesRequest) String() string {
 func (*ListRoutesRequest) ProtoMessage() {}
 
 func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[160]
+	mi := &file_engine_api_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10718,7 +10971,7 @@ func (x *ListRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesRequest.ProtoReflect.Descriptor instead.
 func (*ListRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{160}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 type ListRoutesResponse struct {
@@ -10730,7 +10983,7 @@ type ListRoutesResponse struct {
 
 func (x *ListRoutesResponse) Reset() {
 	*x = ListRoutesResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10742,7 +10995,7 @@ func (x *ListRoutesResponse) String() string {
 func (*ListRoutesResponse) ProtoMessage() {}
 
 func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[161]
+	mi := &file_engine_api_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10755,7 +11008,7 @@ func (x *ListRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoutesResponse.ProtoReflect.Descriptor instead.
 func (*ListRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{161}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ListRoutesResponse) GetRoutes() []*RouteStatus {
@@ -10783,7 +11036,7 @@ type RouteStatus struct {
 
 func (x *RouteStatus) Reset() {
 	*x = RouteStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10795,7 +11048,7 @@ func (x *RouteStatus) String() string {
 func (*RouteStatus) ProtoMessage() {}
 
 func (x *RouteStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[162]
+	mi := &file_engine_api_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10808,7 +11061,7 @@ func (x *RouteStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteStatus.ProtoReflect.Descriptor instead.
 func (*RouteStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{162}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RouteStatus) GetHost() string {
@@ -10891,7 +11144,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10903,7 +11156,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[163]
+	mi := &file_engine_api_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10916,7 +11169,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{163}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CertificateStatus) GetState() string {
@@ -10991,7 +11244,7 @@ type RetryRouteRequest struct {
 
 func (x *RetryRouteRequest) Reset() {
 	*x = RetryRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11003,7 +11256,7 @@ func (x *RetryRouteRequest) String() string {
 func (*RetryRouteRequest) ProtoMessage() {}
 
 func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[164]
+	mi := &file_engine_api_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11016,7 +11269,7 @@ func (x *RetryRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteRequest.ProtoReflect.Descriptor instead.
 func (*RetryRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{164}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RetryRouteRequest) GetHost() string {
@@ -11034,7 +11287,7 @@ type RetryRouteResponse struct {
 
 func (x *RetryRouteResponse) Reset() {
 	*x = RetryRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11046,7 +11299,7 @@ func (x *RetryRouteResponse) String() string {
 func (*RetryRouteResponse) ProtoMessage() {}
 
 func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[165]
+	mi := &file_engine_api_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11059,7 +11312,7 @@ func (x *RetryRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRouteResponse.ProtoReflect.Descriptor instead.
 func (*RetryRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{165}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 type RenewRouteRequest struct {
@@ -11071,7 +11324,7 @@ type RenewRouteRequest struct {
 
 func (x *RenewRouteRequest) Reset() {
 	*x = RenewRouteRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11083,7 +11336,7 @@ func (x *RenewRouteRequest) String() string {
 func (*RenewRouteRequest) ProtoMessage() {}
 
 func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[166]
+	mi := &file_engine_api_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11096,7 +11349,7 @@ func (x *RenewRouteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteRequest.ProtoReflect.Descriptor instead.
 func (*RenewRouteRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{166}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RenewRouteRequest) GetHost() string {
@@ -11114,7 +11367,7 @@ type RenewRouteResponse struct {
 
 func (x *RenewRouteResponse) Reset() {
 	*x = RenewRouteResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +11379,7 @@ func (x *RenewRouteResponse) String() string {
 func (*RenewRouteResponse) ProtoMessage() {}
 
 func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[167]
+	mi := &file_engine_api_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +11392,7 @@ func (x *RenewRouteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRouteResponse.ProtoReflect.Descriptor instead.
 func (*RenewRouteResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{167}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 type AuditRequest struct {
@@ -11152,7 +11405,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11164,7 +11417,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[168]
+	mi := &file_engine_api_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11177,7 +11430,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{168}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AuditRequest) GetFrom() uint64 {
@@ -11203,7 +11456,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11215,7 +11468,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[169]
+	mi := &file_engine_api_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11228,7 +11481,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{169}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuditResponse) GetEntries() []*AuditEntry {
@@ -11253,7 +11506,7 @@ type PutWebhookRequest struct {
 
 func (x *PutWebhookRequest) Reset() {
 	*x = PutWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11265,7 +11518,7 @@ func (x *PutWebhookRequest) String() string {
 func (*PutWebhookRequest) ProtoMessage() {}
 
 func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[170]
+	mi := &file_engine_api_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11278,7 +11531,7 @@ func (x *PutWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookRequest.ProtoReflect.Descriptor instead.
 func (*PutWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{170}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *PutWebhookRequest) GetName() string {
@@ -11338,7 +11591,7 @@ type PutWebhookResponse struct {
 
 func (x *PutWebhookResponse) Reset() {
 	*x = PutWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11350,7 +11603,7 @@ func (x *PutWebhookResponse) String() string {
 func (*PutWebhookResponse) ProtoMessage() {}
 
 func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[171]
+	mi := &file_engine_api_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11363,7 +11616,7 @@ func (x *PutWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhookResponse.ProtoReflect.Descriptor instead.
 func (*PutWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{171}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 type ListWebhooksRequest struct {
@@ -11374,7 +11627,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11386,7 +11639,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[172]
+	mi := &file_engine_api_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11399,7 +11652,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{172}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 type ListWebhooksResponse struct {
@@ -11411,7 +11664,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11423,7 +11676,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[173]
+	mi := &file_engine_api_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11436,7 +11689,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{173}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -11455,7 +11708,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11467,7 +11720,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[174]
+	mi := &file_engine_api_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11480,7 +11733,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{174}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RemoveWebhookRequest) GetName() string {
@@ -11498,7 +11751,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11510,7 +11763,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[175]
+	mi := &file_engine_api_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11523,7 +11776,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{175}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 type TestWebhookRequest struct {
@@ -11535,7 +11788,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11547,7 +11800,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[176]
+	mi := &file_engine_api_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11560,7 +11813,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{176}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *TestWebhookRequest) GetName() string {
@@ -11578,7 +11831,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11590,7 +11843,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[177]
+	mi := &file_engine_api_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11603,7 +11856,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{177}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 type SetMaintenanceRequest struct {
@@ -11618,7 +11871,7 @@ type SetMaintenanceRequest struct {
 
 func (x *SetMaintenanceRequest) Reset() {
 	*x = SetMaintenanceRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11630,7 +11883,7 @@ func (x *SetMaintenanceRequest) String() string {
 func (*SetMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[178]
+	mi := &file_engine_api_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11643,7 +11896,7 @@ func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{178}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SetMaintenanceRequest) GetHost() string {
@@ -11684,7 +11937,7 @@ type SetMaintenanceResponse struct {
 
 func (x *SetMaintenanceResponse) Reset() {
 	*x = SetMaintenanceResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11696,7 +11949,7 @@ func (x *SetMaintenanceResponse) String() string {
 func (*SetMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[179]
+	mi := &file_engine_api_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11709,7 +11962,7 @@ func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{179}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SetMaintenanceResponse) GetChanged() bool {
@@ -11734,7 +11987,7 @@ type GetRouteSettingsRequest struct {
 
 func (x *GetRouteSettingsRequest) Reset() {
 	*x = GetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11746,7 +11999,7 @@ func (x *GetRouteSettingsRequest) String() string {
 func (*GetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[180]
+	mi := &file_engine_api_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11759,7 +12012,7 @@ func (x *GetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{180}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 // RouteSettingsStatus is the settings with their defaults filled in and without keys.
@@ -11773,7 +12026,7 @@ type RouteSettingsStatus struct {
 
 func (x *RouteSettingsStatus) Reset() {
 	*x = RouteSettingsStatus{}
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11785,7 +12038,7 @@ func (x *RouteSettingsStatus) String() string {
 func (*RouteSettingsStatus) ProtoMessage() {}
 
 func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[181]
+	mi := &file_engine_api_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11798,7 +12051,7 @@ func (x *RouteSettingsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettingsStatus.ProtoReflect.Descriptor instead.
 func (*RouteSettingsStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{181}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RouteSettingsStatus) GetSettings() *RouteSettings {
@@ -11838,7 +12091,7 @@ type SetRouteSettingsRequest struct {
 
 func (x *SetRouteSettingsRequest) Reset() {
 	*x = SetRouteSettingsRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11850,7 +12103,7 @@ func (x *SetRouteSettingsRequest) String() string {
 func (*SetRouteSettingsRequest) ProtoMessage() {}
 
 func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[182]
+	mi := &file_engine_api_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11863,7 +12116,7 @@ func (x *SetRouteSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRouteSettingsRequest.ProtoReflect.Descriptor instead.
 func (*SetRouteSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{182}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *SetRouteSettingsRequest) GetHttpPort() uint32 {
@@ -11945,7 +12198,7 @@ type CreateLoginLinkRequest struct {
 
 func (x *CreateLoginLinkRequest) Reset() {
 	*x = CreateLoginLinkRequest{}
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11957,7 +12210,7 @@ func (x *CreateLoginLinkRequest) String() string {
 func (*CreateLoginLinkRequest) ProtoMessage() {}
 
 func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[183]
+	mi := &file_engine_api_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11970,7 +12223,7 @@ func (x *CreateLoginLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{183}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *CreateLoginLinkRequest) GetOperator() string {
@@ -11989,7 +12242,7 @@ type CreateLoginLinkResponse struct {
 
 func (x *CreateLoginLinkResponse) Reset() {
 	*x = CreateLoginLinkResponse{}
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12001,7 +12254,7 @@ func (x *CreateLoginLinkResponse) String() string {
 func (*CreateLoginLinkResponse) ProtoMessage() {}
 
 func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_cluster_proto_msgTypes[184]
+	mi := &file_engine_api_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12014,7 +12267,7 @@ func (x *CreateLoginLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLoginLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLoginLinkResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_cluster_proto_rawDescGZIP(), []int{184}
+	return file_engine_api_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *CreateLoginLinkResponse) GetKey() string {
@@ -12378,7 +12631,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x04\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -12401,7 +12654,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vadvice_code\x18\x11 \x01(\tR\n" +
 	"adviceCode\x12\x1f\n" +
 	"\vsafe_advice\x18\x12 \x01(\tR\n" +
-	"safeAdviceB\a\n" +
+	"safeAdvice\x12\x1d\n" +
+	"\n" +
+	"history_of\x18\x13 \x01(\tR\thistoryOf\x12\x1d\n" +
+	"\n" +
+	"safer_node\x18\x14 \x01(\tR\tsaferNodeB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -12624,11 +12881,29 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x05_size\"\x17\n" +
 	"\x15SetLogArchiveResponse\"(\n" +
 	"\x12PreviewLossRequest\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\x8f\x01\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xb6\x01\n" +
 	"\x13PreviewLossResponse\x12*\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x14.orch.v1.PlannedTaskR\x05tasks\x12/\n" +
 	"\x05takes\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05takes\x12\x1b\n" +
-	"\tno_quorum\x18\x03 \x01(\bR\bnoQuorum\" \n" +
+	"\tno_quorum\x18\x03 \x01(\bR\bnoQuorum\x12%\n" +
+	"\x04risk\x18\x04 \x01(\v2\x11.orch.v1.NodeRiskR\x04risk\",\n" +
+	"\x14ListNodeRisksRequest\x12\x14\n" +
+	"\x05stack\x18\x01 \x01(\tR\x05stack\"}\n" +
+	"\x15ListNodeRisksResponse\x12'\n" +
+	"\x05risks\x18\x01 \x03(\v2\x11.orch.v1.NodeRiskR\x05risks\x12\x16\n" +
+	"\x06advice\x18\x02 \x03(\tR\x06advice\x12#\n" +
+	"\rhas_succeeded\x18\x03 \x01(\bR\fhasSucceeded\"c\n" +
+	"\bNodeRisk\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05sites\x18\x02 \x03(\tR\x05sites\x12-\n" +
+	"\avolumes\x18\x03 \x03(\v2\x13.orch.v1.VolumeRiskR\avolumes\"^\n" +
+	"\n" +
+	"VolumeRisk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
+	"\n" +
+	"protection\x18\x02 \x01(\tR\n" +
+	"protection\x12 \n" +
+	"\vunprotected\x18\x03 \x01(\bR\vunprotected\" \n" +
 	"\x0eExplainRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\xf2\x01\n" +
 	"\vExplanation\x12\x18\n" +
@@ -12979,7 +13254,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\xbeW\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\x96X\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -13139,7 +13414,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"UpdateNode\x12\x1a.orch.v1.UpdateNodeRequest\x1a\x1b.orch.v1.UpdateNodeResponse\"\x1cҵ\x18\x18\b\x04\x1a\x14\n" +
 	"\x06change\x12\n" +
 	"node $node\x12R\n" +
-	"\vPreviewLoss\x12\x1b.orch.v1.PreviewLossRequest\x1a\x1c.orch.v1.PreviewLossResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12c\n" +
+	"\vPreviewLoss\x12\x1b.orch.v1.PreviewLossRequest\x1a\x1c.orch.v1.PreviewLossResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12V\n" +
+	"\rListNodeRisks\x12\x1d.orch.v1.ListNodeRisksRequest\x1a\x1e.orch.v1.ListNodeRisksResponse\"\x06ҵ\x18\x02\b\x02\x12c\n" +
 	"\n" +
 	"DeleteNode\x12\x1a.orch.v1.DeleteNodeRequest\x1a\x1b.orch.v1.DeleteNodeResponse\"\x1cҵ\x18\x18\b\x04\x1a\x14\n" +
 	"\x06remove\x12\n" +
@@ -13194,7 +13470,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
@@ -13287,648 +13563,657 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*SetLogArchiveResponse)(nil),           // 88: orch.v1.SetLogArchiveResponse
 	(*PreviewLossRequest)(nil),              // 89: orch.v1.PreviewLossRequest
 	(*PreviewLossResponse)(nil),             // 90: orch.v1.PreviewLossResponse
-	(*ExplainRequest)(nil),                  // 91: orch.v1.ExplainRequest
-	(*Explanation)(nil),                     // 92: orch.v1.Explanation
-	(*DependencyStatus)(nil),                // 93: orch.v1.DependencyStatus
-	(*SlotExplanation)(nil),                 // 94: orch.v1.SlotExplanation
-	(*NodeFit)(nil),                         // 95: orch.v1.NodeFit
-	(*GetPlaybookRequest)(nil),              // 96: orch.v1.GetPlaybookRequest
-	(*GetPlaybookResponse)(nil),             // 97: orch.v1.GetPlaybookResponse
-	(*ListConfigsRequest)(nil),              // 98: orch.v1.ListConfigsRequest
-	(*ListConfigsResponse)(nil),             // 99: orch.v1.ListConfigsResponse
-	(*ConfigStatus)(nil),                    // 100: orch.v1.ConfigStatus
-	(*UpdateServiceRequest)(nil),            // 101: orch.v1.UpdateServiceRequest
-	(*EventsRequest)(nil),                   // 102: orch.v1.EventsRequest
-	(*Event)(nil),                           // 103: orch.v1.Event
-	(*PutSecretRequest)(nil),                // 104: orch.v1.PutSecretRequest
-	(*PutSecretResponse)(nil),               // 105: orch.v1.PutSecretResponse
-	(*ListSecretsRequest)(nil),              // 106: orch.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),             // 107: orch.v1.ListSecretsResponse
-	(*GetRecipientRequest)(nil),             // 108: orch.v1.GetRecipientRequest
-	(*GetRecipientResponse)(nil),            // 109: orch.v1.GetRecipientResponse
-	(*RemoveSecretRequest)(nil),             // 110: orch.v1.RemoveSecretRequest
-	(*RemoveSecretResponse)(nil),            // 111: orch.v1.RemoveSecretResponse
-	(*RotateSecretRequest)(nil),             // 112: orch.v1.RotateSecretRequest
-	(*RotateSecretResponse)(nil),            // 113: orch.v1.RotateSecretResponse
-	(*StartSecretRotationRequest)(nil),      // 114: orch.v1.StartSecretRotationRequest
-	(*StartSecretRotationResponse)(nil),     // 115: orch.v1.StartSecretRotationResponse
-	(*WatchSecretRotationRequest)(nil),      // 116: orch.v1.WatchSecretRotationRequest
-	(*SecretRotationStatus)(nil),            // 117: orch.v1.SecretRotationStatus
-	(*GetNodeCleanupRequest)(nil),           // 118: orch.v1.GetNodeCleanupRequest
-	(*GetNodeCleanupResponse)(nil),          // 119: orch.v1.GetNodeCleanupResponse
-	(*InspectNodeRequest)(nil),              // 120: orch.v1.InspectNodeRequest
-	(*InspectNodeResponse)(nil),             // 121: orch.v1.InspectNodeResponse
-	(*UpdateNodeRequest)(nil),               // 122: orch.v1.UpdateNodeRequest
-	(*UpdateNodeResponse)(nil),              // 123: orch.v1.UpdateNodeResponse
-	(*DeleteNodeRequest)(nil),               // 124: orch.v1.DeleteNodeRequest
-	(*DeleteNodeResponse)(nil),              // 125: orch.v1.DeleteNodeResponse
-	(*RebalanceRequest)(nil),                // 126: orch.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),               // 127: orch.v1.RebalanceResponse
-	(*Move)(nil),                            // 128: orch.v1.Move
-	(*CreateTokenRequest)(nil),              // 129: orch.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),             // 130: orch.v1.CreateTokenResponse
-	(*AdmitRequest)(nil),                    // 131: orch.v1.AdmitRequest
-	(*RotateCARequest)(nil),                 // 132: orch.v1.RotateCARequest
-	(*RotateCAResponse)(nil),                // 133: orch.v1.RotateCAResponse
-	(*AutolockRequest)(nil),                 // 134: orch.v1.AutolockRequest
-	(*AutolockResponse)(nil),                // 135: orch.v1.AutolockResponse
-	(*UnlockKeyRequest)(nil),                // 136: orch.v1.UnlockKeyRequest
-	(*UnlockKeyResponse)(nil),               // 137: orch.v1.UnlockKeyResponse
-	(*AddOperatorRequest)(nil),              // 138: orch.v1.AddOperatorRequest
-	(*LoginRequest)(nil),                    // 139: orch.v1.LoginRequest
-	(*GetLoginRequest)(nil),                 // 140: orch.v1.GetLoginRequest
-	(*LoginInfo)(nil),                       // 141: orch.v1.LoginInfo
-	(*SetLoginRequest)(nil),                 // 142: orch.v1.SetLoginRequest
-	(*SetLoginResponse)(nil),                // 143: orch.v1.SetLoginResponse
-	(*RenewOperatorRequest)(nil),            // 144: orch.v1.RenewOperatorRequest
-	(*OperatorCredentials)(nil),             // 145: orch.v1.OperatorCredentials
-	(*ChangeAllowanceRequest)(nil),          // 146: orch.v1.ChangeAllowanceRequest
-	(*ListAllowancesRequest)(nil),           // 147: orch.v1.ListAllowancesRequest
-	(*ListAllowancesResponse)(nil),          // 148: orch.v1.ListAllowancesResponse
-	(*PutCiRuleRequest)(nil),                // 149: orch.v1.PutCiRuleRequest
-	(*ListCiRulesRequest)(nil),              // 150: orch.v1.ListCiRulesRequest
-	(*ListCiRulesResponse)(nil),             // 151: orch.v1.ListCiRulesResponse
-	(*DeleteCiRuleRequest)(nil),             // 152: orch.v1.DeleteCiRuleRequest
-	(*DeleteCiRuleResponse)(nil),            // 153: orch.v1.DeleteCiRuleResponse
-	(*ListOperatorsRequest)(nil),            // 154: orch.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),           // 155: orch.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),           // 156: orch.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),          // 157: orch.v1.DeleteOperatorResponse
-	(*BackupRequest)(nil),                   // 158: orch.v1.BackupRequest
-	(*BackupChunk)(nil),                     // 159: orch.v1.BackupChunk
-	(*ListRoutesRequest)(nil),               // 160: orch.v1.ListRoutesRequest
-	(*ListRoutesResponse)(nil),              // 161: orch.v1.ListRoutesResponse
-	(*RouteStatus)(nil),                     // 162: orch.v1.RouteStatus
-	(*CertificateStatus)(nil),               // 163: orch.v1.CertificateStatus
-	(*RetryRouteRequest)(nil),               // 164: orch.v1.RetryRouteRequest
-	(*RetryRouteResponse)(nil),              // 165: orch.v1.RetryRouteResponse
-	(*RenewRouteRequest)(nil),               // 166: orch.v1.RenewRouteRequest
-	(*RenewRouteResponse)(nil),              // 167: orch.v1.RenewRouteResponse
-	(*AuditRequest)(nil),                    // 168: orch.v1.AuditRequest
-	(*AuditResponse)(nil),                   // 169: orch.v1.AuditResponse
-	(*PutWebhookRequest)(nil),               // 170: orch.v1.PutWebhookRequest
-	(*PutWebhookResponse)(nil),              // 171: orch.v1.PutWebhookResponse
-	(*ListWebhooksRequest)(nil),             // 172: orch.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),            // 173: orch.v1.ListWebhooksResponse
-	(*RemoveWebhookRequest)(nil),            // 174: orch.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),           // 175: orch.v1.RemoveWebhookResponse
-	(*TestWebhookRequest)(nil),              // 176: orch.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),             // 177: orch.v1.TestWebhookResponse
-	(*SetMaintenanceRequest)(nil),           // 178: orch.v1.SetMaintenanceRequest
-	(*SetMaintenanceResponse)(nil),          // 179: orch.v1.SetMaintenanceResponse
-	(*GetRouteSettingsRequest)(nil),         // 180: orch.v1.GetRouteSettingsRequest
-	(*RouteSettingsStatus)(nil),             // 181: orch.v1.RouteSettingsStatus
-	(*SetRouteSettingsRequest)(nil),         // 182: orch.v1.SetRouteSettingsRequest
-	(*CreateLoginLinkRequest)(nil),          // 183: orch.v1.CreateLoginLinkRequest
-	(*CreateLoginLinkResponse)(nil),         // 184: orch.v1.CreateLoginLinkResponse
-	nil,                                     // 185: orch.v1.ServiceStatus.HandOversEntry
-	nil,                                     // 186: orch.v1.ServiceStatus.ConflictsEntry
-	nil,                                     // 187: orch.v1.ListTasksResponse.NodeNamesEntry
-	nil,                                     // 188: orch.v1.ListTasksResponse.ImagesEntry
-	nil,                                     // 189: orch.v1.ListTasksResponse.MarksEntry
-	nil,                                     // 190: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                     // 191: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                     // 192: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                     // 193: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                     // 194: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                     // 195: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                     // 196: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                     // 197: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                     // 198: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                     // 199: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                         // 200: orch.v1.Cluster
-	(*durationpb.Duration)(nil),             // 201: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 202: google.protobuf.Timestamp
-	(*Bundle)(nil),                          // 203: orch.v1.Bundle
-	(*GivenSecret)(nil),                     // 204: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                     // 205: orch.v1.BuiltImages
-	(*Change)(nil),                          // 206: orch.v1.Change
-	(*StackSpec)(nil),                       // 207: orch.v1.StackSpec
-	(*Reach)(nil),                           // 208: orch.v1.Reach
-	(*Source)(nil),                          // 209: orch.v1.Source
-	(*Image)(nil),                           // 210: orch.v1.Image
-	(*Op)(nil),                              // 211: orch.v1.Op
-	(*Volume)(nil),                          // 212: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 213: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 214: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 215: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 216: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 217: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 218: orch.v1.ServiceProblem
-	(*Release)(nil),                         // 219: orch.v1.Release
-	(*Task)(nil),                            // 220: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 221: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 222: orch.v1.Node
-	(*Network)(nil),                         // 223: orch.v1.Network
-	(*Finding)(nil),                         // 224: orch.v1.Finding
-	(*Backup)(nil),                          // 225: orch.v1.Backup
-	(*Replay)(nil),                          // 226: orch.v1.Replay
-	(*VolumeWork)(nil),                      // 227: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 228: orch.v1.BackupWork
-	(*Service)(nil),                         // 229: orch.v1.Service
-	(*Slot)(nil),                            // 230: orch.v1.Slot
-	(*Scale)(nil),                           // 231: orch.v1.Scale
-	(*Load)(nil),                            // 232: orch.v1.Load
-	(*LoadHistory)(nil),                     // 233: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 234: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 235: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 236: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 237: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 238: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 239: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 240: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 241: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 242: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 243: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 244: orch.v1.Phrase
-	(*Peer)(nil),                            // 245: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 246: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 247: orch.v1.Allowance
-	(*CiRule)(nil),                          // 248: orch.v1.CiRule
-	(*Operator)(nil),                        // 249: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 250: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 251: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 252: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 253: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 254: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 255: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 256: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 257: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 258: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 259: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 260: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 261: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 262: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 263: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 264: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 265: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 266: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 267: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 268: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 269: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 270: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 271: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 272: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 273: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 274: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 275: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 276: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 277: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 278: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 279: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 280: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 281: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 282: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 283: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 284: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 285: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 286: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 287: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 288: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 289: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 290: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 291: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 292: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 293: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 294: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 295: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 296: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 297: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 298: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 299: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 300: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 301: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 302: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 303: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 304: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 305: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 306: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 307: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 308: orch.v1.Membership
+	(*ListNodeRisksRequest)(nil),            // 91: orch.v1.ListNodeRisksRequest
+	(*ListNodeRisksResponse)(nil),           // 92: orch.v1.ListNodeRisksResponse
+	(*NodeRisk)(nil),                        // 93: orch.v1.NodeRisk
+	(*VolumeRisk)(nil),                      // 94: orch.v1.VolumeRisk
+	(*ExplainRequest)(nil),                  // 95: orch.v1.ExplainRequest
+	(*Explanation)(nil),                     // 96: orch.v1.Explanation
+	(*DependencyStatus)(nil),                // 97: orch.v1.DependencyStatus
+	(*SlotExplanation)(nil),                 // 98: orch.v1.SlotExplanation
+	(*NodeFit)(nil),                         // 99: orch.v1.NodeFit
+	(*GetPlaybookRequest)(nil),              // 100: orch.v1.GetPlaybookRequest
+	(*GetPlaybookResponse)(nil),             // 101: orch.v1.GetPlaybookResponse
+	(*ListConfigsRequest)(nil),              // 102: orch.v1.ListConfigsRequest
+	(*ListConfigsResponse)(nil),             // 103: orch.v1.ListConfigsResponse
+	(*ConfigStatus)(nil),                    // 104: orch.v1.ConfigStatus
+	(*UpdateServiceRequest)(nil),            // 105: orch.v1.UpdateServiceRequest
+	(*EventsRequest)(nil),                   // 106: orch.v1.EventsRequest
+	(*Event)(nil),                           // 107: orch.v1.Event
+	(*PutSecretRequest)(nil),                // 108: orch.v1.PutSecretRequest
+	(*PutSecretResponse)(nil),               // 109: orch.v1.PutSecretResponse
+	(*ListSecretsRequest)(nil),              // 110: orch.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),             // 111: orch.v1.ListSecretsResponse
+	(*GetRecipientRequest)(nil),             // 112: orch.v1.GetRecipientRequest
+	(*GetRecipientResponse)(nil),            // 113: orch.v1.GetRecipientResponse
+	(*RemoveSecretRequest)(nil),             // 114: orch.v1.RemoveSecretRequest
+	(*RemoveSecretResponse)(nil),            // 115: orch.v1.RemoveSecretResponse
+	(*RotateSecretRequest)(nil),             // 116: orch.v1.RotateSecretRequest
+	(*RotateSecretResponse)(nil),            // 117: orch.v1.RotateSecretResponse
+	(*StartSecretRotationRequest)(nil),      // 118: orch.v1.StartSecretRotationRequest
+	(*StartSecretRotationResponse)(nil),     // 119: orch.v1.StartSecretRotationResponse
+	(*WatchSecretRotationRequest)(nil),      // 120: orch.v1.WatchSecretRotationRequest
+	(*SecretRotationStatus)(nil),            // 121: orch.v1.SecretRotationStatus
+	(*GetNodeCleanupRequest)(nil),           // 122: orch.v1.GetNodeCleanupRequest
+	(*GetNodeCleanupResponse)(nil),          // 123: orch.v1.GetNodeCleanupResponse
+	(*InspectNodeRequest)(nil),              // 124: orch.v1.InspectNodeRequest
+	(*InspectNodeResponse)(nil),             // 125: orch.v1.InspectNodeResponse
+	(*UpdateNodeRequest)(nil),               // 126: orch.v1.UpdateNodeRequest
+	(*UpdateNodeResponse)(nil),              // 127: orch.v1.UpdateNodeResponse
+	(*DeleteNodeRequest)(nil),               // 128: orch.v1.DeleteNodeRequest
+	(*DeleteNodeResponse)(nil),              // 129: orch.v1.DeleteNodeResponse
+	(*RebalanceRequest)(nil),                // 130: orch.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),               // 131: orch.v1.RebalanceResponse
+	(*Move)(nil),                            // 132: orch.v1.Move
+	(*CreateTokenRequest)(nil),              // 133: orch.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),             // 134: orch.v1.CreateTokenResponse
+	(*AdmitRequest)(nil),                    // 135: orch.v1.AdmitRequest
+	(*RotateCARequest)(nil),                 // 136: orch.v1.RotateCARequest
+	(*RotateCAResponse)(nil),                // 137: orch.v1.RotateCAResponse
+	(*AutolockRequest)(nil),                 // 138: orch.v1.AutolockRequest
+	(*AutolockResponse)(nil),                // 139: orch.v1.AutolockResponse
+	(*UnlockKeyRequest)(nil),                // 140: orch.v1.UnlockKeyRequest
+	(*UnlockKeyResponse)(nil),               // 141: orch.v1.UnlockKeyResponse
+	(*AddOperatorRequest)(nil),              // 142: orch.v1.AddOperatorRequest
+	(*LoginRequest)(nil),                    // 143: orch.v1.LoginRequest
+	(*GetLoginRequest)(nil),                 // 144: orch.v1.GetLoginRequest
+	(*LoginInfo)(nil),                       // 145: orch.v1.LoginInfo
+	(*SetLoginRequest)(nil),                 // 146: orch.v1.SetLoginRequest
+	(*SetLoginResponse)(nil),                // 147: orch.v1.SetLoginResponse
+	(*RenewOperatorRequest)(nil),            // 148: orch.v1.RenewOperatorRequest
+	(*OperatorCredentials)(nil),             // 149: orch.v1.OperatorCredentials
+	(*ChangeAllowanceRequest)(nil),          // 150: orch.v1.ChangeAllowanceRequest
+	(*ListAllowancesRequest)(nil),           // 151: orch.v1.ListAllowancesRequest
+	(*ListAllowancesResponse)(nil),          // 152: orch.v1.ListAllowancesResponse
+	(*PutCiRuleRequest)(nil),                // 153: orch.v1.PutCiRuleRequest
+	(*ListCiRulesRequest)(nil),              // 154: orch.v1.ListCiRulesRequest
+	(*ListCiRulesResponse)(nil),             // 155: orch.v1.ListCiRulesResponse
+	(*DeleteCiRuleRequest)(nil),             // 156: orch.v1.DeleteCiRuleRequest
+	(*DeleteCiRuleResponse)(nil),            // 157: orch.v1.DeleteCiRuleResponse
+	(*ListOperatorsRequest)(nil),            // 158: orch.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),           // 159: orch.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),           // 160: orch.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),          // 161: orch.v1.DeleteOperatorResponse
+	(*BackupRequest)(nil),                   // 162: orch.v1.BackupRequest
+	(*BackupChunk)(nil),                     // 163: orch.v1.BackupChunk
+	(*ListRoutesRequest)(nil),               // 164: orch.v1.ListRoutesRequest
+	(*ListRoutesResponse)(nil),              // 165: orch.v1.ListRoutesResponse
+	(*RouteStatus)(nil),                     // 166: orch.v1.RouteStatus
+	(*CertificateStatus)(nil),               // 167: orch.v1.CertificateStatus
+	(*RetryRouteRequest)(nil),               // 168: orch.v1.RetryRouteRequest
+	(*RetryRouteResponse)(nil),              // 169: orch.v1.RetryRouteResponse
+	(*RenewRouteRequest)(nil),               // 170: orch.v1.RenewRouteRequest
+	(*RenewRouteResponse)(nil),              // 171: orch.v1.RenewRouteResponse
+	(*AuditRequest)(nil),                    // 172: orch.v1.AuditRequest
+	(*AuditResponse)(nil),                   // 173: orch.v1.AuditResponse
+	(*PutWebhookRequest)(nil),               // 174: orch.v1.PutWebhookRequest
+	(*PutWebhookResponse)(nil),              // 175: orch.v1.PutWebhookResponse
+	(*ListWebhooksRequest)(nil),             // 176: orch.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),            // 177: orch.v1.ListWebhooksResponse
+	(*RemoveWebhookRequest)(nil),            // 178: orch.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),           // 179: orch.v1.RemoveWebhookResponse
+	(*TestWebhookRequest)(nil),              // 180: orch.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),             // 181: orch.v1.TestWebhookResponse
+	(*SetMaintenanceRequest)(nil),           // 182: orch.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil),          // 183: orch.v1.SetMaintenanceResponse
+	(*GetRouteSettingsRequest)(nil),         // 184: orch.v1.GetRouteSettingsRequest
+	(*RouteSettingsStatus)(nil),             // 185: orch.v1.RouteSettingsStatus
+	(*SetRouteSettingsRequest)(nil),         // 186: orch.v1.SetRouteSettingsRequest
+	(*CreateLoginLinkRequest)(nil),          // 187: orch.v1.CreateLoginLinkRequest
+	(*CreateLoginLinkResponse)(nil),         // 188: orch.v1.CreateLoginLinkResponse
+	nil,                                     // 189: orch.v1.ServiceStatus.HandOversEntry
+	nil,                                     // 190: orch.v1.ServiceStatus.ConflictsEntry
+	nil,                                     // 191: orch.v1.ListTasksResponse.NodeNamesEntry
+	nil,                                     // 192: orch.v1.ListTasksResponse.ImagesEntry
+	nil,                                     // 193: orch.v1.ListTasksResponse.MarksEntry
+	nil,                                     // 194: orch.v1.ListNodesResponse.UnfitEntry
+	nil,                                     // 195: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 196: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 197: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 198: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 199: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 200: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 201: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 202: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 203: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 204: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 205: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 206: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 207: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 208: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 209: orch.v1.BuiltImages
+	(*Change)(nil),                          // 210: orch.v1.Change
+	(*StackSpec)(nil),                       // 211: orch.v1.StackSpec
+	(*Reach)(nil),                           // 212: orch.v1.Reach
+	(*Source)(nil),                          // 213: orch.v1.Source
+	(*Image)(nil),                           // 214: orch.v1.Image
+	(*Op)(nil),                              // 215: orch.v1.Op
+	(*Volume)(nil),                          // 216: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 217: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 218: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 219: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 220: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 221: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 222: orch.v1.ServiceProblem
+	(*Release)(nil),                         // 223: orch.v1.Release
+	(*Task)(nil),                            // 224: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 225: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 226: orch.v1.Node
+	(*Network)(nil),                         // 227: orch.v1.Network
+	(*Finding)(nil),                         // 228: orch.v1.Finding
+	(*Backup)(nil),                          // 229: orch.v1.Backup
+	(*Replay)(nil),                          // 230: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 231: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 232: orch.v1.BackupWork
+	(*Service)(nil),                         // 233: orch.v1.Service
+	(*Slot)(nil),                            // 234: orch.v1.Slot
+	(*Scale)(nil),                           // 235: orch.v1.Scale
+	(*Load)(nil),                            // 236: orch.v1.Load
+	(*LoadHistory)(nil),                     // 237: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 238: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 239: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 240: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 241: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 242: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 243: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 244: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 245: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 246: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 247: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 248: orch.v1.Phrase
+	(*Peer)(nil),                            // 249: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 250: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 251: orch.v1.Allowance
+	(*CiRule)(nil),                          // 252: orch.v1.CiRule
+	(*Operator)(nil),                        // 253: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 254: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 255: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 256: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 257: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 258: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 259: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 260: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 261: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 262: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 263: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 264: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 265: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 266: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 267: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 268: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 269: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 270: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 271: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 272: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 273: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 274: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 275: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 276: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 277: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 278: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 279: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 280: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 281: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 282: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 283: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 284: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 285: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 286: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 287: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 288: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 289: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 290: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 291: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 292: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 293: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 294: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 295: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 296: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 297: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 298: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 299: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 300: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 301: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 302: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 303: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 304: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 305: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 306: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 307: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 308: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 309: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 310: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 311: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 312: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	200, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	204, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	201, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	201, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	202, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	203, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	204, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	205, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	205, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	205, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	206, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	207, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	208, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	209, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	206, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	207, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	210, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	211, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	208, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	209, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	209, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	212, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	213, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	213, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	210, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	211, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	201, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	203, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	214, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	215, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	205, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	207, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	204, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	205, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	209, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	206, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	208, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	209, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	213, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	210, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	202, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	212, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	209, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	206, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	216, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	213, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	212, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	202, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	213, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	214, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	215, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	216, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	202, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	202, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	202, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	185, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	217, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	216, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	206, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	217, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	218, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	219, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	220, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	206, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	206, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	206, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	189, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	221, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	186, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	190, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	218, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	213, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	214, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	222, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	217, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	218, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
 	16,  // 54: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	219, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	220, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	187, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	188, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	223, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	224, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	191, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	192, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
 	26,  // 59: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	189, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	202, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	202, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	221, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	193, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	206, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	206, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	225, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
 	16,  // 64: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	222, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	190, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	191, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	192, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	226, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	194, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	195, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	196, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
 	37,  // 69: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	223, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	227, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
 	38,  // 71: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
 	38,  // 72: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	224, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	218, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	228, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	222, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
 	45,  // 75: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	193, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	212, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	202, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	212, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	212, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	201, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	197, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	216, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	206, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	216, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	216, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	205, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
 	45,  // 82: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	212, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	202, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	216, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	206, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
 	52,  // 85: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
 	56,  // 86: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
 	55,  // 87: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	225, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	202, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	226, // 90: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	212, // 91: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	227, // 92: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	228, // 93: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	229, // 94: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	229, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	206, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	230, // 90: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	216, // 91: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	231, // 92: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	232, // 93: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	233, // 94: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
 	17,  // 95: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	230, // 96: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	220, // 97: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	215, // 98: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	194, // 99: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	217, // 100: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	231, // 101: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	232, // 102: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	202, // 103: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	233, // 104: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	234, // 105: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	234, // 96: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	224, // 97: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	219, // 98: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	198, // 99: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	221, // 100: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	235, // 101: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	236, // 102: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	206, // 103: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	237, // 104: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	238, // 105: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
 	74,  // 106: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	235, // 107: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	236, // 108: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	236, // 109: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	202, // 110: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	236, // 111: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	215, // 112: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	239, // 107: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	240, // 108: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	240, // 109: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	206, // 110: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	240, // 111: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	219, // 112: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
 	17,  // 113: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	202, // 114: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	202, // 115: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	206, // 114: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	206, // 115: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
 	84,  // 116: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
 	85,  // 117: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
 	81,  // 118: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	209, // 119: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	209, // 120: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	211, // 121: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	201, // 122: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	202, // 123: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	237, // 124: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	213, // 119: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	213, // 120: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	215, // 121: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	205, // 122: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	206, // 123: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	241, // 124: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
 	11,  // 125: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	201, // 126: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	17,  // 127: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	93,  // 128: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	94,  // 129: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	220, // 130: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	195, // 131: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	95,  // 132: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	203, // 133: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	100, // 134: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	238, // 135: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	202, // 136: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	239, // 137: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	202, // 138: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	209, // 139: orch.v1.Event.source:type_name -> orch.v1.Source
-	103, // 140: orch.v1.Event.follows:type_name -> orch.v1.Event
-	240, // 141: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 142: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	241, // 143: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	241, // 144: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	196, // 145: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	242, // 146: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	222, // 147: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	220, // 148: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 149: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	197, // 150: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	243, // 151: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	222, // 152: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	128, // 153: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	198, // 154: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	244, // 155: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	201, // 156: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	245, // 157: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	202, // 158: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	199, // 159: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	201, // 160: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	245, // 161: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	246, // 162: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	246, // 163: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	245, // 164: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	201, // 165: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	247, // 166: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	248, // 167: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	248, // 168: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	249, // 169: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	162, // 170: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	250, // 171: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	163, // 172: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	251, // 173: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	202, // 174: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	202, // 175: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	202, // 176: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	252, // 177: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	253, // 178: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	254, // 179: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	255, // 180: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	256, // 181: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	257, // 182: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	258, // 183: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	259, // 184: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 185: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 186: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 187: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	260, // 188: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	261, // 189: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	262, // 190: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	263, // 191: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	264, // 192: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	265, // 193: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	266, // 194: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	267, // 195: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	268, // 196: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	269, // 197: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 198: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 199: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 200: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 201: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 202: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 203: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 204: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 205: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 206: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 207: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 208: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 209: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 210: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 211: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 212: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 213: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 214: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 215: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 216: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 217: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 218: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 219: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 220: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 221: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 222: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	270, // 223: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	271, // 224: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	272, // 225: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	273, // 226: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	274, // 227: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	275, // 228: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	276, // 229: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	277, // 230: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	278, // 231: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 232: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	91,  // 233: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	96,  // 234: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	98,  // 235: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 236: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 237: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 238: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 239: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	101, // 240: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 241: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 242: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 243: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 244: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 245: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 246: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 247: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 248: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 249: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 250: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 251: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	102, // 252: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	279, // 253: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	280, // 254: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	104, // 255: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	106, // 256: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	110, // 257: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	108, // 258: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	112, // 259: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	114, // 260: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	116, // 261: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	160, // 262: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	164, // 263: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	166, // 264: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	168, // 265: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	170, // 266: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	172, // 267: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	174, // 268: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	176, // 269: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	281, // 270: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	282, // 271: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	283, // 272: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	180, // 273: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	182, // 274: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	178, // 275: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	120, // 276: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	118, // 277: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	122, // 278: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 279: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	124, // 280: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	126, // 281: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	129, // 282: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	131, // 283: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	132, // 284: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	134, // 285: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	136, // 286: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	138, // 287: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	154, // 288: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	156, // 289: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	144, // 290: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	139, // 291: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	140, // 292: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	142, // 293: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	146, // 294: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	147, // 295: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	149, // 296: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	150, // 297: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	152, // 298: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	183, // 299: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	158, // 300: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 301: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 302: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 303: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	284, // 304: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	285, // 305: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	286, // 306: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	287, // 307: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	288, // 308: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	289, // 309: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	290, // 310: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	291, // 311: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	292, // 312: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	293, // 313: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 314: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 315: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 316: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 317: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 318: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 319: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 320: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 321: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 322: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 323: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 324: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 325: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 326: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 327: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 328: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 329: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 330: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 331: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 332: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 333: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 334: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 335: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 336: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 337: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 338: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	294, // 339: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	295, // 340: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	296, // 341: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	297, // 342: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	298, // 343: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	299, // 344: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	300, // 345: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	301, // 346: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	302, // 347: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 348: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	92,  // 349: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	97,  // 350: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	99,  // 351: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 352: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 353: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 354: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 355: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 356: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 357: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 358: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 359: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 360: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 361: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 362: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 363: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 364: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 365: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	303, // 366: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 367: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	103, // 368: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	279, // 369: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	304, // 370: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	105, // 371: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	107, // 372: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	111, // 373: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	109, // 374: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	113, // 375: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	115, // 376: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	117, // 377: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	161, // 378: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	165, // 379: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	167, // 380: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	169, // 381: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	171, // 382: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	173, // 383: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	175, // 384: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	177, // 385: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	305, // 386: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	306, // 387: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	307, // 388: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	181, // 389: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	181, // 390: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	179, // 391: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	121, // 392: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	119, // 393: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	123, // 394: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 395: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	125, // 396: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	127, // 397: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	130, // 398: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	308, // 399: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	133, // 400: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	135, // 401: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	137, // 402: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	145, // 403: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	155, // 404: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	157, // 405: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	145, // 406: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	145, // 407: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	141, // 408: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	143, // 409: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	247, // 410: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	148, // 411: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	248, // 412: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	151, // 413: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	153, // 414: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	184, // 415: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	159, // 416: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	301, // [301:417] is the sub-list for method output_type
-	185, // [185:301] is the sub-list for method input_type
-	185, // [185:185] is the sub-list for extension type_name
-	185, // [185:185] is the sub-list for extension extendee
-	0,   // [0:185] is the sub-list for field type_name
+	205, // 126: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	93,  // 127: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
+	93,  // 128: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
+	94,  // 129: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
+	17,  // 130: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	97,  // 131: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	98,  // 132: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	224, // 133: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	199, // 134: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	99,  // 135: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	207, // 136: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	104, // 137: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	242, // 138: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	206, // 139: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	243, // 140: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	206, // 141: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	213, // 142: orch.v1.Event.source:type_name -> orch.v1.Source
+	107, // 143: orch.v1.Event.follows:type_name -> orch.v1.Event
+	244, // 144: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 145: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	245, // 146: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	245, // 147: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	200, // 148: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	246, // 149: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	226, // 150: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	224, // 151: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 152: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	201, // 153: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	247, // 154: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	226, // 155: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	132, // 156: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	202, // 157: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	248, // 158: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	205, // 159: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	249, // 160: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	206, // 161: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	203, // 162: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	205, // 163: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	249, // 164: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	250, // 165: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	250, // 166: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	249, // 167: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	205, // 168: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	251, // 169: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	252, // 170: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	252, // 171: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	253, // 172: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	166, // 173: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	254, // 174: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	167, // 175: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	255, // 176: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	206, // 177: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	206, // 178: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	206, // 179: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	256, // 180: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	257, // 181: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	258, // 182: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	259, // 183: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	260, // 184: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	261, // 185: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	262, // 186: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	263, // 187: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 188: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 189: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 190: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	264, // 191: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	265, // 192: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	266, // 193: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	267, // 194: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	268, // 195: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	269, // 196: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	270, // 197: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	271, // 198: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	272, // 199: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	273, // 200: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 201: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 202: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 203: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 204: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 205: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 206: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 207: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 208: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 209: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 210: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 211: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 212: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 213: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 214: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 215: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 216: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 217: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 218: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 219: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 220: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 221: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 222: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 223: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 224: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 225: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	274, // 226: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	275, // 227: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	276, // 228: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	277, // 229: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	278, // 230: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	279, // 231: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	280, // 232: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	281, // 233: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	282, // 234: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 235: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 236: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 237: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 238: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 239: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 240: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 241: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 242: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 243: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 244: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 245: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 246: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 247: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 248: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 249: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 250: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 251: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 252: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 253: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 254: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 255: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	283, // 256: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	284, // 257: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 258: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 259: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 260: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 261: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 262: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 263: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 264: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 265: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	168, // 266: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	170, // 267: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	172, // 268: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	174, // 269: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	176, // 270: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	178, // 271: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	180, // 272: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	285, // 273: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	286, // 274: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	287, // 275: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	184, // 276: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	186, // 277: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	182, // 278: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 279: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 280: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 281: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 282: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 283: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 284: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 285: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 286: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 287: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 288: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 289: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 290: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 291: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 292: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 293: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 294: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 295: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 296: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 297: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 298: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 299: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 300: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 301: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 302: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	187, // 303: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 304: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 305: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 306: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 307: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	288, // 308: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	289, // 309: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	290, // 310: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	291, // 311: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	292, // 312: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	293, // 313: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	294, // 314: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	295, // 315: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	296, // 316: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	297, // 317: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 318: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 319: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 320: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 321: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 322: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 323: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 324: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 325: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 326: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 327: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 328: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 329: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 330: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 331: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 332: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 333: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 334: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 335: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 336: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 337: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 338: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 339: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 340: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 341: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 342: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	298, // 343: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	299, // 344: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	300, // 345: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	301, // 346: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	302, // 347: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	303, // 348: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	304, // 349: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	305, // 350: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	306, // 351: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 352: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 353: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 354: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 355: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 356: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 357: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 358: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 359: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 360: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 361: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 362: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 363: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 364: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 365: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 366: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 367: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 368: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 369: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	307, // 370: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 371: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 372: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	283, // 373: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	308, // 374: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 375: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 376: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 377: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 378: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 379: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 380: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 381: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 382: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	169, // 383: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	171, // 384: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	173, // 385: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	175, // 386: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	177, // 387: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	179, // 388: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	181, // 389: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	309, // 390: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	310, // 391: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	311, // 392: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	185, // 393: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 394: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	183, // 395: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 396: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 397: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 398: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 399: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 400: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 401: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 402: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 403: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	312, // 404: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 405: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 406: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 407: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 408: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 409: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 410: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 411: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 412: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 413: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 414: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	251, // 415: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 416: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	252, // 417: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 418: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 419: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	188, // 420: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 421: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	305, // [305:422] is the sub-list for method output_type
+	188, // [188:305] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	188, // [188:188] is the sub-list for extension extendee
+	0,   // [0:188] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -13958,15 +14243,15 @@ func file_engine_api_cluster_proto_init() {
 	file_engine_api_cluster_proto_msgTypes[49].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[66].OneofWrappers = []any{}
 	file_engine_api_cluster_proto_msgTypes[87].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[146].OneofWrappers = []any{}
-	file_engine_api_cluster_proto_msgTypes[182].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[150].OneofWrappers = []any{}
+	file_engine_api_cluster_proto_msgTypes[186].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   200,
+			NumMessages:   204,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,9 +10,10 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/simulate"
+	"orch/engine/volume/risk"
 )
 
-// PreviewLoss returns where the tasks of a node would go if it were lost now.
+// PreviewLoss returns where the tasks of a node would go if it were lost now, and what depends on it.
 func (s *Server) PreviewLoss(
 	ctx context.Context, r *connect.Request[api.PreviewLossRequest],
 ) (*connect.Response[api.PreviewLossResponse], error) {
@@ -25,9 +26,31 @@ func (s *Server) PreviewLoss(
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.PreviewLossResponse{
+	out := &api.PreviewLossResponse{
 		Tasks: tasks, Takes: durationpb.New(takes), NoQuorum: losesQuorum(s.Engines.Engines(), n.Id),
-	}), nil
+	}
+	for _, found := range risk.ByNode(v, "", time.Now()) {
+		if found.Node == n.Name {
+			out.Risk = found
+		}
+	}
+	return connect.NewResponse(out), nil
+}
+
+// ListNodeRisks returns what depends on each node. A stack that doesn't exist yet has no risks.
+func (s *Server) ListNodeRisks(
+	_ context.Context, r *connect.Request[api.ListNodeRisksRequest],
+) (*connect.Response[api.ListNodeRisksResponse], error) {
+	v, stack := s.Store.View(), r.Msg.Stack
+	out := &api.ListNodeRisksResponse{HasSucceeded: v.Stack(stack).GetStableRelease() != 0}
+	if nodes, _ := v.Size(); nodes < 2 {
+		return connect.NewResponse(out), nil // it goes without saying that everything depends on the only node
+	}
+	out.Risks = risk.ByNode(v, stack, time.Now())
+	if stack != "" {
+		out.Advice = risk.Advice(v, stack)
+	}
+	return connect.NewResponse(out), nil
 }
 
 // losesQuorum reports whether the engines without one of them can't elect a leader.

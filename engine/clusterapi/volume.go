@@ -70,6 +70,7 @@ func (s *Server) listCopies(
 	}
 
 	addCopyNotes(v, out.Volumes)
+	markHistories(v, out.Volumes)
 	for _, status := range out.Volumes {
 		status.RenamedTo = idAfterRename(v, status.Id) // a rename doesn't change the id
 	}

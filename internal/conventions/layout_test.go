@@ -121,6 +121,9 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/schedule", "internal/spelling",
 		"engine/volume/place", "engine/volume",
 	},
+	"engine/volume/risk": {
+		"engine/api", "engine/spec", "engine/state", "engine/backup", "engine/volume/operation", "internal/shellwords",
+	},
 	"engine/volume/rename": {"engine/api", "engine/spec", "engine/state"},
 	"engine/volume/place":  {"engine/api", "engine/api/volumeorders", "engine/spec", "engine/state"},
 
@@ -242,7 +245,7 @@ var may = map[string][]string{
 		"engine/security/registry", "engine/security/confine",
 		"engine/control/rotate", "engine/volume", "engine/volume/operation", "internal/imagearchive",
 		"engine/security/grants", "engine/control/console",
-		"engine/image/keep", "engine/backup", "engine/volume/drain", "engine/verdict",
+		"engine/image/keep", "engine/backup", "engine/volume/drain", "engine/verdict", "engine/volume/risk",
 		"engine/api", "engine/api/apiconnect", "engine/spec", "engine/state", "engine/control/status",
 		"engine/security/ca", "engine/security/seal", "engine/control/reconcile", "engine/schedule",
 		"engine/membership/enroll", "engine/store/backup", "engine/membership/datadir", "engine/control/rollout",
@@ -464,6 +467,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/verdict":               nil,
 	"engine/volume/rename":         nil,
 	"engine/volume/place":          nil,
+	"engine/volume/risk":           nil,
 	"engine/control/data.go":       nil,
 	"engine/control/next_start.go": nil,
 	"engine/control/trial.go":      nil,

@@ -307,6 +307,9 @@ const (
 	// ClusterServicePreviewLossProcedure is the fully-qualified name of the ClusterService's
 	// PreviewLoss RPC.
 	ClusterServicePreviewLossProcedure = "/orch.v1.ClusterService/PreviewLoss"
+	// ClusterServiceListNodeRisksProcedure is the fully-qualified name of the ClusterService's
+	// ListNodeRisks RPC.
+	ClusterServiceListNodeRisksProcedure = "/orch.v1.ClusterService/ListNodeRisks"
 	// ClusterServiceDeleteNodeProcedure is the fully-qualified name of the ClusterService's DeleteNode
 	// RPC.
 	ClusterServiceDeleteNodeProcedure = "/orch.v1.ClusterService/DeleteNode"
@@ -531,6 +534,8 @@ type ClusterServiceClient interface {
 	UpdateNode(context.Context, *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error)
 	// PreviewLoss returns where tasks would go if a node were lost.
 	PreviewLoss(context.Context, *connect.Request[api.PreviewLossRequest]) (*connect.Response[api.PreviewLossResponse], error)
+	// ListNodeRisks returns the sites that would go down with each node, and the data that only it has.
+	ListNodeRisks(context.Context, *connect.Request[api.ListNodeRisksRequest]) (*connect.Response[api.ListNodeRisksResponse], error)
 	DeleteNode(context.Context, *connect.Request[api.DeleteNodeRequest]) (*connect.Response[api.DeleteNodeResponse], error)
 	// Rebalance moves tasks to spread the load evenly, or lists the moves (dry run).
 	Rebalance(context.Context, *connect.Request[api.RebalanceRequest]) (*connect.Response[api.RebalanceResponse], error)
@@ -1144,6 +1149,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("PreviewLoss")),
 			connect.WithClientOptions(opts...),
 		),
+		listNodeRisks: connect.NewClient[api.ListNodeRisksRequest, api.ListNodeRisksResponse](
+			httpClient,
+			baseURL+ClusterServiceListNodeRisksProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ListNodeRisks")),
+			connect.WithClientOptions(opts...),
+		),
 		deleteNode: connect.NewClient[api.DeleteNodeRequest, api.DeleteNodeResponse](
 			httpClient,
 			baseURL+ClusterServiceDeleteNodeProcedure,
@@ -1370,6 +1381,7 @@ type clusterServiceClient struct {
 	getNodeCleanup          *connect.Client[api.GetNodeCleanupRequest, api.GetNodeCleanupResponse]
 	updateNode              *connect.Client[api.UpdateNodeRequest, api.UpdateNodeResponse]
 	previewLoss             *connect.Client[api.PreviewLossRequest, api.PreviewLossResponse]
+	listNodeRisks           *connect.Client[api.ListNodeRisksRequest, api.ListNodeRisksResponse]
 	deleteNode              *connect.Client[api.DeleteNodeRequest, api.DeleteNodeResponse]
 	rebalance               *connect.Client[api.RebalanceRequest, api.RebalanceResponse]
 	createToken             *connect.Client[api.CreateTokenRequest, api.CreateTokenResponse]
@@ -1868,6 +1880,11 @@ func (c *clusterServiceClient) PreviewLoss(ctx context.Context, req *connect.Req
 	return c.previewLoss.CallUnary(ctx, req)
 }
 
+// ListNodeRisks calls orch.v1.ClusterService.ListNodeRisks.
+func (c *clusterServiceClient) ListNodeRisks(ctx context.Context, req *connect.Request[api.ListNodeRisksRequest]) (*connect.Response[api.ListNodeRisksResponse], error) {
+	return c.listNodeRisks.CallUnary(ctx, req)
+}
+
 // DeleteNode calls orch.v1.ClusterService.DeleteNode.
 func (c *clusterServiceClient) DeleteNode(ctx context.Context, req *connect.Request[api.DeleteNodeRequest]) (*connect.Response[api.DeleteNodeResponse], error) {
 	return c.deleteNode.CallUnary(ctx, req)
@@ -2139,6 +2156,8 @@ type ClusterServiceHandler interface {
 	UpdateNode(context.Context, *connect.Request[api.UpdateNodeRequest]) (*connect.Response[api.UpdateNodeResponse], error)
 	// PreviewLoss returns where tasks would go if a node were lost.
 	PreviewLoss(context.Context, *connect.Request[api.PreviewLossRequest]) (*connect.Response[api.PreviewLossResponse], error)
+	// ListNodeRisks returns the sites that would go down with each node, and the data that only it has.
+	ListNodeRisks(context.Context, *connect.Request[api.ListNodeRisksRequest]) (*connect.Response[api.ListNodeRisksResponse], error)
 	DeleteNode(context.Context, *connect.Request[api.DeleteNodeRequest]) (*connect.Response[api.DeleteNodeResponse], error)
 	// Rebalance moves tasks to spread the load evenly, or lists the moves (dry run).
 	Rebalance(context.Context, *connect.Request[api.RebalanceRequest]) (*connect.Response[api.RebalanceResponse], error)
@@ -2748,6 +2767,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("PreviewLoss")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceListNodeRisksHandler := connect.NewUnaryHandler(
+		ClusterServiceListNodeRisksProcedure,
+		svc.ListNodeRisks,
+		connect.WithSchema(clusterServiceMethods.ByName("ListNodeRisks")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceDeleteNodeHandler := connect.NewUnaryHandler(
 		ClusterServiceDeleteNodeProcedure,
 		svc.DeleteNode,
@@ -3066,6 +3091,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceUpdateNodeHandler.ServeHTTP(w, r)
 		case ClusterServicePreviewLossProcedure:
 			clusterServicePreviewLossHandler.ServeHTTP(w, r)
+		case ClusterServiceListNodeRisksProcedure:
+			clusterServiceListNodeRisksHandler.ServeHTTP(w, r)
 		case ClusterServiceDeleteNodeProcedure:
 			clusterServiceDeleteNodeHandler.ServeHTTP(w, r)
 		case ClusterServiceRebalanceProcedure:
@@ -3495,6 +3522,10 @@ func (UnimplementedClusterServiceHandler) UpdateNode(context.Context, *connect.R
 
 func (UnimplementedClusterServiceHandler) PreviewLoss(context.Context, *connect.Request[api.PreviewLossRequest]) (*connect.Response[api.PreviewLossResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.PreviewLoss is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ListNodeRisks(context.Context, *connect.Request[api.ListNodeRisksRequest]) (*connect.Response[api.ListNodeRisksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("orch.v1.ClusterService.ListNodeRisks is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) DeleteNode(context.Context, *connect.Request[api.DeleteNodeRequest]) (*connect.Response[api.DeleteNodeResponse], error) {
