@@ -182,11 +182,12 @@ func (s service) unlessBlocked(progress fact) *api.ChangeVerdict {
 	return newChange(api.ChangeBlocked, fact{why.cause, later(why.since, progress.since)})
 }
 
-// openOperation returns the change of a service whose data is being moved or replaced, or nil.
+// openOperation returns the change of a service whose data is being moved or replaced, or that pauses for
+// that. Otherwise it returns nil.
 func (s service) openOperation() *api.ChangeVerdict {
 	isOwn := func(slot string) bool { return strings.HasPrefix(slot, s.row.Id+".") }
 	for _, row := range s.view.BusyVolumes() {
-		if slices.ContainsFunc(row.Operation.Slots, isOwn) {
+		if slices.ContainsFunc(row.Operation.Slots, isOwn) || slices.Contains(row.Operation.Pauses, s.row.Id) {
 			return s.changeOfOperation(row)
 		}
 	}

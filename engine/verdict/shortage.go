@@ -75,6 +75,10 @@ func isOwnFault(cause *api.VerdictCause) bool {
 
 // whyNotServing returns why none of a slot's tasks serves. They are in the order of their creation.
 func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
+	pausing := s.pausingRow()
+	if pausing.GetOperation().Halts() {
+		return stoppedFor(pausing) // its tasks may have been failing, but now they aren't meant to run
+	}
 	if why := s.faultOf(state.Latest(tasks), tasks); isOwnFault(why.cause) {
 		return why
 	}
@@ -89,7 +93,10 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 		}
 	}
 	if row := s.view.LastOperationRow(slot.Id); row.Busy() {
-		return fact{operationCause(row), cmp.Or(row.Operation.StoppedAt, row.Operation.StartedAt)}
+		return stoppedFor(row)
+	}
+	if pausing.GetOperation().Committed() {
+		return stoppedFor(pausing)
 	}
 	latest := state.Latest(tasks)
 	switch {
@@ -175,6 +182,21 @@ func (s service) starting(text string, since *timestamppb.Timestamp) fact {
 		return fact{because(api.CauseFirstStart, text), since}
 	}
 	return fact{because(api.CauseStarting, text), since}
+}
+
+// pausingRow returns a row whose operation in progress pauses the service, or nil.
+func (s service) pausingRow() *api.Volume {
+	for _, row := range s.view.BusyVolumes() {
+		if slices.Contains(row.Operation.Pauses, s.row.Id) {
+			return row
+		}
+	}
+	return nil
+}
+
+// stoppedFor returns that a slot doesn't serve because of a row's operation.
+func stoppedFor(row *api.Volume) fact {
+	return fact{operationCause(row), cmp.Or(row.Operation.StoppedAt, row.Operation.StartedAt)}
 }
 
 func operationCause(row *api.Volume) *api.VerdictCause {

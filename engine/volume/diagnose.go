@@ -149,11 +149,23 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 	}
 	abandon := fmt.Sprintf("`orch volume abandon %s --node %s` lets its tasks start on an empty volume",
 		row.Id, row.NodeName)
+	if history := v.HistoryCopy(row.Id); history != nil && v.HasBackup(row.Id) {
+		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back with the changes in %s, and %s",
+			row.Id, describeHistory(v, history), abandon)
+	}
 	if v.HasBackup(row.Id) {
 		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back from its backup, and %s",
 			row.Id, abandon)
 	}
 	return "if the data is lost, " + abandon
+}
+
+// describeHistory names what is left of a history.
+func describeHistory(v state.View, history *api.Volume) string {
+	if v.IsWithinReach(history) {
+		return fmt.Sprintf("its history on node %q", history.NodeName)
+	}
+	return "the last backup of its history"
 }
 
 // splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.

@@ -93,5 +93,5 @@ func describeIdle(s *api.StackStatus) (parts []string) {
 
 // IsRoutine reports whether a finding is a note on something that is going as intended. Only doctor lists those.
 func (f Finding) IsRoutine() bool {
-	return f.Severity == Note && (f.Code == CodeStackIdle || f.Code == CodeStackChanging)
+	return f.Severity == Note && slices.Contains([]Code{CodeStackIdle, CodeStackChanging, CodeRestoreRunning}, f.Code)
 }

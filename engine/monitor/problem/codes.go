@@ -59,13 +59,15 @@ const (
 	CodeTaskRestarting  Code = status.CodeRestarting
 	CodeDataKept        Code = status.CodeDataKept
 
-	CodeVolumeUnusable   Code = "volume_unusable"
-	CodeVolumeOrphaned   Code = "volume_orphaned"
-	CodeOperationWaiting Code = "operation_waiting"
-	CodeOperationFailed  Code = "operation_failed"
-	CodeBackupUnhealthy  Code = "backup_unhealthy"
-	CodeImageMissing     Code = "image_missing"
-	CodeWebhookFailing   Code = "webhook_failing"
+	CodeVolumeUnusable    Code = "volume_unusable"
+	CodeVolumeOrphaned    Code = "volume_orphaned"
+	CodeOperationWaiting  Code = "operation_waiting"
+	CodeOperationFailed   Code = "operation_failed"
+	CodeRestoreRunning    Code = "restore_running"
+	CodeHistorySharesNode Code = "history_shares_node"
+	CodeBackupUnhealthy   Code = "backup_unhealthy"
+	CodeImageMissing      Code = "image_missing"
+	CodeWebhookFailing    Code = "webhook_failing"
 )
 
 // Severity says how urgent a finding is. A higher value is more urgent.

@@ -15,7 +15,7 @@ import (
 // failureNotice is how long a failed operation on a volume counts as a problem.
 const failureNotice = 24 * time.Hour
 
-// examineOperation adds the newest operation on a volume if it waits, or has failed recently.
+// examineOperation adds the newest operation on a volume if it waits, is restoring, or has failed recently.
 // An operation is committed once the volume has switched to its new copy. Until then, it can be cancelled or repeated.
 func (ev *Evidence) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	op := v.Row.Operation
@@ -23,11 +23,16 @@ func (ev *Evidence) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	if kind.Routine {
 		return // it belongs to a backup, whose status says what is wrong
 	}
+	if isUndone(v.Row) {
+		return
+	}
 	switch {
 	case v.Row.Busy() && op.Wait != nil && !op.Committed():
 		problem := fmt.Sprintf("its %s is waiting: %s", kind.Noun, phrase.Reason(op.Wait))
 		advice := fmt.Sprintf("`%s` cancels the %s", volumeop.CancelCommand(v.Row), kind.Noun)
 		add(subject(KindVolume, v.Id).finding(CodeOperationWaiting, problem, advice).withRemedy(RemedyCancelOperation))
+	case v.Row.Busy() && kind.Restores:
+		add(ev.restoreFinding(v))
 	case op.Outcome == api.OutcomeFailed && ev.Now.Sub(op.EndedAt.AsTime()) < failureNotice:
 		ev.examineFailedOperation(v, add)
 	}
@@ -43,14 +48,18 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 	})
 	f := subject(KindVolume, v.Id).finding(CodeOperationFailed, problem, "").causedBy(cause)
 	if !op.Committed() {
-		f.Advice, f.Remedy = retryAdvice(v)
-		add(f.criticalIf(f.Remedy == RemedyRecoverVolume)) // after a failed recovery, the data is still lost
+		f.Advice, f.Remedy = ev.retryAdvice(v)
+		add(f.criticalIf(volumeop.Of(op).Fences)) // after a failed recovery, the data is still lost
 		return
 	}
 	// The data is in its new place, so only the tasks were in trouble. They may have recovered since.
 	if stack := v.Row.Stack(); !ev.isHealthy(stack) {
-		f.Advice = "run `orch ps " + stack + "`"
-		add(f.withLink(subject(KindStack, stack)))
+		undo := undoAdvice(v.Row)
+		f.Advice = "run `orch ps " + stack + "`" + undo
+		if undo == "" { // a link would replace the whole advice
+			f = f.withLink(subject(KindStack, stack))
+		}
+		add(f)
 	}
 }
 
@@ -61,8 +70,11 @@ func needsNode(op *api.VolumeOperation, n *api.Node) bool {
 }
 
 // retryAdvice returns how to repeat the operation on a volume, which has failed before it changed anything.
-func retryAdvice(v *api.VolumeStatus) (string, Remedy) {
+func (ev *Evidence) retryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	op, kind := v.Row.Operation, volumeop.Of(v.Row.Operation)
+	if row := ev.replayedRow(op); row != nil {
+		return replayRetryAdvice(row)
+	}
 	switch {
 	case kind.Restores && op.RunSubject != v.Id: // from another volume's backup
 		return fmt.Sprintf("`orch volume restore %s --as %s` restores the newest backup", op.RunSubject, v.Id), ""

@@ -40,7 +40,7 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, ad
 // outageFinding returns the finding about a service that is down or degraded.
 func (ev *Evidence) outageFinding(s *api.StackStatus, svc *api.ServiceStatus, v verdict.Verdict) Finding {
 	cause := v.Health.Cause
-	f := ev.serviceFinding(s, svc, v, describeOutage(svc, v))
+	f := ev.mentioningRestore(ev.serviceFinding(s, svc, v, describeOutage(svc, v)))
 	f.Severity = outageSeverity(s, svc, v)
 	if cause.GetCode() == api.CauseTaskSlow && !v.HasServingTask() {
 		f.Problem += "; orch keeps sending traffic to the tasks whose checks only time out"

@@ -27,7 +27,7 @@ func (ev *Evidence) examineRoles(s *api.StackStatus, svc *api.ServiceStatus, add
 				f.Severity = Transient
 				f.hasNoEvent = ev.mayOnlyBeSlow(s, health)
 			}
-			add(f)
+			add(ev.mentioningRestore(f))
 		case len(r.Tasks) > 1 && r.Single:
 			problem := fmt.Sprintf("only one task should have the role %q, but %s have it; its traffic goes to %s",
 				r.Name, strings.Join(r.Tasks, " and "), r.Tasks[0])

@@ -19,6 +19,9 @@ func (ev *Evidence) examineVolumes(add func(Finding)) {
 		if v.Problem != "" {
 			add(unusableVolume(v))
 		}
+		if v.SaferNode != "" {
+			add(sharedNodeNote(v))
+		}
 		if op := v.Row.Operation; op != nil && !operations[op.Id] {
 			operations[op.Id] = true
 			ev.examineOperation(v, add)
@@ -125,7 +128,8 @@ func (ev *Evidence) stopWait(n *api.Node) string {
 
 // removalSteps returns how to do without a node that is down. The step that discards the most data comes last.
 func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
-	var hasRecoverable, hasReplicas bool
+	var hasReplicas bool
+	var recoverable []string
 	var lost []string // the volumes that nothing brings back
 	for _, v := range volumes {
 		if v.Row.NodeId != n.Id || v.Problem == "" {
@@ -133,7 +137,7 @@ func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
 		}
 		switch {
 		case adviceCode(v, subject(KindVolume, v.Id)) == api.AdviceRecoverVolume:
-			hasRecoverable = true
+			recoverable = append(recoverable, v.Id)
 		case v.Replica: // its service can fill a new copy from its peers
 			hasReplicas = true
 		default:
@@ -144,8 +148,9 @@ func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
 	if hasReplicas {
 		preparation = "add a node unless one is spare, and "
 	}
-	if hasRecoverable { // this command also has the replicas filled
-		steps = append(steps, preparation+"run `orch volume recover --from "+n.Name+"`")
+	if len(recoverable) > 0 { // this command also has the replicas filled
+		recovery := "run `orch volume recover --from " + n.Name + "`" + describeReplays(recoverable, volumes)
+		steps = append(steps, preparation+recovery)
 	} else if hasReplicas {
 		steps = append(steps, preparation+"run `orch volume abandon --replicas --node "+n.Name+"`")
 	}

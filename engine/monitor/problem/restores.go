@@ -1,0 +1,92 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/api/volumeop"
+	"orch/engine/state/phrase"
+	"orch/internal/span"
+)
+
+// startNotice is how long tasks may take to start on restored data before that is a problem of the restore.
+const startNotice = time.Minute
+
+// restoreFinding returns the finding about a restore or a recovery in progress.
+func (ev *Evidence) restoreFinding(v *api.VolumeStatus) Finding {
+	op := v.Row.Operation
+	volume := subject(KindVolume, v.Id)
+	noun := volumeop.Of(op).Noun
+	isOverdue := op.Step == api.VolumeStart && ev.Now.Sub(op.StepAt.AsTime()) >= startNotice
+	if isOverdue && op.Wait != nil {
+		problem := fmt.Sprintf("its %s has replaced the data, but the tasks aren't ready: %s",
+			noun, phrase.Reason(op.Wait))
+		return volume.finding(CodeOperationWaiting, problem, "run `orch ps "+v.Row.Stack()+"`"+undoAdvice(v.Row))
+	}
+	problem := fmt.Sprintf("its %s has been running for %s", noun, span.Coarse(ev.Now.Sub(op.StartedAt.AsTime())))
+	f := volume.finding(CodeRestoreRunning, problem, "`orch volume ls` shows its progress")
+	f.Severity = Note
+	return f
+}
+
+// undoAdvice continues the advice on a committed operation with the way back to the earlier data, or returns "". Only a
+// restore has one: the data before a recovery is lost.
+func undoAdvice(row *api.Volume) string {
+	if row.Operation.Kind != api.OperationRestore || row.Operation.FillsNewRow {
+		return ""
+	}
+	return "; `orch volume undelete " + volumeop.Argument(row) + "` returns to the data from before the restore"
+}
+
+// isUndone reports whether an undelete has brought back the data that a row's restore had replaced.
+func isUndone(row *api.Volume) bool {
+	op := row.Operation
+	return volumeop.Of(op).Restores && op.Committed() && row.Generation != op.Generation
+}
+
+// replayedRow returns the row that an operation fills from its history, or nil.
+func (ev *Evidence) replayedRow(op *api.VolumeOperation) *api.Volume {
+	for _, v := range ev.Volumes {
+		if other := v.Row.Operation; other.GetId() == op.Id && other.GetReplay() != nil {
+			return v.Row
+		}
+	}
+	return nil
+}
+
+// replayRetryAdvice returns how to repeat a replay that has failed, and how to do without the history.
+func replayRetryAdvice(row *api.Volume) (string, Remedy) {
+	replay := row.Operation.Replay
+	at := " --at " + cmp.Or(replay.Until, replay.Promised).AsTime().Format(time.RFC3339)
+	if row.Operation.Kind == api.OperationRestore {
+		return fmt.Sprintf("its data is unchanged; `orch volume restore %s%s` tries again", row.Stack(), at), ""
+	}
+	const advice = "`orch volume recover %[1]s%[2]s` tries again; if its history can't be replayed, " +
+		"`orch volume recover %[1]s --backup ID` restores one of its own backups, without the later changes"
+	if replay.Until != nil {
+		return fmt.Sprintf(advice, row.Id, at), "" // the remedy would replay to the end
+	}
+	return fmt.Sprintf(advice, row.Id, ""), RemedyRecoverVolume
+}
+
+// isBeingRestored reports whether a restore has begun to stop a service, given by its id, and hasn't ended yet.
+func (ev *Evidence) isBeingRestored(service string) bool {
+	isOwn := func(slot string) bool { return strings.HasPrefix(slot, service+".") }
+	return slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool {
+		op := v.Row.Operation
+		hasStoppedTasks := v.Row.Busy() && volumeop.Of(op).Restores && (op.Halts() || op.Committed())
+		return hasStoppedTasks && (slices.Contains(op.Pauses, service) || slices.ContainsFunc(op.Slots, isOwn))
+	})
+}
+
+// mentioningRestore returns a finding about a service that says so if the service is being restored.
+func (ev *Evidence) mentioningRestore(f Finding) Finding {
+	if ev.isBeingRestored(f.Subject.ID) {
+		f.Problem = "it is being restored, and " + f.Problem
+	}
+	return f
+}
