@@ -20,6 +20,7 @@ import (
 	"orch/cmd/internal/web/tree"
 	"orch/engine/api"
 	"orch/engine/spec"
+	"orch/internal/prose"
 	"orch/playbooks"
 	"orch/playbooks/eval"
 )
@@ -103,18 +104,46 @@ func (s *session) loss(ctx context.Context, node string) (*tree.Element, error) 
 			"The cluster would have no leader. Tasks on other nodes would keep running, but you could not make " +
 				"changes, and failed tasks would not be replaced.",
 		}}
+	case len(r.Risk.GetSites()) > 0:
+		verdict = notice{Tone: bad, Title: link{Text: prose.FirstFew(r.Risk.Sites) + " would go down"}}
 	case unplaced > 0:
 		verdict = notice{Tone: bad, Title: link{Text: cli.Counted(unplaced, "task") + " could not be replaced"}}
+	case len(r.Risk.GetVolumes()) > 0:
+		verdict = notice{Tone: warn, Title: link{Text: "Some data is only on " + node}}
 	}
 	if unplaced < len(rows) && !r.NoQuorum {
 		verdict.Text = []string{fmt.Sprintf(
 			"The replacements would be ready %s after the node is marked as down, plus their own startup time.",
 			r.Takes.AsDuration().Round(100*time.Millisecond))}
 	}
-	return group("result", "column", verdict.element("verdict"), table{
+	return group("result", "column", verdict.element("verdict"), riskTable(r.Risk), table{
 		card: card{Title: "Without " + node}, Columns: []string{"Task", "New node"},
 		Empty: empty{Title: "No task would move"},
 	}.element("moves", rows)), nil
+}
+
+// riskTable lists the sites and the data that depend on a node. It returns nil if r is nil.
+func riskTable(r *api.NodeRisk) *tree.Element {
+	if r == nil {
+		return nil
+	}
+	var rows []row
+	add := func(name string, result cell) {
+		rows = append(rows, row{strconv.Itoa(len(rows)), []cell{{Text: name}, result}})
+	}
+	for _, site := range r.Sites {
+		add(site, cell{State: badge{"down", bad}})
+	}
+	for _, v := range r.Volumes {
+		result := badge{"needs recovery", warn}
+		if v.Unprotected {
+			result = badge{"lost", bad}
+		}
+		add(v.Id, cell{State: result, Note: v.Protection})
+	}
+	return table{
+		card: card{Title: "What depends on " + r.Node}, Columns: []string{"Site or volume", "Without the node"},
+	}.element("risks", rows)
 }
 
 // whatIfText returns text whose lines and indentation matter.

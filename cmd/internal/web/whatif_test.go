@@ -18,6 +18,11 @@ func TestWhatIfANodeIsLost(t *testing.T) {
 	p.has(p.open("/what-if?node=a")(), "The cluster would tolerate the loss of a", `href="/node/b"`)
 	p.client.loss.Tasks = append(p.client.loss.Tasks, &api.PlannedTask{Replaces: "shop/db.1#1", Reason: evil})
 	p.has(p.open("/what-if?node=a")(), "1 task could not be replaced", "!notice good")
+	p.client.loss.Risk = &api.NodeRisk{
+		Node: "a", Sites: []string{"shop.example.com"},
+		Volumes: []*api.VolumeRisk{{Id: "shop/data", Protection: "no backup", Unprotected: true}},
+	}
+	p.has(p.open("/what-if?node=a")(), "shop.example.com would go down", "shop/data", "no backup")
 	p.client.loss.NoQuorum = true
 	p.has(p.open("/what-if?node=a")(), "would lose its quorum")
 }

@@ -53,6 +53,9 @@ them again. A task only stops once its service can spare it (min_available), so
 the drain of the next node waits until this one's replicas are ready again. With
 --wait, it also waits until the node has removed unused containers and networks.
 
+In a cluster of several nodes, the command also names the sites that go down
+with the node, and the data that only it has.
+
 Without --stop, a sleeping service counts like a task: if it can't move, it
 holds up the drain and still wakes on the node.`,
 		Example: "  orch node drain n1 --wait\n  orch node drain n1 --volumes --wait\n" +
@@ -95,11 +98,15 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 		fmt.Fprintf(cmd.OutOrStdout(), "Tasks that can't leave %s stop there until `orch node activate %[1]s`.\n",
 			node.Name)
 	}
+	if !o.volumes { // otherwise the sites leave with their data
+		noteNodeRisk(cmd, client, node)
+	}
 	switch {
 	case o.stop && !node.DrainStops: // an older engine ignores the field
 		return fmt.Errorf("node %s is draining, but the cluster is too old for --stop: run `orch upgrade`", node.Name)
 	case o.volumes:
 		err = o.moveVolumesOff(cmd, client, node)
+		noteNodeRisk(cmd, client, node) // whatever could not move
 	case !node.DrainStops:
 		err = reportVolumesLeft(cmd, client, node, o.wait)
 	}
@@ -110,4 +117,13 @@ func (o *drainOptions) drain(cmd *cobra.Command, client clients.Cluster, args []
 		return waitDrained(cmd, client, node, services, o.timeout)
 	}
 	return cli.Report(cmd, nil, "Node %s is draining: `orch node ps %[1]s` lists the remaining tasks.", node.Name)
+}
+
+// noteNodeRisk says what still depends on a node. It writes to stderr, because scripts may read stdout.
+func noteNodeRisk(cmd *cobra.Command, client clients.Cluster, node *api.Node) {
+	for _, r := range clients.NodeRisks(cmd.Context(), client, "").GetRisks() {
+		if r.Node == node.Name {
+			render.PrintNodeRisk(cmd.ErrOrStderr(), r)
+		}
+	}
 }

@@ -136,41 +136,41 @@ func readPlan(path string) (f *planFile, p *api.Plan, b *api.Bundle, err error) 
 	return f, p, b, nil
 }
 
-// planRequest returns the request that deploys exactly the plan of --plan. r is the playbook that was given with it, or
-// nil; it must be the one that was planned.
+// planRequest returns the request that deploys exactly the plan of --plan, and the name of its stack. r is the
+// playbook that was given with it, or nil; it must be the one that was planned.
 func (o *runOptions) planRequest(
 	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated,
-) (*api.ApplyRequest, error) {
+) (*api.ApplyRequest, string, error) {
 	f, p, b, err := readPlan(o.plan)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	info, err := clients.Call(cmd.Context(), client.Info, &api.InfoRequest{})
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if id := info.Cluster.GetId(); id != f.Cluster {
-		return nil, cli.Exit(1, fmt.Sprintf(
+		return nil, "", cli.Exit(1, fmt.Sprintf(
 			"orch: the plan in %s was made for another cluster; see `orch context ls`", o.plan))
 	}
 	var projects *language.Projects
 	if r != nil {
 		if err := o.checkSamePlaybook(r, p, b); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		projects = &r.Projects
 	} else if projects, err = language.ReadProjects(cmd, f.Compose, p.ParamsJson); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	secrets, err := givenSecrets(cmd, p.Spec.GetSecrets(), f.Dir, projects)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
 		Source: f.Source, Refresh: p.Refresh, Prune: f.Prune,
-	}, nil
+	}, p.Stack, nil
 }
 
 // checkSamePlaybook refuses a playbook or parameters that differ from those of a saved plan and its bundle.

@@ -253,10 +253,12 @@ func (o *runOptions) deploy(
 ) error {
 	ctx := cmd.Context()
 	var request *api.ApplyRequest
+	var stack string
 	var err error
 	if o.plan != "" {
-		request, err = o.planRequest(cmd, client, r)
+		request, stack, err = o.planRequest(cmd, client, r)
 	} else {
+		stack = r.Spec.Name
 		request, err = o.playbookRequest(cmd, client, r, builds, dir)
 	}
 	if err != nil {
@@ -267,6 +269,10 @@ func (o *runOptions) deploy(
 	request.Replace = o.replace
 	request.NoStart = o.noStart
 	request.Source = withMessage(request.Source, o.message)
+	var risksBefore *api.ListNodeRisksResponse
+	if o.output == "text" {
+		risksBefore = clients.NodeRisks(ctx, client, stack)
+	}
 	applied, err := o.applyConfirmed(cmd, client, request)
 	if err != nil {
 		return err
@@ -295,6 +301,9 @@ func (o *runOptions) deploy(
 		fmt.Fprintf(cmd.ErrOrStderr(), "This cluster ends with the command: "+
 			"`orch run -d %s` keeps it, with its logs.\n", o.Words(cmd.Flags().Args()))
 		return &cli.ExitError{Code: 1}
+	}
+	if err == nil && risksBefore != nil {
+		noteNodeRisks(cmd.ErrOrStderr(), risksBefore, clients.NodeRisks(ctx, client, applied.Stack))
 	}
 	return err
 }
