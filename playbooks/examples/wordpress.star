@@ -19,7 +19,9 @@ db = mariadb("db", version = "11.8", user = "wordpress", backup = hourly)
 # Uploads, plugins, themes and WordPress itself, which installs its own updates. The image only fills an empty
 # volume, so a new tag updates PHP and Apache, but not WordPress: do that under Dashboard > Updates.
 files = volume("files", shared = True, backup = backup(target, every = "1h", consistency = "live") if target else None)
-site = dict(image = "wordpress:7", mounts = [mount(files, "/var/www/html")], env = {
+
+# With near, the files stay on the database's server. Otherwise the site would go down with either of two servers.
+site = dict(image = "wordpress:7", near = db.service, mounts = [mount(files, "/var/www/html")], env = {
     "WORDPRESS_DB_HOST": db.host,
     "WORDPRESS_DB_NAME": db.database,
     "WORDPRESS_DB_USER": db.user,

@@ -14,6 +14,10 @@ def test_an_update_runs_beside_the_files_without_downtime(t):
     t.eq((s.outcome("web"), s.max_unavailable("web")), ("succeeded", 0))
     t.eq([task.node for task in s.tasks("web")], s.volumes["files"])
 
+def test_all_data_is_on_one_node(t):
+    s = t.simulate("wordpress.star", params = {"backups": ""}, requests = {"web": 1})
+    t.eq(s.volumes["files"], s.volumes["db-data"])
+
 def test_a_version_that_fails_its_visitors_is_rolled_back(t):
     s = t.simulate("wordpress.star", params = {"backups": ""}, requests = {"web": 10}, errors = {"web@new": 1})
     t.eq(s.outcome("web"), "rolled_back")
