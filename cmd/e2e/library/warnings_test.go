@@ -36,6 +36,33 @@ func TestArchiveWarnings(t *testing.T) {
 		require.Empty(t, s.must(check))
 	})
 
+	t.Run("a hole", func(t *testing.T) {
+		const look = "sh $scripts/archive/base.sh 1;" + check
+		s := newSandbox(t)
+		s.must(`create_server; archive_after 'fill_segments 2'
+			stop_server; promote_server; archive_after 'fill_segments 1'`)
+		require.Empty(t, s.must(look), "the partial segment at a fork isn't a hole")
+
+		segment := s.must("ls volume/1/wal/00000002???????????????? | head -n 1")
+		s.must("cp " + segment + " intact")
+		for _, damage := range []string{"rm ", "truncate -s 8K "} {
+			require.Regexp(t, "^orch-warning: the archive lacks WAL.*\n.*pitr reset`", s.must(damage+segment+";"+look))
+			require.Empty(t, s.must("cp intact "+segment+";"+look))
+		}
+	})
+
+	t.Run("a slow backup", func(t *testing.T) {
+		s := newSandbox(t)
+		require.Empty(t, s.must("load; touch volume/.usable; sh $scripts/archive/settle.sh;"+check))
+		require.Contains(t, s.must(checkLater), "may cost more than five minutes")
+	})
+
+	t.Run("a first base backup is retried without a delay", func(t *testing.T) {
+		s := newSandbox(t)
+		s.must("create_server; load; mkdir volume/1; echo failed >$RUN/base-problem")
+		require.Equal(t, "orch: took a base backup for history 1", s.must("sh $scripts/archive/base.sh 1;"+check))
+	})
+
 	t.Run("cannot prune", func(t *testing.T) {
 		const prune = "sh $scripts/archive/base.sh || :"
 		s := newSandbox(t)

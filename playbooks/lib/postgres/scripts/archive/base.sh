@@ -1,11 +1,16 @@
 # shellcheck shell=dash source-path=SCRIPTDIR
-# Deletes what has expired. With the number of the newest history, it also takes that one's daily base backup.
+# Deletes what has expired. With the number of the newest history, it also looks for missing WAL in that one, and takes
+# its daily base backup.
 # shellcheck source=common.sh
 . "${0%/*}/common.sh"
 # shellcheck source=replay.sh
 . "${0%/*}/replay.sh"
 # shellcheck source=prune.sh
 . "${0%/*}/prune.sh"
+# shellcheck source=wal.sh
+. "${0%/*}/wal.sh"
+# shellcheck source=holes.sh
+. "${0%/*}/holes.sh"
 
 max_bases=3                         # in each history
 closed_minutes=$((3 * 24 * 60))     # how long a history stays after it has ended
@@ -52,6 +57,12 @@ take_base_backup() {
 	replace_file "$base/time" "$time"
 }
 
+# is_unprotected N reports whether a history still lacks its first base backup, so that no commit can be restored.
+is_unprotected() {
+	local usable
+	usable=$(bases "$1") && [ -z "$usable" ]
+}
+
 # back_up_if_due N takes a base backup unless the history has a recent one.
 # Deletes: incomplete base backups, including its own after a failure, and its warning once there is a recent one.
 back_up_if_due() {
@@ -62,7 +73,7 @@ back_up_if_due() {
 		rm -f "$RUN/base-problem"
 		return 0
 	fi
-	if is_newer "$RUN/base-problem" $retry_minutes; then
+	if is_newer "$RUN/base-problem" $retry_minutes && ! is_unprotected "$number"; then
 		return 0
 	fi
 	delete_incomplete_bases "$history"
@@ -85,7 +96,12 @@ back_up_if_due() {
 	give_up "the archive cannot take a base backup" "see \`$LOGS\`"
 }
 
+# Pruning can take minutes, so a new history doesn't wait for it, unless its first attempt has failed and may need room.
+if [ -n "$1" ] && [ ! -e "$RUN/base-problem" ] && is_unprotected "$1"; then
+	back_up_if_due "$1"
+fi
 prune_unless_locked
 if [ -n "$1" ]; then
+	check_for_hole "$1"
 	back_up_if_due "$1"
 fi

@@ -51,6 +51,7 @@ warn_of_notice replaced
 forbidden=$(forbidden_file)
 [ -z "$forbidden" ] || warn "the archive cannot read $forbidden, so some times can't be restored" \
 	"make it readable for the user postgres, and run \`$PITR verify\`"
+warn_from "$RUN/hole"
 warn_from "$RUN/base-problem"
 warn_of_notice gap
 if has_receiver_started && ! is_newer "$RUN/begun" 1 && [ -z "$(bases "$(newest_history)")" ]; then
@@ -58,3 +59,8 @@ if has_receiver_started && ! is_newer "$RUN/begun" 1 && [ -z "$(bases "$(newest_
 fi
 [ ! -e "$RUN/prune-failed" ] || warn "the archive's last attempt to delete old history has failed" \
 	"it tries again each minute, and grows until that succeeds; see \`$LOGS\`"
+# Backups start every two minutes, but one at a time, and the one that uploads a base backup can take much longer.
+if [ -e "$RUN/backup-begun" ] && ! is_newer "$RUN/backup-begun" 4; then
+	warn "the archive's backups are behind, so losing all servers now may cost more than five minutes of commits" \
+		"this is normal while a large base backup is uploaded; see \`orch backup ls $ORCH_PG_ARCHIVE_ID\`"
+fi

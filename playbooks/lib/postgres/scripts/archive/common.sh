@@ -24,6 +24,8 @@
 #   begun                 was touched when receive.sh or the newest history started
 #   looked                was touched when receive.sh last started base.sh
 #   problem, base-problem a warning of receive.sh or base.sh in one line, and advice in a second one, for check.sh
+#   hole                  such a warning about missing WAL in the newest history
+#   backup-begun          was touched when the last backup of the volume started
 #   prune-failed          says that the last attempt to delete old history has failed
 #   reset                 asks receive.sh to delete all histories
 #   lock, command-lock    keep base.sh from pruning during a pitr command, and two commands from running at once

@@ -24,7 +24,11 @@ compare() (
 	exists "$history/source" || conclude intended   # its creation or its deletion was interrupted
 	! exists "$history/closed" || conclude intended # an earlier attempt has ended it, and left its notice
 	read -r old_system old_token old_generation <"$history/source" || refuse "Cannot read $history/source."
-	if [ "$token" -gt "$old_token" ]; then # an operator has run `pitr restore` or `pitr undo`
+	if [ "$token" -gt "$old_token" ]; then # an operator has restored a time, or run `pitr undo`
+		conclude intended
+	fi
+	# `orch volume undelete` reverses a restore with the earlier data as it was, so with that data's token.
+	if [ "$token" -lt "$old_token" ] && is_data_set_aside "$system" "$token" "$current" "$size"; then
 		conclude intended
 	fi
 	[ "$old_system" = "$system" ] || conclude replaced # as after the restore of a dump
@@ -51,6 +55,22 @@ compare() (
 		delete_recordless "$history" "$recordless" || exit
 	fi
 	conclude "$verdict"
+)
+
+# is_data_set_aside SYSTEM TOKEN CURRENT SIZE reports whether the primary has the data of an earlier history, and has
+# reached that history's last segment. An older copy of that data, as from a snapshot of the disk, still needs a warning.
+# After an error it says no, which only causes that warning.
+is_data_set_aside() (
+	system=$1 token=$2 current=$3 size=$4
+	numbers=$(histories -r) || exit
+	for number in $numbers; do
+		read -r its_system its_token _ <"$ARCHIVE/$number/source" || exit
+		[ "$its_system $its_token" = "$system $token" ] || continue
+		found=$(find_tail "$ARCHIVE/$number/wal" "$size") || exit
+		[ -n "$found" ] && ! is_before "$current" "${found%% *}" "$size"
+		exit
+	done
+	exit 1
 )
 
 # compare_on_timeline HISTORY TAIL LENGTH CURRENT SIZE is for a primary on the archive's timeline. It may still have

@@ -23,7 +23,10 @@ usage="Usage: $PITR COMMAND
   reset [--yes]         Delete the whole archive, and start it again.
 
 TIME is a time in UTC, such as \"2026-03-02 14:02:59\", or with an offset, such as
-\"2026-03-02 15:02:59+01:00\". It can also be latest, or end-N for the end of history N."
+\"2026-03-02 15:02:59+01:00\". It can also be latest, or end-N for the end of history N.
+
+To take the applications and their files back as well, use
+\`orch volume restore ${DATABASE_ID%/*} --at TIME\`."
 
 # lock keeps other commands and the pruning out until this script exits.
 # Deletes: $WORK, at that exit.

@@ -46,11 +46,14 @@ prune_history() (
 	fi
 )
 
+# first_segment_of BASE prints the segment in which a base backup starts.
+first_segment_of() { sed -n 's/^START WAL.*(file \(.*\))/\1/p' "$1/data/backup_label"; }
+
 # delete_wal_before HISTORY BASE
 # Deletes: the segments before the one in which that base backup starts, on all timelines.
 delete_wal_before() (
 	history=$1 base=$2
-	first_needed=$(sed -n 's/^START WAL.*(file \(.*\))/\1/p' "$base/data/backup_label") || exit
+	first_needed=$(first_segment_of "$base") || exit
 	pg_archivecleanup "$history/wal" "$first_needed"
 )
 

@@ -7,7 +7,7 @@
 #   oldest      the name of the oldest segment that it still has, without the timeline
 #   size        the size of its segments
 #   system      its system identifier, which initdb has chosen
-#   token       the token of the switch by which pitr has given it its data, or 0; see switch.sh
+#   token       the token of the switch or the replay that has given it its data, or 0; see switch.sh
 #   generation  its cluster_name, which Patroni sets to the generation; for a single server, it is empty
 describe_primary() {
 	run_sql "$ORCH_PG_HOST" "SELECT extract(epoch FROM pg_postmaster_start_time()),
@@ -53,12 +53,12 @@ end_history() (
 )
 
 # begin_history PRIMARY adds an empty history.
-# Deletes: the warning about a failed base backup, which would delay the first one of the new history.
+# Deletes: the warnings about the previous history's base backup and WAL.
 begin_history() {
 	local primary="$1" newest number
 	newest=$(newest_history) || return
 	number=$((${newest:-0} + 1))
-	rm -f "$RUN/base-problem"
+	rm -f "$RUN/base-problem" "$RUN/hole"
 	touch "$RUN/begun"
 	echo "orch: starting history $number"
 	open_history "$ARCHIVE/$number" "$primary"

@@ -140,5 +140,6 @@ history_at() (
 	[ -z "$before" ] || refuse_time "The archive doesn't have $(format_time "$target"). For the last state that" \
 		"it has before that, use end-$before in place of the time."
 	refuse_time "The archive begins after $(format_time "$target"). Its backups may have older times:" \
-		"\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists them, and docs/point-in-time.md explains how to use one."
+		"\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists them, and \`orch volume restore ${DATABASE_ID%/*} --at TIME\`" \
+		"takes the whole stack to such a time."
 )
