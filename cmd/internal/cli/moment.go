@@ -10,7 +10,8 @@ import (
 )
 
 // Moment is the value of a flag that takes a time: a duration before now, such as 10m, or a time of this machine's
-// zone, such as 15:04 (today) or 2006-01-02T15:04:05. The zero value is no time.
+// zone, such as 15:04 (today) or 2006-01-02T15:04:05. A time with a date may end with a zone, such as UTC or +01:00.
+// The zero value is no time.
 type Moment struct {
 	time.Time
 	text string
@@ -20,6 +21,9 @@ type Moment struct {
 var layouts = []string{
 	time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly,
 }
+
+// offsetLayouts are the ways to write a zone as a number after one of the layouts.
+var offsetLayouts = []string{"Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07"}
 
 // Set implements pflag.Value.
 func (m *Moment) Set(text string) error {
@@ -36,12 +40,32 @@ func (m *Moment) Set(text string) error {
 		}
 	}
 	for _, layout := range layouts {
-		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+		if t, ok := parseWithZone(layout, text, time.Local); ok {
 			m.Time = t
 			return nil
 		}
 	}
-	return errors.New("write how long ago, such as 10m, or a time, such as 15:04 or 2006-01-02T15:04:05")
+	return errors.New("write how long ago, such as 10m, or a time, such as 15:04 or 2006-01-02T15:04:05, " +
+		"which may end with UTC or an offset like +01:00")
+}
+
+// parseWithZone parses a time that has a layout, and perhaps a zone after it.
+func parseWithZone(layout, text string, local *time.Location) (time.Time, bool) {
+	if t, err := time.ParseInLocation(layout, text, local); err == nil {
+		return t, true
+	}
+	if layout == time.DateOnly {
+		return time.Time{}, false // in 2026-03-02-14:00, the end is hardly meant as an offset
+	}
+	for _, offset := range offsetLayouts {
+		if t, err := time.Parse(layout+offset, text); err == nil {
+			return t, true
+		}
+	}
+	t, err := time.ParseInLocation(layout+" MST", text, local)
+	// Go reads the name of any other zone as UTC, which would be hours off.
+	isKnownZone := t.Location() == time.UTC || t.Location() == local
+	return t, err == nil && isKnownZone
 }
 
 // String implements pflag.Value.

@@ -55,6 +55,9 @@ func BackupActivity(run *api.BackupRun) string {
 	case api.RunVerify:
 		return fmt.Sprintf("verifying backup %s of %s on %s", run.Backup.ShortID(), subject, node)
 	case api.RunRestore:
+		if run.Replay != nil {
+			return fmt.Sprintf("replaying %s on %s", subject, node)
+		}
 		return fmt.Sprintf("restoring backup %s of %s on %s", run.Backup.ShortID(), subject, node)
 	case api.RunForget:
 		return fmt.Sprintf("deleting old backups of %s from %s", subject, run.Target)

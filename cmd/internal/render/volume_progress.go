@@ -97,6 +97,11 @@ func VolumeStepText(s *api.VolumeOperationStatus, step string) string {
 	if op := operationOf(s); step == api.VolumeCopy && op.GetStep() == step && len(op.Passes) > 0 {
 		return "copying what has changed meanwhile"
 	}
+	for _, v := range s.Volumes {
+		if r := v.Operation.GetReplay(); r != nil && step == api.VolumeRestoring {
+			return "reading and replaying the archive " + r.History
+		}
+	}
 	return cmp.Or(volumeop.Steps[step].Doing.Fill("", s.Source, s.Target), step) // a newer engine may have others
 }
 
@@ -183,20 +188,26 @@ func (p *volumeProgress) end(s *api.VolumeOperationStatus) error {
 	for _, v := range s.Volumes {
 		printLostWrites(p.out, v)
 	}
+	for _, v := range s.Volumes {
+		for _, line := range ReplayResult(v) {
+			fmt.Fprintln(p.out, line)
+		}
+	}
 	return nil
 }
 
 // printLostWrites prints the period whose writes a restore has discarded. There is only such a period if tasks were
-// using the volume, and if the backup was taken from the same volume.
+// using the volume, and if the data comes from its own backup or history.
 func printLostWrites(out io.Writer, v *api.Volume) {
 	op := v.Operation
-	if op.Kind != api.OperationRestore || op.StoppedAt == nil || op.RunSubject != v.Id {
+	isOwnData := op.RunSubject == v.Id || op.Replay != nil
+	if op.Kind != api.OperationRestore || op.StoppedAt == nil || !isOwnData {
 		return
 	}
-	from := op.TakenAt.AsTime().Local()
-	until := v.ChosenAt.AsTime().Local() // tasks write until they have stopped, and the commit follows that at once
+	from := cmp.Or(op.Replay.GetReached(), op.TakenAt)
+	until := v.ChosenAt // tasks write until they have stopped, and the commit follows that at once
 	fmt.Fprintf(out, "%s has lost %s of writes: from %s until %s.\n", v.Id,
-		span.Format(until.Sub(from).Round(time.Second)), from.Format(time.DateTime), until.Format(time.DateTime))
+		span.Format(until.AsTime().Sub(from.AsTime()).Round(time.Second)), zonedTime(from), zonedTime(until))
 }
 
 // VolumeFailureText returns why an operation on some volumes failed or was cancelled, and where their data is now.
@@ -210,6 +221,9 @@ func VolumeFailureText(s *api.VolumeOperationStatus, what string) string {
 		text += ": " + term.Line(op.Reason)
 	}
 	v := s.Volumes[0]
+	if op.Committed() && v.InTrash() { // an undelete has ended it
+		return fmt.Sprintf("%s\nThe new copy is in the trash: `orch ps %s` shows the tasks.", text, v.Stack())
+	}
 	isNewCopy := v.NodeId == op.Target && v.Generation == op.Generation
 	if isNewCopy && op.Committed() {
 		return fmt.Sprintf("%s\nThe tasks use the new copy on %s: `orch ps %s` shows them.", text, s.Target, v.Stack())

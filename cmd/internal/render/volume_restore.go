@@ -22,7 +22,11 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 		for _, v := range p.Volumes {
 			text += restoredText(v, cmp.Or(v.Node, p.Move.To), p.Move)
 		}
-		notes = append(notes, RestoreEffect(p.Move))
+		notes = append(notes, RestoreEffect(p))
+		if HasReplay(p) && ReplacesData(p) {
+			row := p.Move.Volumes[0].Row
+			notes = append(notes, fmt.Sprintf("`%s` reverses all of it.\n", UndeleteCommand(row.Operation, row)))
+		}
 	}
 	for _, p := range plans {
 		for _, w := range p.Warnings {
@@ -37,14 +41,31 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 	return text
 }
 
+// HasReplay reports whether a plan fills a volume from its history.
+func HasReplay(p *api.VolumeRestore) bool {
+	return slices.ContainsFunc(p.Volumes, func(v *api.RestoredVolume) bool { return v.Replay != nil })
+}
+
+// ReplacesData reports whether a plan is going to put data in the trash that an undelete can bring back.
+func ReplacesData(p *api.VolumeRestore) bool {
+	row := p.Move.Volumes[0].Row
+	if row.Operation.Committed() {
+		return false // the command has joined the restore late, when the row described the new data already
+	}
+	return row.Exists && !row.Missing && !volumeop.Of(row.Operation).Fences
+}
+
 // restoredText returns the lines about one volume of a plan.
 func restoredText(v *api.RestoredVolume, node string, m *api.VolumeMove) string {
+	if v.Replay != nil {
+		return replayedText(v, node, m)
+	}
 	b, of := v.Backup, ""
 	if b.Subject != v.Id {
 		of = " of " + b.Subject
 	}
 	text := fmt.Sprintf("Volume %s on %s gets backup %s%s from %s:\n", v.Id, node, b.ShortID(), of, b.Target)
-	text += fmt.Sprintf("  taken   %s (%s ago) on %s, %s\n", b.TakenAt.AsTime().Local().Format(time.DateTime),
+	text += fmt.Sprintf("  taken   %s (%s ago) on %s, %s\n", zonedTime(b.TakenAt),
 		cli.Ago(b.TakenAt), cmp.Or(b.NodeName, "an unknown node"), bytesize.Format(b.Size))
 	text += "  check   " + checkText(b.Check) + "\n  lost    " + RestoreLoss(v, m) + "\n"
 	if v.Loader != "" {
@@ -55,13 +76,42 @@ func restoredText(v *api.RestoredVolume, node string, m *api.VolumeMove) string 
 }
 
 // RestoreEffect returns the lines that say what a restore or a recovery does to tasks, if anything.
-func RestoreEffect(m *api.VolumeMove) string {
+func RestoreEffect(p *api.VolumeRestore) string {
+	if p.Move.Volumes[0].Row.Operation.GetStackStopped() {
+		return effectOnSlots(p)
+	}
+	return effectOnSlots(p) + PausesText(p.Pauses)
+}
+
+// PausesText returns the lines about the services that stop while data is replaced, if there are any.
+func PausesText(services []string) string {
+	if len(services) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("These services stop for the switch, and then start again: %s.\n"+
+		"Clients outside the stack aren't stopped.\n", strings.Join(services, ", "))
+}
+
+// UndeletePauses returns the ids of the services that an undelete pauses, given the rows as it leaves them.
+func UndeletePauses(rows []*api.Volume) (services []string) {
+	for _, row := range rows {
+		services = append(services, row.Trash.GetPauses()...)
+	}
+	slices.Sort(services)
+	return slices.Compact(services)
+}
+
+// effectOnSlots is RestoreEffect for the tasks that mount the volumes.
+func effectOnSlots(p *api.VolumeRestore) string {
+	m := p.Move
 	switch first := m.Volumes[0].Row; {
 	case volumeop.Of(first.Operation).Fences && !first.Missing:
 		return fmt.Sprintf("The tasks on the old node %s may still run, and orch doesn't wait for them: make sure "+
 			"that its host is off.\nIf it returns, it stops them and keeps its data in the trash.\n", m.From)
 	case first.Operation.GetStackStopped():
 		return fmt.Sprintf("The stack stays stopped: `orch stack start %s` starts it afterward.\n", first.Stack())
+	case len(m.Slots) > 0 && HasReplay(p):
+		return fmt.Sprintf("Once the data is ready, %s will restart on it.\n", strings.Join(m.Slots, ", "))
 	case len(m.Slots) > 0:
 		return fmt.Sprintf("Once the backup has been read, %s will restart on it.\n", strings.Join(m.Slots, ", "))
 	}
@@ -83,7 +133,7 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	switch {
 	case v.WrittenUntil == nil:
 		return "nothing: the volume has no data now"
-	case v.Id != v.Backup.Subject:
+	case v.Replay == nil && v.Id != v.Backup.Subject:
 		return "all data that " + v.Id + " has now"
 	}
 	lost := max(v.WrittenUntil.AsTime().Sub(v.Backup.TakenAt.AsTime()), 0).Round(time.Second)
@@ -93,6 +143,8 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	if tasksStillWrite {
 		return span.Format(lost) + " of writes so far, and all that follow until the tasks stop for the switch"
 	}
-	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost),
-		v.WrittenUntil.AsTime().Local().Format(time.DateTime))
+	if v.Replay != nil {
+		return replayLoss(v)
+	}
+	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost), zonedTime(v.WrittenUntil))
 }

@@ -50,3 +50,42 @@ func TestTasksThatDoNotServeAfterARestore(t *testing.T) {
 		require.Equal(t, [2]bool{test.problem, test.fails}, [2]bool{problem != "", fails}, name)
 	}
 }
+
+func TestPlanOfAReplay(t *testing.T) {
+	promised := timestamppb.New(time.Now().Add(-time.Hour))
+	v := &api.RestoredVolume{
+		Id: "shop/db", Backup: &api.Backup{Subject: "shop/log", TakenAt: promised},
+		Replay:       &api.Replay{History: "shop/log", Promised: promised, Captures: true},
+		WrittenUntil: timestamppb.New(promised.AsTime().Add(12100 * time.Millisecond)),
+	}
+	row := &api.Volume{Id: v.Id, Exists: true, Operation: &api.VolumeOperation{Kind: api.OperationRecover}}
+	plan := &api.VolumeRestore{
+		Move:    &api.VolumeMove{To: "n1", Slots: []string{"shop/db.1"}, Volumes: []*api.VolumeStatus{{Row: row}}},
+		Volumes: []*api.RestoredVolume{v}, Pauses: []string{"shop/web"},
+	}
+	text := RestorePlan(plan)
+	require.Contains(t, text, "Volume shop/db on n1 is replayed from its archive shop/log")
+	require.Contains(t, text, "at most 13s of writes")
+	require.NotContains(t, text, "undelete", "the old data is on a dead node")
+
+	v.WrittenUntil = promised
+	require.Contains(t, RestorePlan(plan), "only writes after", "it never promises that nothing is lost")
+
+	row.Operation = &api.VolumeOperation{Kind: api.OperationRestore, OfStack: true}
+	v.Replay.Until = promised
+	text = RestorePlan(plan)
+	require.Contains(t, text, "up to   "+zonedTime(promised)+"\n")
+	require.Contains(t, text, "start again: shop/web.")
+	require.Contains(t, text, "`orch volume undelete shop` reverses all of it")
+}
+
+func TestSlowStartIsReportedOnce(t *testing.T) {
+	var s slowStart
+	now := time.Now()
+	op := &api.VolumeOperation{Kind: api.OperationRestore, Step: api.VolumeRestoring}
+	require.False(t, s.observe(op, now.Add(-time.Hour)))
+	op.Step = api.VolumeStart
+	require.False(t, s.observe(op, now))
+	require.True(t, s.observe(op, now.Add(slowStartAfter)))
+	require.False(t, s.observe(op, now.Add(time.Hour)))
+}

@@ -21,6 +21,7 @@ func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, outpu
 	open := clients.BindStream(client.WatchVolumeOperation, &api.WatchVolumeOperationRequest{Operation: id})
 	out := cmd.OutOrStdout()
 	p := &volumeProgress{Painter: term.NewPainter(out), out: out, json: output == "json"}
+	var start slowStart
 	last, err := wait.Until(cmd.Context(), wait.Config[*api.VolumeOperationStatus]{
 		Source: wait.Stream(open),
 		Goal:   hasOperationEnded,
@@ -29,9 +30,20 @@ func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, outpu
 				p.status(s, time.Now())
 			}
 		},
+		Refresh: func(s *api.VolumeOperationStatus) {
+			if len(s.Volumes) > 0 && start.observe(operationOf(s), time.Now()) {
+				p.Keep() // or the next status would be painted over the explanation
+				explainUnready(cmd.Context(), cmd.ErrOrStderr(), client, s.Volumes[0])
+			}
+		},
 	})
 	if err == nil {
-		return p.end(last)
+		failure := p.end(last)
+		if op := operationOf(last); op.Outcome == api.OutcomeFailed && isOnRestoredData(op) {
+			// The reason of the failure has the way back.
+			PrintFailedOutput(cmd.Context(), cmd.ErrOrStderr(), client, last.Volumes[0].Stack())
+		}
+		return failure
 	}
 	if cmd.Context().Err() == nil && !errors.Is(err, wait.ErrEnded) {
 		return cli.Exit(1, fmt.Sprintf("orch: %s\nStopped waiting: %s", clients.Explain(err), continuesText(last)))

@@ -29,7 +29,8 @@ func (b *backupRuns) schedule(
 }
 
 // backupsTable returns the backups of one subject, or nil if it has none.
-func backupsTable(cs *clusterState, all []*api.Backup, q url.Values) *tree.Element {
+func backupsTable(cs *clusterState, listed *api.ListBackupsResponse, q url.Values) *tree.Element {
+	all := listed.GetBackups()
 	if len(all) == 0 {
 		return nil
 	}
@@ -39,8 +40,13 @@ func backupsTable(cs *clusterState, all []*api.Backup, q url.Values) *tree.Eleme
 		if b.Subject != api.ClusterSubject {
 			buttons = cs.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
 		}
+		taken := cell{Text: dayAndSecond(b.TakenAt), Note: withOperator(ageOf(b.TakenAt), b.By)}
+		if slices.Contains(listed.Discarded, b.Id) {
+			taken.State = badge{"discarded", idle}
+			taken.Note += "; this data has since been replaced"
+		}
 		return row{b.Id, []cell{
-			{Text: dayAndSecond(b.TakenAt), Note: withOperator(ageOf(b.TakenAt), b.By)},
+			taken,
 			{Text: b.ShortID(), IsCode: true, Note: "target " + b.Target},
 			{Text: sizeText(b.Size), Note: sizeText(b.Added) + " added"},
 			{Links: nodeLinks(cs, cmp.Or(b.NodeName, "the leader")), Note: b.Copy}, backupCheckCell(b.Check),

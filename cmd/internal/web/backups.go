@@ -63,7 +63,7 @@ func (s *session) clusterBackups(q url.Values) content {
 		}
 		items := []*tree.Element{head.element()}
 		items = append(items, runs.schedule(ctx, cs, r.Statuses, q)...)
-		items = append(items, backupsTable(cs, r.Backups, q))
+		items = append(items, backupsTable(cs, r, q))
 		return pageOf(items...), nil
 	}
 }

@@ -137,4 +137,17 @@ func TestRestoreDialog(t *testing.T) {
 		"but is skipped.", "!--backup", `href="/volume/shop/data?restore=bbbb"`)
 	p.has(show(&api.RestoreVolumeRequest{Volume: "shop/data", Recover: true, From: "n2"}),
 		"?recover=n2&amp;restore=bbbb", "will be recovered")
+
+	plan.Volumes[0].Replay = &api.Replay{History: "shop/log", Promised: c.backup.TakenAt}
+	plan.Pauses = []string{"shop/web"}
+	p.has(show(&api.RestoreVolumeRequest{Volume: "shop/data", Recover: true, From: "n2"}),
+		"from its archive shop/log, up to its last commit", "start again: shop/web", "!Verification", "!taken at")
+}
+
+func TestDiscardedBackupsAreMarked(t *testing.T) {
+	c, p := newStorageCluster(), newStackPage(t)
+	listed := &api.ListBackupsResponse{Backups: []*api.Backup{c.backup}}
+	p.has(backupsTable(p.cs, listed, nil).Render(), "!discarded")
+	listed.Discarded = []string{c.backup.Id}
+	p.has(backupsTable(p.cs, listed, nil).Render(), "discarded", dayAndSecond(c.backup.TakenAt))
 }

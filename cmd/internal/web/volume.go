@@ -67,7 +67,7 @@ func (v *volumeView) show(ctx context.Context, cs *clusterState) (*tree.Element,
 	if l != nil && len(l.trash) > 0 {
 		items = append(items, volumeTrashTable(cs, l.trash, v.volumeSizes(cs), v.query))
 	}
-	return pageOf(append(items, backupsTable(cs, backups.GetBackups(), v.query))...), nil
+	return pageOf(append(items, backupsTable(cs, backups, v.query))...), nil
 }
 
 // copies returns the heading, what needs attention, and the copies in use if there are several.
@@ -148,8 +148,8 @@ func (v *volumeView) problem(
 		n.Text = append(n.Text, "It can't be recovered now: "+clients.Explain(err))
 	}
 	for _, restored := range plan.GetVolumes() {
-		n.Text = append(n.Text,
-			"Volume "+restored.Id+" can be recovered from a backup. "+describeLoss(restored, plan.Move))
+		n.Text = append(n.Text, fmt.Sprintf("Volume %s can be recovered from %s. %s",
+			restored.Id, describeSource(restored), describeLoss(restored, plan.Move)))
 	}
 	if plan != nil {
 		n.Buttons = cs.offer(planButton("Recover…", "restore-volume", c.Id, "recover", c.Node))

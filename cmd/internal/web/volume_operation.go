@@ -101,6 +101,9 @@ func operationOutcome(c *api.VolumeStatus, s *api.VolumeOperationStatus, title s
 	case op.Stopped.AsDuration() > 0:
 		n.Text = []string{"The tasks were stopped for " + render.Elapsed(op.Stopped) + "."}
 	}
+	if op.Outcome == api.OutcomeSucceeded {
+		n.Text = append(n.Text, render.ReplayResult(c.Row)...)
+	}
 	return n.element("operation:" + op.Id)
 }
 

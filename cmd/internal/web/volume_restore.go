@@ -47,6 +47,14 @@ func restoredWord(r *api.RestoreVolumeRequest) string {
 	return "restored"
 }
 
+// describeSource says where a volume's data would come from.
+func describeSource(v *api.RestoredVolume) string {
+	if r := v.Replay; r != nil {
+		return fmt.Sprintf("its archive %s, up to %s", r.History, render.ReplayGoal(r))
+	}
+	return fmt.Sprintf("backup %s, taken at %s", v.Backup.ShortID(), dayAndSecond(v.Backup.TakenAt))
+}
+
 // describeLoss says what a restore or a recovery would lose.
 func describeLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	if v.WrittenUntil == nil {
@@ -79,7 +87,7 @@ func describeRestore(r *api.RestoreVolumeRequest, plan *api.VolumeRestore) stora
 	if m.Operation != "" {
 		return storagePlan{Title: fmt.Sprintf("Volume %s is being %s on %s", r.Volume, restoredWord(r), m.To)}
 	}
-	p := storagePlan{Title: restoreVerb(r) + " on " + m.To, Text: restoreEffects(r, m)}
+	p := storagePlan{Title: restoreVerb(r) + " on " + m.To, Text: restoreEffects(r, plan)}
 	for _, v := range plan.Volumes {
 		p.Entries = append(p.Entries, restoreEntry(v, m))
 	}
@@ -100,6 +108,13 @@ func describeRestore(r *api.RestoreVolumeRequest, plan *api.VolumeRestore) stora
 }
 
 func restoreEntry(v *api.RestoredVolume, m *api.VolumeMove) planEntry {
+	if r := v.Replay; r != nil {
+		return planEntry{v.Id, []fact{
+			{"Data loss", cell{Text: render.RestoreLoss(v, m)}},
+			{"Replayed from", cell{Text: r.History, IsCode: true, Note: render.ReplaySource(r)}},
+			{"Up to", cell{Text: render.ReplayGoal(r)}},
+		}}
+	}
 	b := v.Backup
 	return planEntry{v.Id, []fact{
 		{"Data loss", cell{Text: render.RestoreLoss(v, m)}},
@@ -110,11 +125,11 @@ func restoreEntry(v *api.RestoredVolume, m *api.VolumeMove) planEntry {
 }
 
 // restoreEffects returns the paragraphs about what happens to the tasks and to the current data.
-func restoreEffects(r *api.RestoreVolumeRequest, m *api.VolumeMove) (text []string) {
-	if effect := strings.Join(strings.Fields(render.RestoreEffect(m)), " "); effect != "" {
+func restoreEffects(r *api.RestoreVolumeRequest, plan *api.VolumeRestore) (text []string) {
+	if effect := strings.Join(strings.Fields(render.RestoreEffect(plan)), " "); effect != "" {
 		text = append(text, effect)
 	}
-	if row := m.Volumes[0].Row; !r.Recover && row.Exists && !row.Missing {
+	if row := plan.Move.Volumes[0].Row; !r.Recover && row.Exists && !row.Missing {
 		text = append(text, fmt.Sprintf("The current data goes to the trash. To undo the restore, undelete "+
 			"that copy within %.0f hours.", api.TrashFor.Hours()))
 	}
@@ -128,8 +143,8 @@ func restoreButton(r *api.RestoreVolumeRequest, plan *api.VolumeRestore, notes [
 	var backupIDs []string
 	for _, v := range plan.Volumes {
 		backupIDs = append(backupIDs, v.Backup.GetId())
-		dialog.Text = append(dialog.Text, fmt.Sprintf("Volume %s will be %s from backup %s, taken at %s. %s",
-			v.Id, restoredWord(r), v.Backup.ShortID(), dayAndSecond(v.Backup.TakenAt), describeLoss(v, m)))
+		dialog.Text = append(dialog.Text, fmt.Sprintf("Volume %s will be %s from %s. %s",
+			v.Id, restoredWord(r), describeSource(v), describeLoss(v, m)))
 	}
 	dialog.Text = append(dialog.Text, notes...)
 	fields := map[string]string{

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"orch/cmd/internal/cli"
@@ -86,6 +87,9 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 	if replacesData {
 		style = danger
 		p.Text = append(p.Text, "They no longer see what was written since that copy was replaced.")
+	}
+	if pauses := render.PausesText(render.UndeletePauses(rows)); pauses != "" {
+		p.Text = append(p.Text, strings.Join(strings.Fields(pauses), " "))
 	}
 	if r.Warning != "" {
 		p.Warnings = []string{asSentence(r.Warning)}

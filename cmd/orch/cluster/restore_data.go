@@ -263,6 +263,11 @@ func (r *recovery) start(ctx context.Context, row *api.Volume) error {
 		return err
 	}
 	for _, v := range started.Volumes {
+		if v.Replay != nil {
+			r.say("Recovering volume %s on %s from its archive %s, up to %s.",
+				v.Id, started.Move.GetTo(), v.Replay.History, render.ReplayGoal(v.Replay))
+			continue
+		}
 		r.say("Recovering volume %s on %s from its backup of %s.",
 			v.Id, started.Move.GetTo(), age(v.Backup.GetTakenAt().AsTime()))
 	}

@@ -42,6 +42,8 @@ type restoredVolume struct {
 	Node    string    `json:"node"`
 	TakenAt time.Time `json:"taken_at,omitzero"` // of its backup; zero: it isn't from one
 	Problem string    `json:"problem,omitempty"` // why it isn't back
+	// Archive is the id of the volume from which it was replayed, if it was. TakenAt is then the time that it reached.
+	Archive string `json:"archive,omitempty"`
 }
 
 // summary prints what is back and how old it is. It returns an error unless that is everything.
@@ -121,7 +123,8 @@ func (r *recovery) summarizeVolume(v *api.VolumeStatus) (result restoredVolume, 
 	op := r.recoveries[v.Row.Key()]
 	isFromBackup := op != nil && op.Generation == v.Row.Generation && op.Target == v.Row.NodeId
 	if isFromBackup {
-		result.TakenAt = op.TakenAt.AsTime()
+		result.TakenAt = cmp.Or(op.Replay.GetReached(), op.TakenAt).AsTime()
+		result.Archive = op.Replay.GetHistory()
 		return result, true
 	}
 	// Any other volume is listed as found on its node, unless it was only created after the restore, as a replica that
@@ -143,6 +146,8 @@ func (r *recovery) whyNotBack(v *api.VolumeStatus) string {
 		return "it has no backup, so its tasks wait: " + v.Advice
 	case r.failures[v.Row.Key()] != "":
 		return r.failures[v.Row.Key()]
+	case op.GetReason() != "" && op.Replay != nil:
+		return "its recovery from the archive failed: " + op.Reason // which names the way out
 	case op.GetReason() != "":
 		return fmt.Sprintf("its recovery failed: %s; if that backup is at fault, `orch backup ls %s` "+
 			"lists older ones for `orch volume recover %[2]s --backup ID`", op.Reason, v.Id)
@@ -182,6 +187,8 @@ func (r *recovery) print(s restoreSummary) {
 			data := "found on its node"
 			if v.Problem != "" {
 				data = "NOT BACK"
+			} else if v.Archive != "" {
+				data = "archive up to " + age(v.TakenAt)
 			} else if !v.TakenAt.IsZero() {
 				data = "backup of " + age(v.TakenAt)
 			}

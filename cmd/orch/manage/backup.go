@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,7 +66,8 @@ its last verified one. RECOVERY is how long that verification took, which is
 about how long a restore takes. WHY says what a backup waits for and, if STATE
 isn't ok, what to do. With -o wide, AFTER lists the volumes that come first.
 
-With a volume or "cluster", list its backups instead, newest first.`,
+With a volume or "cluster", list its backups instead, newest first. VERIFIED
+also says "discarded" for a backup of data that you have since replaced.`,
 		Example: "  orch backup ls\n  orch backup ls shop/data",
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
@@ -83,7 +85,7 @@ With a volume or "cluster", list its backups instead, newest first.`,
 			if all := r.Backups; len(all) > 0 && all[0].Subject != request.Subject {
 				cmd.PrintErrf("Volume %s and these backups are stored as %s.\n", request.Subject, all[0].Subject)
 			}
-			return backupTable(r.Backups).Print(cmd, output)
+			return backupTable(r.Backups, r.Discarded).Print(cmd, output)
 		case output == "json":
 			return cli.PrintMessages(cmd, r.Statuses)
 		}
@@ -129,7 +131,7 @@ func backupWhy(s *api.BackupStatus) string {
 	return cmp.Or(why, s.Note)
 }
 
-func backupTable(all []*api.Backup) *cli.Table {
+func backupTable(all []*api.Backup, discarded []string) *cli.Table {
 	t := &cli.Table{Wide: 7, Header: []string{
 		"ID", "TAKEN", "TARGET", "NODE", "SIZE", "ADDED", "VERIFIED",
 		"COPY", "CONSISTENCY", "TOOK", "PAUSED", "RELEASE", "BY",
@@ -140,6 +142,9 @@ func backupTable(all []*api.Backup) *cli.Table {
 			verified = "yes, in " + render.Elapsed(b.Check.Took)
 		} else if b.Check != nil {
 			verified, _, _ = strings.Cut("failed: "+b.Check.Error, "\n")
+		}
+		if slices.Contains(discarded, b.Id) {
+			verified = strings.TrimSpace(verified + " (discarded)")
 		}
 		if b.Release > 0 {
 			release = fmt.Sprint(b.Release)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -23,6 +24,7 @@ type nodeRecovery struct {
 	requests []*api.RestoreVolumeRequest
 	plans    []*api.VolumeRestore // of those requests
 	replicas []*api.Volume        // that their peers fill again
+	delayed  []*api.Volume        // replicas that can't be given up yet, because the node has only just gone down
 	unused   []string             // ids of those that no service needs, which stay
 	problems []string             // why other volumes don't come back
 }
@@ -102,6 +104,8 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 			n.requests = append(n.requests, request)
 			n.plans = append(n.plans, plan)
 			planned = append(planned, plan.Move.Volumes[0].Row.Operation.Rows...)
+		case refusal != nil && !o.detach && hasJustGoneDown(ctx, client, v.Row.NodeId):
+			n.delayed = append(n.delayed, v.Row)
 		case refusal == nil && connect.CodeOf(err) == connect.CodeNotFound && !hasChoice:
 			n.problems = append(n.problems, fmt.Sprintf("volume %q has no backup: %s", v.Id, v.Advice))
 		default:
@@ -126,8 +130,12 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	for _, row := range n.replicas {
 		fmt.Fprintf(out, "Volume %s starts empty, and its service fills it from its other replicas.\n", row.Id)
 	}
+	for _, row := range n.delayed {
+		fmt.Fprintf(out, "Volume %s starts empty once %s has been down for two minutes, if another replica is ready "+
+			"to fill it.\n", row.Id, o.from)
+	}
 	isNew := func(p *api.VolumeRestore) bool { return p.Move.Operation == "" }
-	if len(n.replicas) > 0 || slices.ContainsFunc(n.plans, isNew) {
+	if len(n.replicas)+len(n.delayed) > 0 || slices.ContainsFunc(n.plans, isNew) {
 		for _, problem := range n.problems {
 			fmt.Fprintln(out, "Warning: "+term.Line(problem))
 		}
@@ -138,17 +146,18 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	for _, row := range n.replicas {
 		n.noteError(abandonCopy(ctx, client, row, abandonOptions{}))
 	}
-	var started []*api.VolumeRestore // all of them before any is followed: a task may need another one's data
-	for i, plan := range n.plans {
-		restore, err := startPlan(ctx, client, n.requests[i], plan)
-		if err != nil {
-			n.noteError(err)
-			continue
-		}
-		started = append(started, restore)
-	}
+	started := n.start(ctx, client, out) // all of them before any is followed: a task may need another one's data
+	// A task may also need one of the delayed replicas.
+	delayed := make(chan []error)
+	go func() { delayed <- abandonWhenSafe(ctx, client, n.delayed) }()
 	for _, restore := range started {
 		n.noteError(o.follow(cmd, client, restore)) // after an interrupt, each says that it continues
+	}
+	if len(n.delayed) > 0 && ctx.Err() == nil {
+		fmt.Fprintf(out, "Waiting until the replicas of %s can be replaced, for about two minutes at most.\n", o.from)
+	}
+	for _, err := range <-delayed {
+		n.noteError(err)
 	}
 	if len(n.problems) > 0 {
 		return cli.Exit(1, "orch: "+strings.Join(n.problems, "\norch: "))
@@ -164,6 +173,46 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 			o.from)
 	}
 	return nil
+}
+
+// start starts the plans, and returns those that have started.
+func (n *nodeRecovery) start(ctx context.Context, client clients.Cluster, out io.Writer) []*api.VolumeRestore {
+	// An archive that was lost with its database comes last, and the cluster chooses its node again. Only then does it
+	// know where the database goes, and can keep the two apart.
+	var first, archives []int
+	for i, plan := range n.plans {
+		if n.replaysFrom(n.requests[i].Volume) {
+			archives = append(archives, i)
+		} else {
+			n.requests[i].Node = plan.Move.To
+			first = append(first, i)
+		}
+	}
+	var started []*api.VolumeRestore
+	for _, i := range slices.Concat(first, archives) {
+		restore, err := startPlan(ctx, client, n.requests[i], n.plans[i])
+		if err != nil {
+			n.noteError(err)
+			continue
+		}
+		if node := restore.Move.To; node != n.plans[i].Move.To {
+			fmt.Fprintf(out, "The archive %s goes to %s instead.\n", n.requests[i].Volume, node)
+		}
+		started = append(started, restore)
+	}
+	return started
+}
+
+// replaysFrom reports whether a volume is the history that one of the plans replays.
+func (n *nodeRecovery) replaysFrom(volume string) bool {
+	for _, plan := range n.plans {
+		for _, v := range plan.Volumes {
+			if v.Replay.GetHistory() == volume {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // noteError adds an error to the problems, unless it is nil.

@@ -40,7 +40,8 @@ func awaitRestart(cmd *cobra.Command, client clients.Cluster, changed []*api.Vol
 		}
 		return !slices.ContainsFunc(r.Tasks, func(t *api.Task) bool { return state.Wanted(t) && usesAny(t, replaced) })
 	})
-	return render.AwaitServices(cmd.Context(), client, render.ServicesOfSlots(slots), 0, cmd.ErrOrStderr())
+	services := append(render.ServicesOfSlots(slots), render.UndeletePauses(changed)...)
+	return render.AwaitServices(cmd.Context(), client, services, 0, cmd.ErrOrStderr())
 }
 
 func usesAny(t *api.Task, rows []*api.Volume) bool {

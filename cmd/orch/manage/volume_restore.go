@@ -34,6 +34,13 @@ stack, all of its volumes get matching backups, and its tasks stop once. orch
 shows the backups and how much time is lost, and asks for confirmation; without
 a terminal, it needs --yes.
 
+With a stack and --at, a database that has an archive is replayed to that
+second, and the other volumes get the backups that fit it best. orch stops and
+starts the stack's applications itself. Without --at, or with a volume, the
+database gets its own backup. Restoring a stack never takes its archive back.
+
+A time is in this machine's zone, unless it ends with UTC or an offset.
+
 The backup is read into a new copy while the tasks run. Then they restart on it,
 and the old data goes to the trash: ` + "`orch volume undelete`" + ` brings it back. With
 --as, another volume gets the data, and this one stays as it is. That volume
@@ -47,6 +54,7 @@ The cluster carries the restore out, so Ctrl-C only stops watching it. The same
 command follows it again. Exits with 0 once the tasks it stopped serve again.`,
 		Example: `  orch volume restore shop
   orch volume restore shop --at 2h
+  orch volume restore shop --at "2026-03-02 14:02:59 UTC"
   orch volume restore shop/data --backup 4f2a91c0 --as shop/copy`,
 	})
 	cmd.Flags().StringVar(&o.as, "as", "", "fill this other `volume` instead, such as shop/copy")
@@ -62,8 +70,13 @@ its newest backup that matches the other lost volumes of its stack. Its tasks
 and their other volumes come back with it, on one node. orch shows how much time
 is lost, and asks for confirmation; without a terminal, it needs --yes.
 
+A database that has an archive is replayed from it before any client connects:
+up to the archive's last commit, or up to --at. With --backup, it gets that
+backup instead.
+
 With --from and no volume, it recovers all volumes of that node, and has
-replicas filled from their peers. If one can't come back, the exit code is 1.
+replicas filled from their peers, for which it waits until the node has been
+down for two minutes. If one can't come back, the exit code is 1.
 
 orch doesn't wait for the tasks on the lost node, so make sure that its host is
 off. If the node returns before the backup has been read, the recovery fails and
@@ -82,7 +95,7 @@ command follows it again. Exits with 0 once the volume's tasks serve again.`,
 func (o *restoreOptions) command(cmd *cobra.Command) *cobra.Command {
 	cmd.Args, cmd.RunE = o.check, clients.WithCluster(o.run)
 	f := cmd.Flags()
-	f.Var(&o.at, "at", "use the newest backup until this `time`: 2h (ago), 15:04 or 2006-01-02T15:04:05")
+	f.Var(&o.at, "at", "go back to this `time`: 2h (ago), 15:04 or 2006-01-02T15:04:05")
 	f.StringVar(&o.backup, "backup", "", "use the backup with this `id`, as in orch backup ls or restic snapshots")
 	f.StringVar(&o.node, "node", "", "put the data on this `node`")
 	f.StringVar(&o.from, "from", "", "use the backups of this `copy`, a node or a slot, if there are several")
@@ -156,6 +169,9 @@ func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []
 			return err
 		}
 	}
+	if !api.IsStackName(request.Volume) { // a stack's volumes may be on several nodes
+		request.Node = plan.Move.To
+	}
 	restore, err := startPlan(cmd.Context(), client, request, plan)
 	if err != nil {
 		return err
@@ -171,7 +187,7 @@ func (o *restoreOptions) planOutput(cmd *cobra.Command) io.Writer {
 	return cmd.OutOrStdout()
 }
 
-// startPlan starts exactly what the plan of a request has shown, unless that is in progress already.
+// startPlan starts a request with exactly the data that its plan has shown, unless it is in progress already.
 func startPlan(
 	ctx context.Context, client clients.Cluster, request *api.RestoreVolumeRequest, plan *api.VolumeRestore,
 ) (*api.VolumeRestore, error) {
@@ -181,9 +197,6 @@ func startPlan(
 	// A newer backup may have ended while the question was open, and the operator has only agreed to these.
 	for _, v := range plan.Volumes {
 		request.Expected = append(request.Expected, v.Backup.GetId())
-	}
-	if !api.IsStackName(request.Volume) { // a stack's volumes may be on several nodes
-		request.Node = plan.Move.To
 	}
 	return clients.Call(ctx, client.RestoreVolume, request)
 }
@@ -209,26 +222,21 @@ func (o *restoreOptions) follow(cmd *cobra.Command, client clients.Cluster, rest
 	return render.AwaitRestoredTasks(cmd.Context(), client, restore, cmd.ErrOrStderr())
 }
 
-// printResult prints the warnings of a finished recovery, or how to undo a finished restore.
+// printResult prints the warnings of a finished recovery or replay, and how to undo a finished restore.
 func (o *restoreOptions) printResult(out io.Writer, restore *api.VolumeRestore) {
-	if o.recovers { // with --yes, the plan has scrolled by unread
+	if o.recovers || render.HasReplay(restore) { // with --yes, the plan has scrolled by unread
 		for _, warning := range restore.Warnings {
 			fmt.Fprintln(out, "Warning: "+term.Line(warning))
 		}
+	}
+	if !render.ReplacesData(restore) {
 		return
 	}
 	row := restore.Move.Volumes[0].Row
-	if !row.Exists || row.Missing {
-		return // there was no old data
-	}
-	if row.Operation.Committed() {
-		return // this command has joined the restore late, when the row described the new data already
-	}
+	what := "it"
 	if row.Operation.GetOfStack() {
-		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s` brings all of it back.\n",
-			row.Stack())
-	} else {
-		fmt.Fprintf(out, "The old data is in the trash: `orch volume undelete %s --node %s --generation %d` brings "+
-			"it back.\n", row.Id, row.NodeName, row.Generation)
+		what = "all of it"
 	}
+	command := render.UndeleteCommand(row.Operation, row)
+	fmt.Fprintf(out, "The old data is in the trash: `%s` brings %s back.\n", command, what)
 }

@@ -87,8 +87,8 @@ func volumeUndelete() *cobra.Command {
 			if len(rows) == 1 {
 				return ""
 			}
-			return fmt.Sprintf("Tasks will restart on the data in %s.\n%sRestore it?",
-				describe(rows[0]), replacedText(rows[1:], describe))
+			return fmt.Sprintf("Tasks will restart on the data in %s.\n%s%sRestore it?",
+				describe(rows[0]), replacedText(rows[1:], describe), render.PausesText(render.UndeletePauses(rows)))
 		},
 		result: func(row *api.Volume) string {
 			if row.InTrash() {
@@ -102,6 +102,9 @@ func volumeUndelete() *cobra.Command {
 or its data from before a move, an import or a restore. Volumes that were
 replaced together come back together. With a stack, it reverses the last of
 those operations, and running it again reverses that.
+
+A restore can be reversed as soon as it has switched to the new data, even while
+its tasks aren't ready. The services that it has stopped are stopped again.
 
 If the volume has other data by now, that goes to the trash instead, and its
 tasks restart on the restored copy. In that case orch asks for confirmation;

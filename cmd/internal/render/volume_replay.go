@@ -1,0 +1,71 @@
+package render
+
+import (
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/internal/span"
+)
+
+// The wording of replays, which fill a volume from its history. Users know a history as an archive.
+
+// zonedTime returns a time in this machine's zone, in a form that --at accepts.
+func zonedTime(t *timestamppb.Timestamp) string {
+	return t.AsTime().Local().Format(time.DateTime + " MST")
+}
+
+// replayedText returns the lines of a plan about a volume that is replayed.
+func replayedText(v *api.RestoredVolume, node string, m *api.VolumeMove) string {
+	return fmt.Sprintf("Volume %s on %s is replayed from its archive %s:\n", v.Id, node, v.Replay.History) +
+		"  up to   " + ReplayGoal(v.Replay) + "\n" +
+		"  source  " + ReplaySource(v.Replay) + "\n" +
+		"  lost    " + RestoreLoss(v, m) + "\n"
+}
+
+// ReplayGoal returns up to when a replay is to go.
+func ReplayGoal(r *api.Replay) string {
+	if r.Until != nil {
+		return zonedTime(r.Until)
+	}
+	return "its last commit, at " + zonedTime(r.Promised) + " or later"
+}
+
+// ReplaySource returns what a replay reads.
+func ReplaySource(r *api.Replay) string {
+	if r.Captures {
+		return "the archive as it is now, which is backed up first"
+	}
+	return "a backup of the archive"
+}
+
+// replayLoss returns what a replay loses of a volume that is no longer written. It is an upper bound: an archive may
+// reach further than it has promised, and a node is only marked down some time after its last write. It is never zero,
+// because commits don't wait for the archive.
+func replayLoss(v *api.RestoredVolume) string {
+	r := v.Replay
+	period := v.WrittenUntil.AsTime().Sub(r.Promised.AsTime())
+	if period <= 0 {
+		return "only writes after " + zonedTime(r.Promised) + ", if there were any"
+	}
+	roundedUp := (period + time.Second - 1).Truncate(time.Second)
+	which := "any that the archive lacks"
+	if r.Until != nil {
+		which = "all since that time"
+	}
+	return fmt.Sprintf("at most %s of writes: %s, until %s", span.Format(roundedUp), which, zonedTime(v.WrittenUntil))
+}
+
+// ReplayResult returns the sentences about a row whose operation has succeeded, or nil if that was no replay.
+func ReplayResult(row *api.Volume) []string {
+	r := row.Operation.GetReplay()
+	if r.GetReached() == nil {
+		return nil
+	}
+	return []string{
+		fmt.Sprintf("Volume %s has every commit up to %s, from its archive.", row.Id, zonedTime(r.Reached)),
+		fmt.Sprintf("New commits are only protected once %s has a new base backup.", r.History),
+	}
+}
