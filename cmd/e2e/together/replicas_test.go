@@ -15,8 +15,8 @@ func TestALostReplica(t *testing.T) {
 			abandon + " => shop/member-1 on n2 is abandoned", "wait 2m", refilled,
 		},
 		"is filled by its peers when its node is recovered": {
-			"down n2", "wait 30s", "orch volume recover --from n2 => error: .*only been down for", "wait 2m",
-			"orch volume recover --from n2 => shop/member-1 starts empty", "wait 2m", refilled,
+			"down n2", "wait 30s", "orch volume recover --from n2 --detach => error: .*only been down for",
+			"orch volume recover --from n2 => (?s)member-1 starts empty once n2 .* are back", "wait 2m", refilled,
 		},
 		"isn't given up early with its node": {
 			"down n2", "wait 30s", "orch node rm n2 --abandon-volumes => error: .*only been down for", "wait 2m",

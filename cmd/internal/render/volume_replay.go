@@ -66,6 +66,11 @@ func ReplayResult(row *api.Volume) []string {
 	}
 	return []string{
 		fmt.Sprintf("Volume %s has every commit up to %s, from its archive.", row.Id, zonedTime(r.Reached)),
-		fmt.Sprintf("New commits are only protected once %s has a new base backup.", r.History),
+		NewBaseNote(r),
 	}
+}
+
+// NewBaseNote returns the sentence about the time after a replay or its reversal.
+func NewBaseNote(r *api.Replay) string {
+	return fmt.Sprintf("New commits are only protected once %s has a new base backup.", r.History)
 }

@@ -24,8 +24,7 @@ func RestorePlan(plans ...*api.VolumeRestore) (text string) {
 		}
 		notes = append(notes, RestoreEffect(p))
 		if HasReplay(p) && ReplacesData(p) {
-			row := p.Move.Volumes[0].Row
-			notes = append(notes, fmt.Sprintf("`%s` reverses all of it.\n", UndeleteCommand(row.Operation, row)))
+			notes = append(notes, fmt.Sprintf("`%s` reverses all of it.\n", UndeleteCommand(p)))
 		}
 	}
 	for _, p := range plans {
@@ -53,6 +52,15 @@ func ReplacesData(p *api.VolumeRestore) bool {
 		return false // the command has joined the restore late, when the row described the new data already
 	}
 	return row.Exists && !row.Missing && !volumeop.Of(row.Operation).Fences
+}
+
+// UndeleteCommand returns the command that reverses a plan for which ReplacesData holds.
+func UndeleteCommand(p *api.VolumeRestore) string {
+	row := p.Move.Volumes[0].Row
+	if row.Operation.GetOfStack() {
+		return "orch volume undelete " + row.Stack()
+	}
+	return fmt.Sprintf("orch volume undelete %s --node %s --generation %d", row.Id, row.NodeName, row.Generation)
 }
 
 // restoredText returns the lines about one volume of a plan.

@@ -41,7 +41,7 @@ func AwaitRestoredTasks(ctx context.Context, client clients.Cluster, r *api.Volu
 		return nil
 	}
 	if ctx.Err() == nil {
-		explainUnready(ctx, progress, client, r.Move.Volumes[0].Row)
+		PrintFailedOutput(ctx, progress, client, stack)
 	}
 	problem := cmp.Or(last.problem, "its tasks were not checked")
 	return cli.Exit(1, fmt.Sprintf("orch: the data is restored, but %s\n`orch ps %s` shows the tasks.", problem, stack))

@@ -78,14 +78,3 @@ func TestPlanOfAReplay(t *testing.T) {
 	require.Contains(t, text, "start again: shop/web.")
 	require.Contains(t, text, "`orch volume undelete shop` reverses all of it")
 }
-
-func TestSlowStartIsReportedOnce(t *testing.T) {
-	var s slowStart
-	now := time.Now()
-	op := &api.VolumeOperation{Kind: api.OperationRestore, Step: api.VolumeRestoring}
-	require.False(t, s.observe(op, now.Add(-time.Hour)))
-	op.Step = api.VolumeStart
-	require.False(t, s.observe(op, now))
-	require.True(t, s.observe(op, now.Add(slowStartAfter)))
-	require.False(t, s.observe(op, now.Add(time.Hour)))
-}

@@ -21,7 +21,7 @@ func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, outpu
 	open := clients.BindStream(client.WatchVolumeOperation, &api.WatchVolumeOperationRequest{Operation: id})
 	out := cmd.OutOrStdout()
 	p := &volumeProgress{Painter: term.NewPainter(out), out: out, json: output == "json"}
-	var start slowStart
+	hasShownOutput := false
 	last, err := wait.Until(cmd.Context(), wait.Config[*api.VolumeOperationStatus]{
 		Source: wait.Stream(open),
 		Goal:   hasOperationEnded,
@@ -31,16 +31,16 @@ func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, outpu
 			}
 		},
 		Refresh: func(s *api.VolumeOperationStatus) {
-			if len(s.Volumes) > 0 && start.observe(operationOf(s), time.Now()) {
-				p.Keep() // or the next status would be painted over the explanation
-				explainUnready(cmd.Context(), cmd.ErrOrStderr(), client, s.Volumes[0])
+			if !hasShownOutput && len(s.Volumes) > 0 && HasUnreadyTasks(operationOf(s)) {
+				hasShownOutput = true
+				p.Keep() // or the next status would be painted over the output
+				PrintFailedOutput(cmd.Context(), cmd.ErrOrStderr(), client, s.Volumes[0].Stack())
 			}
 		},
 	})
 	if err == nil {
 		failure := p.end(last)
-		if op := operationOf(last); op.Outcome == api.OutcomeFailed && isOnRestoredData(op) {
-			// The reason of the failure has the way back.
+		if HasUnreadyTasks(operationOf(last)) {
 			PrintFailedOutput(cmd.Context(), cmd.ErrOrStderr(), client, last.Volumes[0].Stack())
 		}
 		return failure
@@ -49,6 +49,18 @@ func FollowVolumeOperation(cmd *cobra.Command, client clients.Cluster, id, outpu
 		return cli.Exit(1, fmt.Sprintf("orch: %s\nStopped waiting: %s", clients.Explain(err), continuesText(last)))
 	}
 	return cli.Exit(1, "orch: stopped waiting: "+continuesText(last))
+}
+
+// HasUnreadyTasks reports whether tasks are slow to become ready on restored data, or have failed on it. The wait or
+// the reason of the operation then names the way back.
+func HasUnreadyTasks(op *api.VolumeOperation) bool {
+	if !volumeop.Of(op).Restores || !op.Committed() {
+		return false
+	}
+	if op.Outcome == "" {
+		return op.Wait != nil
+	}
+	return op.Outcome == api.OutcomeFailed
 }
 
 func hasOperationEnded(s *api.VolumeOperationStatus) bool {

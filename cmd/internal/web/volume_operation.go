@@ -79,8 +79,12 @@ func operationElement(cs *clusterState, c *api.VolumeStatus, s *api.VolumeOperat
 		}
 		steps = append(steps, element("step:"+op.Id+":"+name, "volume-step", step))
 	}
+	buttons := cs.offer(operationButtons(c, s)...)
+	if render.HasUnreadyTasks(op) { // the page of each service has the last output of its tasks
+		buttons = linkButton("Show the services", pathOf("stack", c.Row.Stack()))
+	}
 	return element("operation:"+op.Id, "volume-operation", heading{
-		Title: title, Buttons: cs.offer(operationButtons(c, s)...),
+		Title: title, Buttons: buttons,
 		Text: withOperator("Volume "+c.Id+", started at "+dayAndSecond(op.StartedAt), op.By),
 	}, steps...)
 }

@@ -232,11 +232,9 @@ func (o *restoreOptions) printResult(out io.Writer, restore *api.VolumeRestore) 
 	if !render.ReplacesData(restore) {
 		return
 	}
-	row := restore.Move.Volumes[0].Row
 	what := "it"
-	if row.Operation.GetOfStack() {
+	if restore.Move.Volumes[0].Row.Operation.GetOfStack() {
 		what = "all of it"
 	}
-	command := render.UndeleteCommand(row.Operation, row)
-	fmt.Fprintf(out, "The old data is in the trash: `%s` brings %s back.\n", command, what)
+	fmt.Fprintf(out, "The old data is in the trash: `%s` brings %s back.\n", render.UndeleteCommand(restore), what)
 }

@@ -90,12 +90,7 @@ func volumeUndelete() *cobra.Command {
 			return fmt.Sprintf("Tasks will restart on the data in %s.\n%s%sRestore it?",
 				describe(rows[0]), replacedText(rows[1:], describe), render.PausesText(render.UndeletePauses(rows)))
 		},
-		result: func(row *api.Volume) string {
-			if row.InTrash() {
-				return replacedResult(row)
-			}
-			return fmt.Sprintf("Restored volume %s on %s.", row.Id, row.NodeName)
-		},
+		result: undeletedResult,
 	}.command(&cobra.Command{
 		Use: "undelete STACK | STACK/VOLUME", Short: "Restore a volume from the trash",
 		Long: `Restore a copy that ` + "`orch volume ls --trash`" + ` lists: a volume that was removed,
@@ -114,6 +109,18 @@ tasks, and warns if they aren't ready.`,
 	})
 	cmd.Args = orStack(volumeArg)
 	return cmd
+}
+
+// undeletedResult returns what an undelete has done with a copy.
+func undeletedResult(row *api.Volume) string {
+	text := fmt.Sprintf("Restored volume %s on %s.", row.Id, row.NodeName)
+	if row.InTrash() {
+		text = replacedResult(row)
+	}
+	if replay := row.Origin.GetReplay(); replay != nil {
+		text += "\n" + render.NewBaseNote(replay)
+	}
+	return text
 }
 
 func volumePurge() *cobra.Command {
