@@ -3656,7 +3656,7 @@ type BackupOrder struct {
 	Repository *BackupRepository      `protobuf:"bytes,2,opt,name=repository,proto3" json:"repository,omitempty"` // unset for a snapshot
 	// verify, restore of a dump: the service's task, without networks and other data, in which the dump is loaded.
 	Loader        *Assignment          `protobuf:"bytes,3,opt,name=loader,proto3" json:"loader,omitempty"`
-	Job           *Assignment          `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`                                       // verify: likewise, the job that checks the data
+	Job           *Assignment          `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`                                       // verify: likewise, the job that checks the data; restore: the replay
 	Error         string               `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                                   // why the engine can't provide these; the node reports it as the run's error
 	Load          []string             `protobuf:"bytes,6,rep,name=load,proto3" json:"load,omitempty"`                                     // the command that reads the dump in the loader; see its secret_values
 	JobTimeout    *durationpb.Duration `protobuf:"bytes,7,opt,name=job_timeout,json=jobTimeout,proto3" json:"job_timeout,omitempty"`       // unset: only the run's deadline limits the job

@@ -16,8 +16,13 @@ import (
 func TestAReplayRunsInACopyOfTheHistorysTask(t *testing.T) {
 	w := simtest.New()
 	require.NoError(t, w.NodeUp(&api.Node{Id: "a", Name: "a"}))
-	history := &api.HistorySpec{Of: "data", Replay: []string{"replay", "all"}}
-	source := database("s", "archive", "pg:1", "/log", &api.VolumeSpec{Name: "log", History: history})
+	history := &api.HistorySpec{Of: "data", Spans: []string{"spans"}, Replay: []string{"replay", "all"}}
+	files := dumpBy("archive", "")
+	files.Consistency, files.Dump, files.Restore = api.ConsistencyLive, nil, nil
+	source := database("s", "archive", "pg:1", "/log", &api.VolumeSpec{Name: "log", History: history, Backup: files})
+	db := database("s", "db", "pg:2", "/db", &api.VolumeSpec{Name: "data", Backup: dumpBy("db", "load")}).Spec
+	source.Spec.Services = append(source.Spec.Services, db.Services...)
+	source.Spec.Volumes = append(source.Spec.Volumes, db.Volumes...)
 	_, err := w.ApplySource(source, "run")
 	require.NoError(t, err)
 	order := func(agentSet uint32) (*api.BackupOrder, error) {

@@ -1,6 +1,6 @@
-// Package scratch runs a task in isolation on a folder that stands in for one of its volumes: to load a dump, or to
-// check a backup. The task has no network, no ports, no sidecars and no other data of its stack, and no engine or
-// worker knows of it.
+// Package scratch runs a task in isolation on a folder that stands in for one of its volumes: to load a dump, replay
+// a history or check a backup. The task has no network, no ports, no sidecars and no other data of its stack, and no
+// engine or worker knows of it.
 //
 // Tasks run in a Space, which is a folder that exists for as long as anything of them may. So an agent that starts
 // knows whether it has to look for what the last one left.

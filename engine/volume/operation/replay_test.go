@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -18,7 +19,15 @@ func second(n int64) *timestamppb.Timestamp { return &timestamppb.Timestamp{Seco
 // newReplay returns a cluster in which shop/log is the history of shop/data, and a replay of it.
 func newReplay(t *testing.T) (*cluster, operation.Content) {
 	c := newCluster(t, service("db", "data"), service("archive", "log")).withBackups()
-	c.stack.Volumes[1].History = &api.HistorySpec{Of: "data", Replay: []string{"replay"}}
+	c.stack.Volumes[1].History = &api.HistorySpec{Of: "data", Spans: []string{"spans"}, Replay: []string{"replay"}}
+	hour := durationpb.New(time.Hour)
+	for i, vol := range c.stack.Volumes {
+		vol.Shared = false
+		vol.Backup = &api.BackupSpec{
+			Target: "offsite", Every: hour, MaxPause: hour, Timeout: hour, Keep: &api.BackupKeep{Daily: 1},
+			Service: c.stack.Services[i].Name, Consistency: api.ConsistencyLive,
+		}
+	}
 	c.release()
 	c.must(c.Advance(time.Minute))
 	replay := &api.Replay{History: "shop/log", Span: "a", Promised: second(10), Until: second(20)}
