@@ -50,7 +50,7 @@ func replay(
 	return replayed, os.Remove(resultFile)
 }
 
-// maxReplayResult is the most bytes of an api.ReplayResultFile.
+// maxReplayResult is the most bytes of an api.ReplayResultFile. It has two words, so this is not a user's limit.
 const maxReplayResult = 1 << 10
 
 var errInvalidReplayResult = errors.New(api.ReplayResultFile +
