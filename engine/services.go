@@ -77,6 +77,7 @@ func (e *Engine) operatorsAPI(exporter *metrics.Exporter) *clusterapi.Server {
 		Review:     e.reviews.Check,
 		Scaling:    e.scaling.Describe,
 		NoteTunnel: e.scaling.NoteTunnel,
+		Spans:      e.dispatcher.Spans,
 	}
 }
 

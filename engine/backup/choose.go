@@ -15,7 +15,7 @@ import (
 
 // choice is what a request for a restore means.
 type choice struct {
-	backup *api.Backup
+	backup *api.Backup // nil: only a replay can serve the request
 	row    *api.Volume // that gets the data; nil: a new one
 	node   *api.Node   // that the operator has named; may be nil
 }
@@ -37,6 +37,9 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (ch
 	if backup == nil {
 		backup = from.bestBackup(v, r)
 	}
+	if mayReplay(v, r) && from.row != nil {
+		return choice{backup: backup, row: from.row, node: named.node}, nil
+	}
 	if !fitsConfirmedPlan(backup, r) { // also if there is none, because the plan's backup has expired
 		return choice{}, planChanged(r.Volume)
 	}
@@ -45,6 +48,11 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (ch
 	}
 	row, err := destination(v, r, named.node, from.row)
 	return choice{backup: backup, row: row, node: named.node}, err
+}
+
+// mayReplay reports whether a request for one volume may do without a backup of that volume.
+func mayReplay(v state.View, r *api.RestoreVolumeRequest) bool {
+	return r.Recover && r.Backup == "" && v.HistoryOf(r.Volume) != nil && len(rowsInUse(v, r.Volume)) > 0
 }
 
 // namedRows is what the flags --backup and --node refer to. A field is nil without its flag.
@@ -73,7 +81,7 @@ func checkRestoreRequest(v state.View, r *api.RestoreVolumeRequest, unlisted *ap
 		return refuse(state.Invalid, "a recovery takes no --as, and --at can't be combined with --backup")
 	case r.Volume == api.ClusterSubject:
 		return refuse(state.Invalid, "the cluster's state isn't a volume: `orch cluster restore` restores it")
-	case len(Unexpired(v, r.Volume)) == 0 && unlisted == nil:
+	case len(Unexpired(v, r.Volume)) == 0 && unlisted == nil && !mayReplay(v, r):
 		return refuse(state.NotFound, "there is no backup of volume %q; `orch backup ls` lists the backups", r.Volume)
 	}
 	return nil

@@ -19,6 +19,7 @@ type source struct {
 
 // bestBackup returns the newest backup that a request allows, or nil. It avoids refuted ones, and discarded data.
 func (s source) bestBackup(v state.View, r *api.RestoreVolumeRequest) *api.Backup {
+	r = forVolume(v, r, s.row.GetId())
 	return newestAllowed(withoutDiscarded(v, s.backups, s.row, r), r)
 }
 

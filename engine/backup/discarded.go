@@ -77,10 +77,11 @@ func isSinceOrigin(b *api.Backup, row *api.Volume) bool {
 	return isSinceCreation(b, row) && row.Origin.Generation <= b.Generation && b.Generation <= row.Generation
 }
 
-// withoutDiscarded removes a row's backups of discarded data, unless the request names a time or a backup, or no good
-// one would be left. For a recovery, it also removes the backups that a restore has gone back past. row may be nil.
+// withoutDiscarded removes a row's backups of discarded data, unless the request names a backup or a time at which
+// that data may have been in use, or no good one would be left. For a recovery, it also removes the backups that a
+// restore has gone back past. row may be nil.
 func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *api.RestoreVolumeRequest) []*api.Backup {
-	if row == nil || r.At != nil || r.Backup != "" {
+	if row == nil || r.Backup != "" || !meansPresentData(v, row, r) {
 		return backups
 	}
 	kept := filter(backups, func(b *api.Backup) bool {
@@ -93,6 +94,27 @@ func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *a
 		return backups // discarded data is better than none
 	}
 	return kept
+}
+
+// Discarded returns the ids of a subject's backups whose data an undelete has replaced.
+func Discarded(v state.View, subject string) (ids []string) {
+	for _, t := range loadSubject(v, subject).tracks {
+		for _, b := range t.unexpired {
+			if t.isDiscarded(v, b) {
+				ids = append(ids, b.Id)
+			}
+		}
+	}
+	return ids
+}
+
+func (t *track) isDiscarded(v state.View, b *api.Backup) bool {
+	return t.row != nil && isDiscarded(v, b, t.row, t.unexpired)
+}
+
+// newestKept returns the newest backup that meets a condition and isn't discarded, or nil.
+func (t *track) newestKept(v state.View, meets func(*api.Backup) bool) *api.Backup {
+	return first(t.unexpired, func(b *api.Backup) bool { return meets(b) && !t.isDiscarded(v, b) })
 }
 
 // undeletedAt returns when a track's copy came out of the trash in place of the data in b, or else the zero time.

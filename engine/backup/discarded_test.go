@@ -1,7 +1,6 @@
 package backup_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -71,27 +70,15 @@ func TestBackupsOfDataThatWasDiscarded(t *testing.T) {
 			chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: id})
 			require.Equal(t, good[data].Id, chosen[data].Id)
 		}
+		require.Equal(t, good[data].Id, w.status().Last.Id)
+		require.Equal(t, []string{discarded[data].Id}, backup.Discarded(w.view(), data))
+		chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: timestamppb.New(w.Now)})
+		require.Equal(t, good[data].Id, chosen[data].Id)
 		chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: discarded[uploads].TakenAt})
 		require.Equal(t, discarded[data].Id, chosen[data].Id)
 		require.Contains(t, warnings[0], "more is lost")
 		require.Equal(t, map[string]string{data: good[data].Id, uploads: good[uploads].Id}, w.recovered())
 	})
-}
-
-// The advice still holds once the files that don't match have been backed up with their database.
-func TestTheWayBackToMatchingBackups(t *testing.T) {
-	w := newWorld(t)
-	w.run(blog(2 * time.Minute))
-	w.pass(time.Minute)
-	plan, err := w.Restore(&api.RestoreVolumeRequest{Volume: uploads})
-	w.must(err)
-	_, text, _ := strings.Cut(plan.Warnings[0], "`orch volume restore app --at ")
-	at, err := time.Parse(time.RFC3339, text[:strings.Index(text, "`")])
-	w.must(err)
-	w.pass(10 * time.Minute)
-	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: timestamppb.New(at)})
-	require.Equal(t, plan.Volumes[0].Backup.Id, chosen[uploads].Id)
-	require.Contains(t, chosen[uploads].Set.Follows, chosen[data].ShortID())
 }
 
 func TestAMoveDoesNotHideARestore(t *testing.T) {

@@ -1,8 +1,6 @@
 package backup
 
 import (
-	"slices"
-
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -31,9 +29,9 @@ func SpanQueries(v state.View, r *api.RestoreVolumeRequest) (all []SpanQuery) {
 	}
 	stack := api.StackOfSubject(r.Volume)
 	for _, h := range spec.Histories(v.ReleaseInForce(stack).GetSpec()) {
-		if r.Recover && !slices.ContainsFunc(loadSubject(v, api.VolumeID(stack, h.Of)).tracks, func(t *track) bool {
-			return t.needsRecovery(v)
-		}) {
+		db := loadSubject(v, api.VolumeID(stack, h.Of)).track("", "")
+		isLost := db != nil && db.needsRecovery(v)
+		if r.Recover && !isLost {
 			continue
 		}
 		id := api.VolumeID(stack, h.Volume)

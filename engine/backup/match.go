@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -27,6 +29,26 @@ type part struct {
 	*track
 	candidates []*api.Backup // among which matching chooses, newest first
 	chosen     *api.Backup   // nil: it keeps its data, unless it has candidates and is yet to be matched
+
+	replay      operation.Content // set if it is filled from its history; chosen then stands for that
+	refusal     error             // why it can't be restored
+	notes       []string          // warnings about its own choice
+	isExplained bool              // its notes say how it fails to match, so it isn't compared with other parts
+	isRecovered bool              // an earlier command has already given it the chosen data
+}
+
+func (p *part) note(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}
+
+func (p *part) isReplayed() bool { return p.replay.Replay != nil }
+
+// content returns what a part is filled with, or the zero value. p may be nil.
+func (p *part) content() operation.Content {
+	if p == nil {
+		return operation.Content{}
+	}
+	return cmp.Or(p.replay, operation.Content{Backup: p.chosen})
 }
 
 // keepsData reports whether a part that has been matched gets no backup.
@@ -45,13 +67,15 @@ func (t *track) allowedBackups(v state.View, r *api.RestoreVolumeRequest) []*api
 }
 
 // partsAround returns the matched parts for a request about one row.
-func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice) (all parts) {
-	for _, t := range declaredByRank(subjectsOf(v, c.row.Stack())) {
+func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice, found Findings, now time.Time) (all parts) {
+	for _, t := range withoutHistories(v, declaredByRank(subjectsOf(v, c.row.Stack()))) {
 		switch {
 		case r.Recover:
-			all = append(all, t.partInRecovery(v, r, c))
+			all = append(all, t.partInRecovery(v, r, c, found, now))
 		case t.row.Key() == c.row.Key():
-			all = append(all, &part{track: t, chosen: c.backup})
+			p := &part{track: t, chosen: c.backup}
+			p.noteUnusedHistory(v, r)
+			all = append(all, p)
 		default: // a restore leaves the other volumes alone, and only warns if they don't match
 			all = append(all, &part{track: t})
 		}
@@ -62,19 +86,26 @@ func partsAround(v state.View, r *api.RestoreVolumeRequest, c choice) (all parts
 
 // partInRecovery returns a track's part in the recovery of c.row. The volumes that were lost with that row are matched
 // even if another command recovers them, earlier or later, so that all commands arrive at the same set.
-func (t *track) partInRecovery(v state.View, r *api.RestoreVolumeRequest, c choice) *part {
+func (t *track) partInRecovery(
+	v state.View, r *api.RestoreVolumeRequest, c choice, found Findings, now time.Time,
+) *part {
 	p := &part{track: t}
 	if t.needsRecovery(v) {
 		p.candidates = t.allowedBackups(v, r)
 	}
-	switch {
-	case t.row.Key() != c.row.Key():
+	isRequested := t.row.Key() == c.row.Key()
+	if !isRequested {
 		// An earlier command may have recovered this volume from the same loss, which fixes its backup. c.row was
 		// intact when c.backup was taken, so a recovery from before then was about another loss.
-		p.chosen = t.backupOfRecoverySince(takenAt(c.backup))
-	case r.Backup != "":
+		p.followRecoverySince(v, takenAt(c.backup))
+	} else if r.Backup != "" {
 		p.chosen = c.backup // the operator has named it, and the others have to match it
-	case len(p.candidates) == 0:
+		p.noteUnusedHistory(v, r)
+	}
+	if p.chosen == nil && t.needsRecovery(v) {
+		p.useHistory(v, r, found, now)
+	}
+	if isRequested && p.chosen == nil && len(p.candidates) == 0 {
 		p.chosen = c.backup // there is nothing to match, as for a replica that could also be refilled
 	}
 	return p
@@ -85,18 +116,25 @@ func (t *track) needsRecovery(v state.View) bool {
 	return t.row != nil && operation.IsLost(v, t.row) && !v.CanRefill(t.row)
 }
 
-// backupOfRecoverySince returns the backup that a track gets or has got from a recovery that started after a time, or
-// nil.
-func (t *track) backupOfRecoverySince(since time.Time) *api.Backup {
-	op := t.row.GetOperation()
+// followRecoverySince chooses what a part gets or has got from a recovery that started after a time, if there is one.
+func (p *part) followRecoverySince(v state.View, since time.Time) {
+	op := p.row.GetOperation()
 	if op.GetKind() != api.OperationRecover || !op.StartedAt.AsTime().After(since) {
-		return nil
+		return
 	}
-	if !t.row.Busy() && !op.Committed() {
-		return nil // it has ended without changing the data
+	if !p.row.Busy() && !op.Committed() {
+		return // it has ended without changing the data
+	}
+	if op.Committed() && p.needsRecovery(v) {
+		return // it is lost again, and may have newer data by now
+	}
+	p.isRecovered = op.Committed()
+	if op.Replay != nil {
+		p.setReplay(operation.Content{Replay: op.Replay})
+		return
 	}
 	// An operation doesn't store the id of its backup, only that backup's time.
-	return first(t.unexpired, func(b *api.Backup) bool { return proto.Equal(b.TakenAt, op.TakenAt) })
+	p.chosen = first(p.unexpired, func(b *api.Backup) bool { return proto.Equal(b.TakenAt, op.TakenAt) })
 }
 
 // match chooses the backups that aren't chosen yet, from the files to the databases.
@@ -192,10 +230,31 @@ func (p *part) hasRow(row *api.Volume) bool {
 	return p.id == row.Id && (p.row == nil || p.row.Key() == row.Key())
 }
 
-// chosenFor returns the backup that was chosen for a row, or nil.
-func (all parts) chosenFor(row *api.Volume) *api.Backup {
-	if p := first(all, func(p *part) bool { return p.hasRow(row) }); p != nil {
-		return p.chosen
+// of returns the part of a row, or nil.
+func (all parts) of(row *api.Volume) *part {
+	return first(all, func(p *part) bool { return p.hasRow(row) })
+}
+
+// refusalFor returns why a row can't be restored, or nil.
+func (all parts) refusalFor(row *api.Volume) error {
+	if p := all.of(row); p != nil {
+		return p.refusal
 	}
 	return nil
+}
+
+// follow gives the parts what an operation in progress restores, so that a repeated command warns about that.
+func (all parts) follow(running *operation.Started) {
+	for i, row := range running.Rows {
+		p, run := all.of(row), running.Runs[i]
+		switch {
+		case p == nil:
+			continue
+		case run.Replay != nil:
+			p.setReplay(operation.Content{Backup: run.Backup, Replay: run.Replay})
+			p.notes = nil
+		case p.chosen.GetId() != run.Backup.GetId():
+			*p = part{track: p.track, chosen: run.Backup}
+		}
+	}
 }

@@ -6,14 +6,23 @@ import (
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/internal/span"
 )
 
 // warnings returns how the chosen backups fail to match the rest of their stack. rows are the rows that this command
 // restores. A pair of parts is only compared if the command restores at least one of them.
-func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (texts []string) {
+func (all parts) warnings(
+	v state.View, rows []*api.Volume, r *api.RestoreVolumeRequest, now time.Time,
+) (texts []string) {
 	isRestored := func(p *part) bool { return slices.ContainsFunc(rows, p.hasRow) }
 	for i, p := range all {
+		if isRestored(p) || p.isExplained {
+			texts = append(texts, p.notes...)
+		}
+		if p.isExplained {
+			continue
+		}
 		if text := p.skippedWarning(r); text != "" && isRestored(p) {
 			texts = append(texts, text)
 		}
@@ -24,7 +33,7 @@ func (all parts) warnings(rows []*api.Volume, r *api.RestoreVolumeRequest) (text
 			if earlier.keepsData() && api.IsStackName(r.Volume) {
 				continue // in the restore of a stack, leftOutWarnings names the volumes that keep their data
 			}
-			if text := mismatchWarning(earlier, p); text != "" {
+			if text := mismatchWarning(v, r, earlier, p, now); text != "" {
 				texts = append(texts, text)
 				break // one mismatch for each part is enough
 			}
@@ -39,16 +48,13 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) { // p.chosen may be nil
 		return ""
 	}
-	command := fmt.Sprintf("`orch volume restore %s --backup %s`", p.id, newest.ShortID())
-	if r.Recover {
-		command = fmt.Sprintf("`orch volume recover %s --backup %s`", p.id, newest.ShortID())
-	}
+	command := fmt.Sprintf("`orch volume %s %s --backup %s`", commandOf(r), p.id, newest.ShortID())
 	return fmt.Sprintf("backup %s of %s is newer, but is skipped, as its set is incomplete; %s chooses it anyway",
 		newest.ShortID(), p.id, command)
 }
 
 // mismatchWarning returns a warning if a database will be newer than some files, or else "".
-func mismatchWarning(db, files *part) string {
+func mismatchWarning(v state.View, r *api.RestoreVolumeRequest, db, files *part, now time.Time) string {
 	if files.keepsData() {
 		return ""
 	}
@@ -58,25 +64,69 @@ func mismatchWarning(db, files *part) string {
 	if db.rank != rankDatabase && files.rank != rankFiles {
 		return "" // neither is recognized as a database or as files
 	}
-	const harm = "so it may refer to files that are missing"
-	filesAt := takenAt(files.chosen)
-	if db.keepsData() {
-		if !db.hasData() {
-			return ""
+	filesLostAt := lastWriteAt(v, files.row, now)
+	switch {
+	case db.keepsData() && !db.hasData():
+		return ""
+	case db.keepsData() || db.hasServedWith(v, files, now):
+		return missingFilesWarning(v, db.id+" keeps its data", files, filesLostAt)
+	case db.isReplayed() && files.hasServedWith(v, db, now):
+		return "" // the files are intact, and their own recovery has said what they lack
+	case db.isReplayed():
+		until := span.Earlier(filesLostAt, lastWriteAt(v, db.row, now))
+		if end := db.replay.Replay.Until; end != nil {
+			until = span.Earlier(until, end.AsTime())
 		}
-		// The next backups will preserve this mismatch, so the advised command needs --at. The format drops fractions
-		// of a second, so a second is added to include the files' backup.
-		return fmt.Sprintf("%s keeps its data, which is newer than the backup of %s, %s; "+
-			"`orch volume restore %s --at %s` takes both back to matching backups", db.id, files.id, harm,
-			api.StackOfSubject(db.id), filesAt.Add(time.Second).UTC().Format(time.RFC3339))
+		return missingFilesWarning(v, db.id+" is replayed from its history", files, until)
 	}
-	// Even outside a set, the two match if the files were backed up after the database had been read.
-	if follows(files.chosen, db.chosen) || !filesAt.Before(readUntil(db.chosen)) {
+	return olderFilesWarning(r, db, files)
+}
+
+// hasServedWith reports whether a part was recovered before another one was lost, so that both have been in use since.
+func (p *part) hasServedWith(v state.View, lost *part, now time.Time) bool {
+	if !p.isRecovered || lost.row == nil {
+		return false
+	}
+	if lost.row.Restored && v.Node(lost.row.NodeId) == nil {
+		return false // it was lost before the cluster was restored, at an unknown time
+	}
+	return p.row.ChosenAt.AsTime().Before(lastWriteAt(v, lost.row, now))
+}
+
+// missingFilesWarning names the files that a database refers to in vain, if it has its rows up to a time. Taking the
+// database back would bring none of them back, so that isn't advised.
+func missingFilesWarning(v state.View, cause string, files *part, until time.Time) string {
+	if !takenAt(files.chosen).Before(until) {
 		return ""
 	}
-	gap := max(takenAt(db.chosen).Sub(filesAt), time.Second).Round(time.Second)
-	return fmt.Sprintf("the files in %s are %s older than the database in %s, %s; `orch backup ls %[3]s` lists "+
-		"its older backups", files.id, span.Format(gap), db.id, harm)
+	return fmt.Sprintf("%s, so it may refer to files that are missing: any that were written to %s %s%s",
+		cause, files.id, formatPeriod(takenAt(files.chosen), until), files.adviseAddingReplaced(v))
+}
+
+// olderFilesWarning is mismatchWarning for two parts that both get a backup.
+func olderFilesWarning(r *api.RestoreVolumeRequest, db, files *part) string {
+	// Even outside a set, the two match if the files were backed up after the database had been read.
+	filesAt := takenAt(files.chosen)
+	isMatch := func(b *api.Backup) bool { return follows(files.chosen, b) || !filesAt.Before(readUntil(b)) }
+	if isMatch(db.chosen) {
+		return ""
+	}
+	advice := fmt.Sprintf("`orch backup ls %s` lists its older backups", db.id)
+	match := first(filter(db.candidates, isGood), isMatch)
+	if r.Recover && match != nil && !db.row.Busy() {
+		advice = fmt.Sprintf("`orch volume recover %s --backup %s` matches the files instead, but loses %s more of "+
+			"its writes", db.id, match.ShortID(), formatGap(takenAt(match), takenAt(db.chosen)))
+	}
+	return fmt.Sprintf("the files in %s are %s older than the database in %s, so it may refer to files that are "+
+		"missing; %s", files.id, formatGap(filesAt, takenAt(db.chosen)), db.id, advice)
+}
+
+func formatGap(from, to time.Time) string {
+	return span.Format(max(to.Sub(from), time.Second).Round(time.Second))
+}
+
+func formatPeriod(from, to time.Time) string {
+	return fmt.Sprintf("in the %s from %s to %s", formatGap(from, to), formatTime(from), formatTime(to))
 }
 
 // readUntil returns the time after which nothing that was written is in a backup. A dump or a live backup is read while

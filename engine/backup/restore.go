@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -44,7 +45,7 @@ func RestoreWith(
 	v state.View, r *api.RestoreVolumeRequest, found Findings, id, by string, now time.Time,
 ) (*Restoration, error) {
 	if api.IsStackName(r.Volume) {
-		return restoreStack(v, r, id, by, now)
+		return restoreStack(v, r, found, id, by, now)
 	}
 	c, err := choose(v, r, found.Unlisted)
 	if err != nil {
@@ -53,45 +54,54 @@ func RestoreWith(
 	// A volume that gets its own data back should match the rest of its stack, even if that takes an older backup.
 	var matched parts
 	if c.row != nil && r.As == "" {
-		matched = partsAround(v, r, c)
-		c.backup = cmp.Or(matched.chosenFor(c.row), c.backup)
+		matched = partsAround(v, r, c, found, now)
 	}
-	started := sameOperationInProgress(v, r, c)
-	if started == nil {
-		started, err = startRestore(v, r, c, matched, id, by, now)
-		if err != nil {
-			return nil, err
-		}
+	content := cmp.Or(matched.of(c.row).content(), operation.Content{Backup: c.backup})
+	started := sameOperationInProgress(v, r, c, content)
+	if started != nil {
+		matched.follow(started)
+	} else if started, err = startRestore(v, r, c, content, matched, id, by, now); err != nil {
+		return nil, err
 	}
-	warnings := append(matched.warnings(started.Rows, r), otherVolumeWarnings(v, started)...)
+	warnings := slices.Concat(
+		shortenedHistoryWarnings(v, forVolume(v, r, r.Volume), c),
+		matched.warnings(v, started.Rows, r, now),
+		otherVolumeWarnings(v, started),
+	)
 	return describePlan(v, r, started, warnings, now)
 }
 
 // startRestore returns a new operation for a request. The recovery of a volume that has no row is a plain restore.
 func startRestore(
-	v state.View, r *api.RestoreVolumeRequest, c choice, matched parts, id, by string, now time.Time,
+	v state.View, r *api.RestoreVolumeRequest, c choice, content operation.Content, matched parts,
+	id, by string, now time.Time,
 ) (*operation.Started, error) {
 	if !r.Recover || c.row == nil {
 		return operation.Restore(v, operation.RestoreRequest{
 			ID: id, By: by, Volume: cmp.Or(r.As, r.Volume), Row: c.row, Node: c.node.GetId(),
-			Content: operation.Content{Backup: c.backup},
+			Content: content,
 		}, now)
 	}
 	// A recovery also brings back the other volumes that the same tasks need.
+	var refusal error
 	contentOf := func(row *api.Volume) operation.Content {
+		refusal = cmp.Or(refusal, matched.refusalFor(row))
 		if row.Id == r.Volume {
-			return operation.Content{Backup: c.backup}
+			return content
 		}
 		unmatched := source{row, backupsOfRow(v, row)}.bestBackup(v, r)
-		return operation.Content{Backup: cmp.Or(matched.chosenFor(row), unmatched)}
+		return cmp.Or(matched.of(row).content(), operation.Content{Backup: unmatched})
 	}
 	request := operation.RecoverRequest{ID: id, By: by, Row: c.row, Node: c.node.GetId(), ContentOf: contentOf}
-	return operation.Recover(v, request, now)
+	started, err := operation.Recover(v, request, now)
+	return started, cmp.Or(refusal, err)
 }
 
 // sameOperationInProgress returns the operation that already does what a request asks for, or nil. So a command that is
 // repeated follows that operation, instead of being refused.
-func sameOperationInProgress(v state.View, r *api.RestoreVolumeRequest, c choice) *operation.Started {
+func sameOperationInProgress(
+	v state.View, r *api.RestoreVolumeRequest, c choice, content operation.Content,
+) *operation.Started {
 	op := c.row.GetOperation()
 	if !c.row.Busy() || !volumeop.Of(op).Restores {
 		return nil
@@ -99,18 +109,27 @@ func sameOperationInProgress(v state.View, r *api.RestoreVolumeRequest, c choice
 	isRecovery := op.Kind == api.OperationRecover
 	createsRow := !isRecovery && !c.row.Exists // then both commands start the same restore; see startRestore
 	isSameCommand := isRecovery == r.Recover || createsRow
-	if !isSameCommand || op.RunSubject != r.Volume { // RunSubject is the volume whose backup it reads
+	if !isSameCommand || state.RestoredFrom(c.row) != r.Volume {
 		return nil
 	}
 	if c.node != nil && c.node.Id != op.Target {
 		return nil
 	}
-	// A request that names no backup follows the operation, whichever backup that restores.
-	namesBackup := r.Backup != "" || r.At != nil
-	if namesBackup && !op.TakenAt.AsTime().Equal(takenAt(c.backup)) {
+	if !restoresSameData(op, content, r) {
 		return nil
 	}
 	return resumed(v, op)
+}
+
+// restoresSameData reports whether a row's operation serves a request, which would fill the row with some content.
+func restoresSameData(op *api.VolumeOperation, content operation.Content, r *api.RestoreVolumeRequest) bool {
+	if r.Backup == "" && r.At == nil {
+		return true // a request that names no backup follows the operation, whatever that restores
+	}
+	if op.Replay != nil {
+		return r.At != nil && isSameReplay(op.Replay, content.Replay, r)
+	}
+	return content.Replay == nil && op.TakenAt.AsTime().Equal(takenAt(content.Backup))
 }
 
 // resumed returns a restore that is in progress, or nil if its runs are gone.

@@ -11,6 +11,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
+	"orch/internal/span"
 )
 
 // describePlan returns the answer to a request for an operation, with warnings about each backup and the given ones.
@@ -20,6 +21,13 @@ func describePlan(
 	out := &Restoration{Started: started}
 	for i, row := range started.Rows {
 		run := started.Runs[i] // each row has one
+		if run.Replay != nil {
+			if !keepsConfirmedPromise(run.Replay, row.Id, r) {
+				return nil, planChanged(r.Volume)
+			}
+			out.addReplay(v, row, run, now)
+			continue
+		}
 		if !fitsConfirmedPlan(run.Backup, r) {
 			return nil, planChanged(r.Volume)
 		}
@@ -35,6 +43,19 @@ func describePlan(
 		out.warn(text)
 	}
 	return out, nil
+}
+
+// addReplay describes a run that fills a row from its history.
+func (r *Restoration) addReplay(v state.View, row *api.Volume, run *api.BackupRun, now time.Time) {
+	restored := &api.RestoredVolume{
+		Id: row.Id, Node: run.NodeName, Replay: run.Replay,
+		Backup: standInForReplay(row.Id, operation.Content{Backup: run.Backup, Replay: run.Replay}),
+	}
+	if row.Exists {
+		// A node that was only cut off has written on after it was marked as down.
+		restored.WrittenUntil = timestamppb.New(span.Later(lastWriteAt(v, row, now), run.Replay.Promised.AsTime()))
+	}
+	r.Volumes = append(r.Volumes, restored)
 }
 
 // addVolume describes what a run restores into a row and, for a dump, which service loads it.
@@ -79,4 +100,26 @@ func writtenUntil(v state.View, row *api.Volume, now time.Time) *timestamppb.Tim
 		}
 	}
 	return timestamppb.New(now)
+}
+
+// lastWriteAt is writtenUntil for a row's service, which goes on until its last replica is lost. row may be nil.
+func lastWriteAt(v state.View, row *api.Volume, now time.Time) time.Time {
+	if !row.GetExists() {
+		return now
+	}
+	last := writtenUntil(v, row, now).AsTime()
+	if !v.IsReplicaVolume(row) {
+		return last
+	}
+	stack := v.ReleaseInForce(row.Stack()).GetSpec()
+	declared := first(stack.GetVolumes(), func(vol *api.VolumeSpec) bool {
+		return vol.Replica && spec.MayName(vol.Name, row.Name())
+	})
+	for _, other := range v.VolumesOf(row.Stack()) {
+		isPeer := !other.InTrash() && spec.MayName(declared.GetName(), other.Name())
+		if isPeer && operation.IsLost(v, other) {
+			last = span.Later(last, writtenUntil(v, other, now).AsTime())
+		}
+	}
+	return last
 }

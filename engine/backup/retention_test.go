@@ -14,15 +14,15 @@ import (
 	"orch/engine/api"
 )
 
-// history is the backups of one track, to which retention is applied after each new one.
-type history struct {
+// timeline is the backups of one track, to which retention is applied after each new one.
+type timeline struct {
 	now  time.Time
 	kept []*api.Backup // newest first
 }
 
 var sunday = time.Date(2030, 12, 29, 20, 10, 0, 0, time.UTC)
 
-func (h *history) add(b *api.Backup) {
+func (h *timeline) add(b *api.Backup) {
 	b.TakenAt = timestamppb.New(h.now)
 	all := append([]*api.Backup{b}, h.kept...)
 	kept := retained(all, b.Spec.Keep, h.now)
@@ -43,7 +43,7 @@ func drawSpec(t *rapid.T) *api.BackupSpec {
 // A steady schedule keeps what the manual says, which is worked out here from the calendar, and little else.
 func TestRetentionOfASteadySchedule(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		spec, h := drawSpec(t), &history{now: sunday}
+		spec, h := drawSpec(t), &timeline{now: sunday}
 		var made []*api.Backup
 		for range rapid.IntRange(1, 150).Draw(t, "backups") {
 			h.now = h.now.Add(spec.Every.AsDuration())
@@ -76,7 +76,7 @@ func TestRetentionOfASteadySchedule(t *testing.T) {
 // Whatever a deployer does, the scheduled backups of earlier periods last as long as their own policy has promised.
 func TestRetentionSurvivesADeployer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		spec, h := drawSpec(t), &history{now: sunday}
+		spec, h := drawSpec(t), &timeline{now: sunday}
 		for range rapid.IntRange(1, 60).Draw(t, "backups") {
 			h.now = h.now.Add(spec.Every.AsDuration())
 			h.add(&api.Backup{Spec: spec, Size: 100})
@@ -118,7 +118,7 @@ func TestRetentionSurvivesADeployer(t *testing.T) {
 }
 
 func TestAFormerPolicyEnds(t *testing.T) {
-	h := &history{now: sunday}
+	h := &timeline{now: sunday}
 	for _, keep := range []*api.BackupKeep{{Daily: 10}, {Daily: 2}} {
 		for range 10 {
 			h.now = h.now.Add(day)

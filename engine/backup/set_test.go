@@ -237,6 +237,7 @@ func TestRequests(t *testing.T) {
 	chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: data, Recover: true})
 	require.Equal(t, backup.Unexpired(w.view(), data)[0].Id, chosen[data].Id)
 	require.Contains(t, warnings[0], "older than the database")
+	require.Contains(t, warnings[0], "`orch volume recover app/data --backup "+files.Set.Follows[0]+"` matches")
 }
 
 // The first recovery skips the database's newest backup. If only the database is lost next, so does the second.

@@ -74,7 +74,9 @@ func requestStack(
 }
 
 // restoreStack is Restore for all volumes of a stack, which get matching backups in one operation.
-func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
+func restoreStack(
+	v state.View, r *api.RestoreVolumeRequest, found Findings, id, by string, now time.Time,
+) (*Restoration, error) {
 	namesSource := r.Backup != "" || r.From != ""
 	namesDestination := r.As != "" || r.Node != ""
 	if r.Recover || namesSource || namesDestination {
@@ -86,15 +88,22 @@ func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now 
 		return nil, err
 	}
 	var all parts
-	for _, t := range tracks {
-		all = append(all, &part{track: t, candidates: t.allowedBackups(v, r)})
+	for _, t := range withoutHistories(v, tracks) {
+		p := &part{track: t, candidates: t.allowedBackups(v, r)}
+		if isPointInTime(r) {
+			p.useHistory(v, r, found, now)
+		} else {
+			p.noteUnusedHistory(v, r)
+		}
+		all = append(all, p)
 	}
+	all.matchReplays(v, r)
 	all.match(r)
 	started, err := all.startOrResume(v, r, id, by, now)
 	if err != nil {
 		return nil, err
 	}
-	warnings := append(all.warnings(started.Rows, r), leftOutWarnings(v, r.Volume, started.Operation)...)
+	warnings := append(all.warnings(v, started.Rows, r, now), all.leftOutWarnings(v, r.Volume, started.Operation)...)
 	return describePlan(v, r, started, warnings, now)
 }
 
@@ -102,41 +111,57 @@ func restoreStack(v state.View, r *api.RestoreVolumeRequest, id, by string, now 
 func (all parts) startOrResume(
 	v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time,
 ) (*operation.Started, error) {
+	// A repeated command only follows that operation, and adds no volumes to it.
+	if running := all.stackRestoreInProgress(v, r); running != nil {
+		all.follow(running)
+		return running, nil
+	}
 	var requests []operation.RestoreRequest
-	var running *operation.Started
 	for _, p := range all {
-		if p.isBeingRestoredWithStack(r) {
-			running = resumed(v, p.row.Operation)
-		} else if !p.keepsData() {
+		if p.refusal != nil {
+			return nil, p.refusal
+		}
+		if !p.keepsData() {
 			requests = append(requests, operation.RestoreRequest{
-				ID: id, By: by, Volume: p.id, Row: p.row, Content: operation.Content{Backup: p.chosen},
+				ID: id, By: by, Volume: p.id, Row: p.row, Content: p.content(),
 			})
 		}
 	}
 	switch {
-	case running != nil: // a repeated command only follows that operation, and adds no volumes to it
-		return running, nil
 	case len(requests) > 0:
 		return operation.RestoreStack(v, requests, now)
-	case r.At != nil:
+	case r.At != nil && len(all) > 0:
 		return nil, refuse(state.NotFound, "stack %q has no backup from %s or earlier; `orch backup ls %s` lists "+
 			"one volume's backups", r.Volume, r.At.AsTime().Format(time.RFC3339), all[0].id)
 	}
 	return nil, refuse(state.NotFound, "stack %q has no backup yet; `orch backup run %[1]s` makes one", r.Volume)
 }
 
-// isBeingRestoredWithStack reports whether a part's operation already does what a request for its stack asks for.
-func (p *part) isBeingRestoredWithStack(r *api.RestoreVolumeRequest) bool {
-	if !p.row.Busy() || !p.row.Operation.OfStack {
-		return false
+// stackRestoreInProgress returns the operation that already does what a request for a stack asks for, or nil.
+func (all parts) stackRestoreInProgress(v state.View, r *api.RestoreVolumeRequest) *operation.Started {
+	busy := filter(all, func(p *part) bool { return p.row.Busy() && p.row.Operation.OfStack })
+	// Files get the same backup for many times, so only a replay shows whether the time is the same.
+	replayed := filter(busy, func(p *part) bool { return p.isReplayed() || p.row.Operation.Replay != nil })
+	if len(replayed) > 0 {
+		busy = replayed
 	}
-	return r.At == nil || p.row.Operation.TakenAt.AsTime().Equal(takenAt(p.chosen))
+	for _, p := range busy {
+		if restoresSameData(p.row.Operation, p.content(), r) {
+			return resumed(v, p.row.Operation)
+		}
+	}
+	return nil
 }
 
 // leftOutWarnings names the volumes in use that the restore of their stack leaves out. Replicas aren't named, as only
 // the first one is meant to have backups.
-func leftOutWarnings(v state.View, stack string, op *api.VolumeOperation) (texts []string) {
+func (all parts) leftOutWarnings(v state.View, stack string, op *api.VolumeOperation) (texts []string) {
 	for _, row := range v.VolumesOf(stack) {
+		p := all.of(row)
+		isExplained := p != nil && p.isExplained
+		if isExplained || v.HistoryIn(row.Id) != nil {
+			continue
+		}
 		isInUse := !row.InTrash() && row.Exists && len(v.VolumeUsers(row)) > 0
 		if isInUse && !v.IsReplicaVolume(row) && !slices.Contains(op.Rows, row.Key()) {
 			texts = append(texts, fmt.Sprintf("%s has no backup to restore, so it keeps its present data", row.Id))

@@ -47,8 +47,12 @@ func (s *subject) statuses(v state.View, now time.Time) (all []*api.BackupStatus
 func (t *track) status(v state.View, now time.Time) *api.BackupStatus {
 	st := &api.BackupStatus{
 		Subject: t.id, Copy: t.copy, Node: t.row.GetNodeName(), Spec: t.spec, State: api.BackupOff,
-		Last: t.newestGood(), Verified: first(t.unexpired, isVerified), Count: uint32(len(t.unexpired)),
+		Last: t.newestKept(v, isGood), Verified: first(t.unexpired, isVerified), Count: uint32(len(t.unexpired)),
 		Runs: filter(t.openRuns, t.owns),
+	}
+	if st.Last == nil && t.newestGood() != nil { // a recovery would take it, as that is better than nothing
+		st.Last = t.newestGood()
+		st.Note = "all of its backups have data that an undelete has since replaced"
 	}
 	for _, kind := range []string{api.RunBackup, api.RunVerify, api.RunRestore, api.RunForget} {
 		if run := t.lastRun(kind); run != nil {

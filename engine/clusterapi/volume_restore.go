@@ -58,7 +58,11 @@ func (s *Server) RestoreVolume(
 		out = describeRestore(v, plan)
 		var filled []string
 		for _, x := range plan.Volumes {
-			filled = append(filled, fmt.Sprintf("backup %s into %s", x.Backup.ShortID(), x.Id))
+			source := "backup " + x.Backup.ShortID()
+			if x.Replay != nil {
+				source = fmt.Sprintf("%s until %s", x.Replay.History, x.Replay.Promised.AsTime().Format(time.RFC3339))
+			}
+			filled = append(filled, source+" into "+x.Id)
 		}
 		audit.Describe(ctx, &api.AuditEntry{Detail: strings.Join(filled, ", ") + " on " + out.Move.To})
 		if changes := plan.Changes(); changes != nil {

@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/volume/operation"
+	"orch/internal/span"
+)
+
+// This file decides whether a database is replayed from its history, and up to which time.
+
+// replayChoice is what a history can do for a request. It has a replay, a reason for the dump, or a refusal.
+type replayChoice struct {
+	operation.Content
+	isEstimate bool   // the history hasn't confirmed the promised time
+	whyDump    string // why the database gets one of its own backups
+	refusal    error
+}
+
+func useDump(format string, args ...any) replayChoice {
+	return replayChoice{whyDump: fmt.Sprintf(format, args...)}
+}
+
+// chooseReplay decides for a database. It also returns a dump if that is newer than what the history has.
+func (h *history) chooseReplay(r *api.RestoreVolumeRequest) (replayChoice, *api.Backup) {
+	if h.v.Cluster().GetVersion() < state.ReplaysHistories {
+		return useDump("an engine is too old to replay %s; `orch upgrade` upgrades it", h.id), nil
+	}
+	if !h.canCapture() && h.newestGood() == nil {
+		return useDump("%s has no good backup, and can't be backed up now", h.id), nil
+	}
+	dump := h.newestDump(r)
+	var c replayChoice
+	switch {
+	case r.At == nil:
+		c = h.toEnd(r)
+	case h.hasResponded && h.canCapture():
+		c = h.toTimeInSpans(r, dump)
+	default:
+		c = h.toTimeInBackups(r)
+	}
+	if c.Replay == nil {
+		return c, nil
+	}
+	// An estimate is low on purpose, so it would lose against a dump that the history has long passed.
+	reach := c.Replay.Promised.AsTime()
+	if c.isEstimate && c.Replay.Until == nil {
+		reach = h.readableUntil().Add(-historyLag)
+	}
+	if takenAt(dump).After(reach) {
+		return useDump("%s is only known to reach %s, and the backup is newer", h.id, formatTime(reach)), dump
+	}
+	return c, nil
+}
+
+// newestDump returns the database's newest good backup that a request allows, without any discarded data, or nil.
+func (h *history) newestDump(r *api.RestoreVolumeRequest) *api.Backup {
+	row := h.db.row
+	return first(h.db.unexpired, func(b *api.Backup) bool {
+		if !isGood(b) || !fitsRequestedTime(b, r) {
+			return false
+		}
+		if row == nil || !meansPresentData(h.v, row, r) {
+			return true
+		}
+		return !isUndoneByRestore(h.v, b, row) && !isDiscarded(h.v, b, row, h.db.unexpired)
+	})
+}
+
+// toEnd replays all that the history has of the database's present data.
+func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
+	if !h.hasResponded {
+		return h.toEstimatedEnd()
+	}
+	s := h.spanOfPresentData()
+	if s == nil {
+		return h.toOrigin()
+	}
+	// The node is only cut off from the leader. What its clients commit after the capture would be lost unnoticed.
+	if r.Recover && h.isGrowing(s) {
+		return replayChoice{refusal: refuse(state.InUse, "cannot recover volume %q: its service still writes to %s, "+
+			"so node %q is only cut off, or orch has stopped there; bring the node back, or turn its host off and "+
+			"run the command again", h.db.id, h.id, h.db.row.NodeName)}
+	}
+	if !h.canCapture() && h.readableUntil().Before(s.To.AsTime().Add(historyLag)) {
+		return h.toEstimatedEnd()
+	}
+	return replayChoice{Content: h.fromNewest(&api.Replay{History: h.id, Span: s.Id, Promised: s.To})}
+}
+
+// toEstimatedEnd replays the newest span without knowing it. The promise lies after the end of any discarded data, so
+// a replay of that would fail.
+func (h *history) toEstimatedEnd() replayChoice {
+	end := h.estimatedEnd()
+	margin := spanStartTime
+	if rivalOfUndelete(h.v, h.db.row) != nil {
+		margin = taskStopTime
+	}
+	if end.Before(replacedAt(h.v, h.db.row).Add(margin)) {
+		return h.toOrigin()
+	}
+	replay := &api.Replay{History: h.id, Promised: timestamppb.New(end)}
+	return replayChoice{Content: h.fromNewest(replay), isEstimate: true}
+}
+
+// toOrigin repeats the replay that made the database's data, as the history has recorded nothing of it since.
+func (h *history) toOrigin() replayChoice {
+	origin := h.db.row.GetOrigin()
+	id := origin.GetReplay().GetSpan()
+	isListed := slices.ContainsFunc(h.spans, func(s *api.HistorySpan) bool { return s.Id == id })
+	isGone := h.hasResponded && !isListed
+	if id == "" || isGone {
+		return useDump("%s isn't known to have recorded its present data", h.id)
+	}
+	replay := &api.Replay{History: h.id, Span: id, Until: origin.Replay.Until, Promised: origin.TakenAt}
+	return replayChoice{Content: h.fromNewest(replay)}
+}
+
+// toTimeInSpans replays to a request's time, by what the history has reported. dump is the newest one before that time.
+func (h *history) toTimeInSpans(r *api.RestoreVolumeRequest, dump *api.Backup) replayChoice {
+	at := r.At.AsTime()
+	var previous *api.HistorySpan
+	for _, s := range h.spans {
+		if at.Before(s.From.AsTime()) {
+			return h.toTimeBetween(at, previous, s, dump)
+		}
+		isAboutToArrive := s == h.spans[len(h.spans)-1] && h.isGrowing(s) && !at.After(h.now)
+		if at.Before(s.To.AsTime()) || isAboutToArrive {
+			return replayChoice{Content: h.fromNewest(h.replayUntil(s.Id, at))}
+		}
+		previous = s
+	}
+	if previous == nil {
+		return h.toForgottenTime(at)
+	}
+	// A span may reach a little further than it says, so its end could include the mistake that is to be undone.
+	end := previous.To.AsTime()
+	mayPassTime := at.Before(end.Add(historyLag))
+	if mayPassTime || !meansPresentData(h.v, h.db.row, r) {
+		return replayChoice{Content: h.fromNewest(h.replayUntil(previous.Id, end.Add(-time.Microsecond)))}
+	}
+	return h.toEnd(r)
+}
+
+// toTimeBetween handles a time before a span. previous is nil if that is the oldest one.
+func (h *history) toTimeBetween(at time.Time, previous, next *api.HistorySpan, dump *api.Backup) replayChoice {
+	if previous == nil {
+		return h.toForgottenTime(at)
+	}
+	gap := fmt.Sprintf("%s has a gap from %s to %s", h.id, formatTime(previous.To.AsTime()),
+		formatTime(next.From.AsTime()))
+	if takenAt(dump).After(previous.To.AsTime()) {
+		return useDump("%s", gap)
+	}
+	// A restore may have caused the gap, so the two sides can have quite different data.
+	return replayChoice{refusal: refuse(state.NotFound, "cannot take volume %q to %s: %s; choose a side with "+
+		"`--at %s` or `--at %s`", h.db.id, formatTime(at), gap,
+		formatTime(previous.To.AsTime().Add(-time.Microsecond)), formatTime(next.From.AsTime().Add(time.Second)))}
+}
+
+// toForgottenTime replays to a time that the history no longer has, from one of its backups.
+func (h *history) toForgottenTime(at time.Time) replayChoice {
+	b := h.backupCovering(at)
+	if b == nil || !h.existedAt(at) {
+		return useDump("neither %s nor its backups have the time %s", h.id, formatTime(at))
+	}
+	return replayChoice{Content: operation.Content{Backup: b, Replay: h.replayUntil("", at)}, isEstimate: true}
+}
+
+// toTimeInBackups replays to a request's time without knowing the spans.
+func (h *history) toTimeInBackups(r *api.RestoreVolumeRequest) replayChoice {
+	at := r.At.AsTime()
+	latestEnd := span.Earlier(h.readableUntil(), lastWriteAt(h.v, h.db.row, h.now))
+	if at.After(latestEnd) {
+		return h.toEstimatedEnd()
+	}
+	isRecent := h.backupCovering(at) == nil && h.readableUntil().Sub(at) < maxLookBack
+	if isRecent && h.existedAt(at) {
+		return replayChoice{Content: h.fromNewest(h.replayUntil("", at)), isEstimate: true}
+	}
+	return h.toForgottenTime(at)
+}
+
+func (h *history) replayUntil(spanID string, at time.Time) *api.Replay {
+	until := timestamppb.New(at.Truncate(time.Microsecond)) // as precise as the history's commands are
+	return &api.Replay{History: h.id, Span: spanID, Until: until, Promised: until}
+}
+
+// formatTime returns a time as --at takes it, without fractions of a second.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -1,0 +1,119 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// This file chooses the data for the other volumes of a stack whose database is replayed to a time.
+//
+// No backup of files is from that very time. An earlier one lacks what was uploaded in between. A later one, like the
+// present data, lacks what was deleted in between. Uploads are the more common, and may be in no other backup, so the
+// later state is preferred. The plan says how to add the files of the other side.
+
+// matchReplays decides the parts that accompany a replay, if there is one.
+func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
+	db := first(all, (*part).isReplayed)
+	if db == nil {
+		return
+	}
+	at := takenAt(db.chosen)
+	for _, p := range all {
+		if p.isReplayed() {
+			continue
+		}
+		if p.rank >= rankDependent && v.HistoryOf(p.id) == nil {
+			p.chooseFilesFor(v, r, at)
+			continue
+		}
+		// It may be a database, whose later backups have the mistake that is to be undone.
+		p.chosen = cmp.Or(p.chosen, newestAllowed(p.candidates, r))
+		if p.chosen != nil && takenAt(p.chosen).Before(at) {
+			p.isExplained = true
+			p.note("%s can't match %s: it lacks what was written %s", p.id, db.id, formatPeriod(takenAt(p.chosen), at))
+		}
+	}
+}
+
+// chooseFilesFor gives a part the data that should have the most of the files which existed at a time.
+func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time.Time) {
+	before := preferGood(filter(p.candidates, func(b *api.Backup) bool { return takenAt(b).Before(at) }))
+	// Data that has replaced the volume's since then may come from any other time.
+	isContinued := p.hasData() && !replacedAt(v, p.row).After(at)
+	after := oldestSince(filter(p.unexpired, func(b *api.Backup) bool {
+		hasSameData := before == nil || b.Generation == before.Generation
+		return (isContinued || hasSameData) && fitsConfirmedPlan(b, r)
+	}), at)
+	p.candidates = nil
+	p.isExplained = true
+
+	// Fewer files show that deletions have outnumbered uploads, as when the mistake has deleted files, too.
+	hasLostFiles := before != nil && after != nil && isGood(before) && after.Files < before.Files
+	isBeforeConfirmed := before != nil && hasConfirmedPlan(r) && fitsConfirmedPlan(before, r)
+	canKeepData := isContinued && !p.row.Missing
+	switch {
+	case after != nil && !hasLostFiles:
+		p.chosen = after
+		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
+			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))
+	case after == nil && canKeepData && !isBeforeConfirmed:
+		p.note("%s keeps its present data, as no backup has all that was written until %s, so the database may refer "+
+			"to files that are missing: any that were deleted since then%s", p.id, formatTime(at),
+			p.adviseAdding(v, before))
+	case before != nil:
+		p.chosen = before
+		p.note("%s gets its last backup before %s, so the database may refer to files that are missing: any that "+
+			"were written %s%s", p.id, formatTime(at), formatPeriod(takenAt(before), at), p.adviseAddingReplaced(v))
+	default:
+		p.isExplained = false // it has no backup, which leftOutWarnings says
+	}
+}
+
+// adviseAdding returns the end of a warning: how to add the files of a backup, which may be nil.
+func (p *part) adviseAdding(v state.View, b *api.Backup) string {
+	if b == nil {
+		return ""
+	}
+	other := p.id + "-" + b.ShortID()
+	return fmt.Sprintf("; to add those that existed at %s, run `orch volume restore %s --backup %s --as %s`, and "+
+		"then %s", formatTime(takenAt(b)), p.id, b.ShortID(), other, p.commandToAdd(v, other))
+}
+
+// adviseAddingReplaced returns the end of a warning: how to add the files of the data that goes to the trash.
+func (p *part) adviseAddingReplaced(v state.View) string {
+	if !p.hasData() || p.row.Missing || p.isReplacedAlready() {
+		return ""
+	}
+	command := p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, p.row.NodeName, p.row.Generation))
+	switch node := v.Node(p.row.NodeId); {
+	case node == nil:
+		return ""
+	case node.Status != api.NodeUp:
+		return fmt.Sprintf("; if node %s comes back, %s adds them", p.row.NodeName, command)
+	}
+	return fmt.Sprintf("; while the replaced data is in the trash, %s adds those that it has", command)
+}
+
+// isReplacedAlready reports whether a part's row has got its new data from an earlier command.
+func (p *part) isReplacedAlready() bool {
+	return p.isRecovered || (p.row.Busy() && p.row.Operation.Committed())
+}
+
+// commandToAdd returns the command that copies an export's files into a part's volume, and overwrites none.
+func (p *part) commandToAdd(v state.View, export string) string {
+	stack := api.StackOfSubject(p.id)
+	for _, svc := range v.ServicesOf(stack) {
+		mount := first(svc.Spec.Task.GetMounts(), func(m *api.Mount) bool {
+			return m.Type == api.MountVolume && !m.ReadOnly && api.VolumeID(stack, m.Source) == p.id
+		})
+		if mount != nil && svc.Spec.Mode != api.ModeJob && p.copy == "" {
+			return fmt.Sprintf("`orch volume export %s | orch exec -i %s tar -x --skip-old-files -C %s`",
+				export, svc.Id, mount.Target)
+		}
+	}
+	return fmt.Sprintf("`orch volume export %s files.tar` followed by `orch cp`", export)
+}
