@@ -54,7 +54,7 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 	}
 	// The data is in its new place, so only the tasks were in trouble. They may have recovered since.
 	if stack := v.Row.Stack(); !ev.isHealthy(stack) {
-		undo := undoAdvice(v.Row)
+		undo := ev.undoAdvice(v.Row)
 		f.Advice = "run `orch ps " + stack + "`" + undo
 		if undo == "" { // a link would replace the whole advice
 			f = f.withLink(subject(KindStack, stack))

@@ -25,7 +25,7 @@ func (ev *Evidence) restoreFinding(v *api.VolumeStatus) Finding {
 	if isOverdue && op.Wait != nil {
 		problem := fmt.Sprintf("its %s has replaced the data, but the tasks aren't ready: %s",
 			noun, phrase.Reason(op.Wait))
-		return volume.finding(CodeOperationWaiting, problem, "run `orch ps "+v.Row.Stack()+"`"+undoAdvice(v.Row))
+		return volume.finding(CodeOperationWaiting, problem, "run `orch ps "+v.Row.Stack()+"`"+ev.undoAdvice(v.Row))
 	}
 	problem := fmt.Sprintf("its %s has been running for %s", noun, span.Coarse(ev.Now.Sub(op.StartedAt.AsTime())))
 	f := volume.finding(CodeRestoreRunning, problem, "`orch volume ls` shows its progress")
@@ -35,11 +35,19 @@ func (ev *Evidence) restoreFinding(v *api.VolumeStatus) Finding {
 
 // undoAdvice continues the advice on a committed operation with the way back to the earlier data, or returns "". Only a
 // restore has one: the data before a recovery is lost.
-func undoAdvice(row *api.Volume) string {
+func (ev *Evidence) undoAdvice(row *api.Volume) string {
 	if row.Operation.Kind != api.OperationRestore || row.Operation.FillsNewRow {
 		return ""
 	}
-	return "; `orch volume undelete " + volumeop.Argument(row) + "` returns to the data from before the restore"
+	isLaterInStack := func(v *api.VolumeStatus) bool {
+		isLater := v.Row.Operation.GetStartedAt().AsTime().After(row.Operation.StartedAt.AsTime())
+		return isLater && v.Row.Stack() == row.Stack()
+	}
+	argument := volumeop.Argument(row)
+	if slices.ContainsFunc(ev.Volumes, isLaterInStack) {
+		argument = row.Id // the name of the stack would reverse the later operation
+	}
+	return "; `orch volume undelete " + argument + "` returns to the data from before the restore"
 }
 
 // isUndone reports whether an undelete has brought back the data that a row's restore had replaced.
@@ -58,15 +66,14 @@ func (ev *Evidence) replayedRow(op *api.VolumeOperation) *api.Volume {
 	return nil
 }
 
-// replayRetryAdvice returns how to repeat a replay that has failed, and how to do without the history.
+// replayRetryAdvice returns how to repeat a replay that has failed. Its reason names the other ways out.
 func replayRetryAdvice(row *api.Volume) (string, Remedy) {
 	replay := row.Operation.Replay
 	at := " --at " + cmp.Or(replay.Until, replay.Promised).AsTime().Format(time.RFC3339)
 	if row.Operation.Kind == api.OperationRestore {
 		return fmt.Sprintf("its data is unchanged; `orch volume restore %s%s` tries again", row.Stack(), at), ""
 	}
-	const advice = "`orch volume recover %[1]s%[2]s` tries again; if its history can't be replayed, " +
-		"`orch volume recover %[1]s --backup ID` restores one of its own backups, without the later changes"
+	const advice = "`orch volume recover %s%s` tries again"
 	if replay.Until != nil {
 		return fmt.Sprintf(advice, row.Id, at), "" // the remedy would replay to the end
 	}
