@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/simulate"
 	"orch/engine/volume/operation"
 )
 
@@ -17,12 +18,24 @@ func withBusyNodes(t *testing.T) *cluster {
 		s.Replicas = 10
 		s.Placement.Constraints = []string{"node.hostname != n3"}
 	}))
-	c.stack.Volumes = []*api.VolumeSpec{{Name: "data"}, {Name: "log", History: &api.HistorySpec{Of: "data"}}}
+	c.must(c.AddTarget("offsite", time.Hour))
 	c.addServices()
 	return c
 }
 
+// addServices deploys further services, each with one volume. The volume log is the history of data.
 func (c *cluster) addServices(services ...*api.ServiceSpec) {
+	hour := simulate.Duration(time.Hour)
+	for _, svc := range services {
+		vol := &api.VolumeSpec{Name: svc.Task.Mounts[0].Source, Shared: true, Backup: &api.BackupSpec{
+			Target: "offsite", Every: hour, Keep: &api.BackupKeep{Daily: 1}, Consistency: api.ConsistencyPause,
+			Service: svc.Name, MaxPause: hour, Timeout: hour,
+		}}
+		if vol.Name == "log" {
+			vol.History = &api.HistorySpec{Of: "data", Spans: []string{"spans"}, Replay: []string{"replay"}}
+		}
+		c.stack.Volumes = append(c.stack.Volumes, vol)
+	}
 	c.stack.Services = append(c.stack.Services, services...)
 	c.release()
 	c.must(c.Advance(time.Minute))

@@ -35,10 +35,13 @@ func newShop() shop {
 	}
 	s.db = add("db", &api.VolumeSpec{Name: "data"})
 	s.db.Task.Command = []string{"sh", "/opt/orch/start.sh"}
-	s.archive = add("db-archive", &api.VolumeSpec{Name: "log", History: &api.HistorySpec{Of: "data"}})
+	s.archive = add("db-archive", &api.VolumeSpec{Name: "log"})
+	s.archive.Task.Command = []string{"sh", "/opt/orch/archive/receive.sh"}
+	s.archive.Task.Env = map[string]string{"ORCH_PG_ARCHIVE": "/data"}
 	add("gateway", nil).DependsOn = []*api.Dependency{{Service: "db", Condition: api.ConditionReady}}
 	s.web = add("web", &api.VolumeSpec{Name: "files"})
 	s.web.DependsOn = []*api.Dependency{{Service: "gateway", Condition: api.ConditionReady}}
+	s.web.Ports = []*api.PortSpec{{Target: 80, Protocol: "tcp", Mode: "ingress"}}
 	s.web.Routes = []*api.RouteSpec{{Host: "shop.test", Path: "/", Port: 80, Tls: "off"}}
 	return s
 }
