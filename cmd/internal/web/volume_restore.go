@@ -158,6 +158,10 @@ func restoreButton(r *api.RestoreVolumeRequest, plan *api.VolumeRestore, notes [
 func restoreDigest(plan *api.VolumeRestore) string {
 	all := moveIdentities(plan.Move)
 	for _, v := range plan.Volumes {
+		if v.Replay != nil { // it may reach further by now, and the cluster refuses one that falls short of the plan
+			all = append(all, v.Id, v.Replay.History)
+			continue
+		}
 		isRefuted := v.Backup.GetCheck() != nil && !v.Backup.Check.Ok
 		all = append(all, v.Id, v.Backup.GetId(), fmt.Sprint(isRefuted))
 	}
