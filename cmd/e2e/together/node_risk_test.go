@@ -2,22 +2,23 @@ package together
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"orch/engine/volume/risk"
 )
 
-func TestASiteOnTwoNodesIsToldOnceHowToJoinThem(t *testing.T) {
+func TestTheAdviceJoinsTheDataOfASite(t *testing.T) {
 	c := play(t, func(c *cluster) {
 		const withUploads = "deploy shop db uploads shared copies=one"
-		output := c.succeed(withUploads)
+		c.succeed(withUploads, "wait 2m")
+		output := strings.Join(risk.Advice(c.State.View(), "shop"), " ")
 		db, files := c.nodeOf("shop/db.1"), c.nodeOf("shop/web.1")
 		assert.NotEqual(t, db, files)
-		assert.Contains(t, output, "These depend on node "+files+":\n  shop.test goes down with it\n"+
-			"  volume shop/uploads is only there (no backup)\n")
 		assert.Contains(t, output, "Then add `near = db` to web")
-		assert.NotContains(t, c.succeed(withUploads+" tag=2"), "depend on")
 
 		move := regexp.MustCompile("orch volume move [^`]*").FindString(output)
 		c.succeed(move, withUploads+" near", "wait 2m")
@@ -34,7 +35,7 @@ func TestASiteOnTwoNodesIsToldOnceHowToJoinThem(t *testing.T) {
 func TestNewUploadsJoinTheDatabase(t *testing.T) {
 	for _, strategy := range []string{"", " canary"} {
 		c := play(t, func(c *cluster) {
-			assert.NotContains(t, c.succeed("deploy shop db"), "any one of them")
+			c.succeed("deploy shop db", "wait 2m")
 			c.succeed("deploy shop db uploads shared copies=one near"+strategy, "wait 2m")
 			if strategy != "" {
 				c.succeed("orch rollout promote shop/web", "wait 2m")
