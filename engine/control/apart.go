@@ -21,7 +21,8 @@ func (p *planner) apartFor(r schedule.Request) schedule.Apart {
 		name := d.NameInSlot(key)
 		if other := p.apart.others[name]; other != "" {
 			from := api.VolumeID(r.Service.Stack, other)
-			return schedule.Apart{Own: api.VolumeID(r.Service.Stack, name), From: from, Node: p.view.DestinationOf(from)}
+			own := api.VolumeID(r.Service.Stack, name)
+			return schedule.Apart{Own: own, From: from, Node: p.view.DestinationOf(from)}
 		}
 	}
 	return schedule.Apart{}

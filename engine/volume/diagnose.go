@@ -150,8 +150,8 @@ func adviceIfLost(v state.View, row *api.Volume) string {
 	abandon := fmt.Sprintf("`orch volume abandon %s --node %s` lets its tasks start on an empty volume",
 		row.Id, row.NodeName)
 	if history := v.HistoryCopy(row.Id); history != nil && v.HasBackup(row.Id) {
-		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back with the changes in %s, and %s",
-			row.Id, describeHistory(v, history), abandon)
+		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back with the changes in %s, "+
+			"and %s", row.Id, describeHistory(v, history), abandon)
 	}
 	if v.HasBackup(row.Id) {
 		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back from its backup, and %s",

@@ -41,7 +41,8 @@ func Advice(v state.View, stack string) []string {
 		}
 	}
 	if len(followers) > 0 {
-		advice = append(advice, fmt.Sprintf("Then add `near = %s` to %s in the playbook, so that the data stays together.",
+		advice = append(advice, fmt.Sprintf(
+			"Then add `near = %s` to %s in the playbook, so that the data stays together.",
 			valueOf(anchor.svc), prose.List(followers)))
 	}
 	return advice
