@@ -17,6 +17,7 @@ import (
 	"orch/cmd/e2e"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
+	"orch/engine/simulate"
 	"orch/engine/simulate/simtest"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -71,6 +72,20 @@ func withLibrary(t *testing.T, b *api.Bundle, archive string) *api.Bundle {
 	return b
 }
 
+// newDatabaseCluster returns three simulated nodes, and a builder of drafts for them.
+func newDatabaseCluster(t *testing.T) (*simulate.World, *draft.Builder) {
+	w := simtest.New()
+	for _, id := range []string{"a", "b", "c"} {
+		docker := []*api.RuntimeFacts{{Name: api.RuntimeDocker}}
+		facts := &api.NodeFacts{CommandSet: api.CommandSet, Runtimes: docker, Restic: simulate.Restic}
+		require.NoError(t, w.NodeUp(&api.Node{Id: id, Facts: facts}))
+	}
+	return w, &draft.Builder{
+		View: func() state.View { return w.State.View() }, Evaluator: unbuilt{},
+		Watch: func() draft.Watcher { return unchanging{} },
+	}
+}
+
 func TestDatabasesKeepTheirScripts(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.star")
@@ -81,16 +96,8 @@ func TestDatabasesKeepTheirScripts(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, archives)
 	for _, archive := range archives {
-		w, released := simtest.New(), withLibrary(t, current.Bundle, archive)
-		for _, id := range []string{"a", "b", "c"} {
-			docker := []*api.RuntimeFacts{{Name: api.RuntimeDocker}}
-			facts := &api.NodeFacts{CommandSet: api.CommandSet, Runtimes: docker}
-			require.NoError(t, w.NodeUp(&api.Node{Id: id, Facts: facts}))
-		}
-		b := &draft.Builder{
-			View: func() state.View { return w.State.View() }, Evaluator: unbuilt{},
-			Watch: func() draft.Watcher { return unchanging{} },
-		}
+		released := withLibrary(t, current.Bundle, archive)
+		w, b := newDatabaseCluster(t)
 		// deploy returns the services whose tasks are replaced, and those that the notes name for --refresh.
 		deploy := func(bundle *api.Bundle, params string, refresh ...string) (replaced, waiting string) {
 			t.Helper()
@@ -141,5 +148,39 @@ func TestDatabasesKeepTheirScripts(t *testing.T) {
 		}
 		replaced, _ := deploy(released, `{"web":"web:3","three":"8MB"}`)
 		require.Equal(t, "web", replaced, "an older command doesn't take the fixes back")
+	}
+}
+
+const archivedDatabases = `load("@orch//postgres.star", "postgres")
+one = postgres("one", version = 17, backup = backup("offsite"), archive = True)
+three = postgres("three", version = 17, instances = 3, backup = backup("offsite"), archive = True)
+stack("shop", services = one.services + three.services)
+`
+
+func TestDeployedArchivesAreHistoriesAndPlanNoChange(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "shop.star")
+	require.NoError(t, os.WriteFile(path, []byte(archivedDatabases), 0o600))
+	current, err := eval.Eval(t.Context(), eval.Options{Path: path, MaxTime: time.Hour})
+	require.NoError(t, err)
+	libraries, err := filepath.Glob("testdata/library/*.tar.gz")
+	require.NoError(t, err)
+	for _, library := range libraries {
+		if filepath.Base(library) == "3b560f2.tar.gz" {
+			continue // its postgres() has no archive
+		}
+		w, b := newDatabaseCluster(t)
+		require.NoError(t, w.AddTarget("offsite", time.Hour))
+		d, err := b.FromPlaybook(t.Context(), &api.ApplyRequest{Bundle: withLibrary(t, current.Bundle, library)})
+		require.NoError(t, err)
+		_, err = w.Propose(d.Command("ann"))
+		require.NoError(t, err)
+		require.NoError(t, w.Advance(10*time.Minute))
+		require.NotNil(t, w.State.View().HistoryOf("shop/one-data-1"), library)
+		require.NotNil(t, w.State.View().HistoryOf("shop/three-data-1"), library)
+
+		d, err = b.FromPlaybook(t.Context(), &api.ApplyRequest{Bundle: current.Bundle})
+		require.NoError(t, err)
+		require.Empty(t, d.Changes, library)
 	}
 }
