@@ -12,6 +12,7 @@ import (
 	"orch/engine/dispatch"
 	"orch/engine/spec"
 	"orch/internal/shellwords"
+	"orch/internal/testneed"
 )
 
 func TestEngineHasTheLibrarysScripts(t *testing.T) {
@@ -95,7 +96,9 @@ func TestAnOlderCopyIsNotTakenForAnUndelete(t *testing.T) {
 
 // The base backups of three instances have Patroni's settings, and their WAL changes its timeline at each failover.
 func TestReplayAcrossAFailover(t *testing.T) {
+	testneed.Programs(t, "python3")
 	s := newHistorySandbox(t)
+	s.installRelease("d869555")
 	s.must(`create_server "recovery_target = ''" "recovery_target_xid = ''" "synchronous_standby_names = 'member2'" \
 			"synchronous_commit = local" "hba_file = '$PGDATA/pg_hba.conf'"
 		archive_as 1 'query "CREATE TABLE t AS SELECT 1 n"; now >target'
@@ -103,6 +106,12 @@ func TestReplayAcrossAFailover(t *testing.T) {
 		archive_as 1 'query "UPDATE t SET n = 2"'`)
 	require.Equal(t, "2", s.must("capture; replay_incoming; read_incoming postgres"))
 	require.Equal(t, "1", s.must("capture; replay_incoming '' $(cat target); read_incoming postgres"))
+
+	const startMember = `import generation, server, volume
+print(generation.decide(1, volume.state(), {"id": "old", "origin": 2}, [], False)[0])
+server.adopt()`
+	require.Equal(t, "found", s.must(`export PGDATA=$top/incoming/pgdata ORCH_PG_SETTINGS={} PYTHONPATH=$scripts
+		python3 -B -c `+shellwords.Quote(startMember)))
 }
 
 func TestReplayBringsADroppedDatabaseBack(t *testing.T) {

@@ -58,7 +58,7 @@ compare() (
 )
 
 # is_data_set_aside SYSTEM TOKEN CURRENT SIZE reports whether the primary has the data of an earlier history, and has
-# reached that history's last segment. An older copy of that data, as from a snapshot of the disk, still needs a warning.
+# reached that history's last segment. An older copy of that data, as from a disk snapshot, still needs a warning.
 # After an error it says no, which only causes that warning.
 is_data_set_aside() (
 	system=$1 token=$2 current=$3 size=$4

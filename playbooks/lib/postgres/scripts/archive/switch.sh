@@ -16,9 +16,9 @@ find_servers() {
 	row=$(run_sql "$ORCH_PG_HOST" "SELECT current_setting('cluster_name'), pg_read_file('../member', 0, 1, true),
 		(SELECT right(application_name, 1) FROM pg_stat_replication WHERE application_name ~ '^member[123]$'
 		AND state = 'streaming' ORDER BY sync_state LIMIT 1)") ||
-		refuse "Nothing was changed, because the database must run to take other data. Without it," \
-			"\`orch volume restore ${DATABASE_ID%/*} --at TIME\` takes the whole stack to a time. If its node is lost," \
-			"run \`orch volume recover --from NODE\`."
+		refuse "Nothing was changed, because the database must run to take other data. If it can't start," \
+			"\`orch volume restore ${DATABASE_ID%/*} --at TIME\` takes the whole stack to a time." \
+			"If the database's node is lost, run \`orch volume recover --from NODE\`."
 	if is_single_server; then
 		echo "$ORCH_PG_HOST $ORCH_PG_HOST replaced-$token"
 		return
