@@ -7,6 +7,6 @@ for name in common.sh fetch-wal.sh partial.sh replay.sh; do
 	{
 		echo "# Code generated from $library/$name by \`go generate ./engine/dispatch\`."
 		echo "# DO NOT EDIT."
-		sed '/^[[:space:]]*#/d' "../../$library/$name"
+		sed -e '/# shellcheck /b' -e '/^[[:space:]]*#/d' "../../$library/$name"
 	} >"${1:-postgres/generated}/$name"
 done

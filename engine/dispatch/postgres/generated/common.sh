@@ -1,5 +1,6 @@
 # Code generated from playbooks/lib/postgres/scripts/archive/common.sh by `go generate ./engine/dispatch`.
 # DO NOT EDIT.
+# shellcheck shell=dash disable=SC2034
 ARCHIVE=$ORCH_PG_ARCHIVE
 RUN=${TMPDIR:-/tmp}/pitr
 WORK=$RUN/work # where a replay recovers the database
@@ -87,6 +88,7 @@ read_time() (
 	echo "$time"
 )
 
+# shellcheck disable=SC2120
 histories() { list_folder "$ARCHIVE" '[0-9]*' -n "$@"; }
 
 newest_history() (

@@ -1,5 +1,6 @@
 # Code generated from playbooks/lib/postgres/scripts/archive/fetch-wal.sh by `go generate ./engine/dispatch`.
 # DO NOT EDIT.
+# shellcheck shell=sh
 abort_recovery=200
 
 for file in "$1/wal/$2" "$1/wal/$2.partial" "$1/open/$2" "$1/wal/$2"; do

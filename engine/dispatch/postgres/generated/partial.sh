@@ -1,5 +1,6 @@
 # Code generated from playbooks/lib/postgres/scripts/archive/partial.sh by `go generate ./engine/dispatch`.
 # DO NOT EDIT.
+# shellcheck shell=dash
 
 secure_partials() (
 	history=$1

@@ -1,5 +1,6 @@
 # Code generated from playbooks/lib/postgres/scripts/archive/replay.sh by `go generate ./engine/dispatch`.
 # DO NOT EDIT.
+# shellcheck shell=dash
 installed_version=$(major_version) || exit
 max_recovery_seconds=$((12 * 3600))
 
@@ -8,6 +9,7 @@ exec_postgres() {
 	shift
 	IFS=$NEWLINE
 	set -f
+	# shellcheck disable=SC2086 # one option on each line
 	LC_ALL='' exec setsid postgres -D "$folder/data" $ORCH_PG_OPTIONS --hba_file="$folder/hba" \
 		--ident_file=/dev/null --unix_socket_directories="$folder" --listen_addresses= --port=5433 --ssl=off \
 		--archive_mode=off --archive_cleanup_command= --recovery_end_command= --restore_command= --primary_conninfo= \
