@@ -131,6 +131,10 @@ func snapshottedVolumes(r, target *api.Release) (names []string) {
 		}
 		for _, name := range spec.Find(r.Spec.Services, step.Service).GetUpdate().GetSnapshot() {
 			isSame := func(vol *api.VolumeSpec) bool { return spec.IsSameVolume(vol.Name, name) }
+			isHistory := func(h spec.History) bool { return h.Volume == name } // it never goes back
+			if slices.ContainsFunc(spec.Histories(r.Spec), isHistory) {
+				continue
+			}
 			if slices.ContainsFunc(target.Spec.Volumes, isSame) {
 				names = append(names, name)
 			}

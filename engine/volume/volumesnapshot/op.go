@@ -68,6 +68,9 @@ func rowsToSnapshot(v state.View, r *api.Rollout) (rows []*api.Volume) {
 		if row.InTrash() || row.Kind != api.VolumeManaged || !state.IsNamed(row, names) {
 			continue
 		}
+		if v.HistoryIn(row.Id) != nil {
+			continue // going back would drop what it has recorded since
+		}
 		if !row.Exists || len(row.Slots) == 0 {
 			continue // it has no data, or no task would change it
 		}

@@ -22,7 +22,8 @@ const maxSnapshots = 3
 func Complete(v state.View, stack string) (complete []*api.Volume) {
 	st := v.Stack(stack)
 	for _, snap := range v.VolumeSnapshotsOf(stack) {
-		if isComplete(snap) && belongsTo(v, snap, st) {
+		// An earlier release of orch may have taken a snapshot of a history, which no rollback may shorten.
+		if isComplete(snap) && belongsTo(v, snap, st) && v.HistoryIn(snap.Id) == nil {
 			complete = append(complete, snap)
 		}
 	}
