@@ -28,6 +28,13 @@ func (d *Dirty) Changed(v state.View, changes []state.Change) {
 		scan.markNodeWatchers()
 	}
 	d.markNeighbours(v, scan.changed)
+	// Paused services wait for each other's tasks, even without a dependency.
+	for _, row := range v.PausingVolumes() {
+		hasChanged := func(svc *api.Service) bool { return scan.changed[svc.Id] }
+		if slices.ContainsFunc(v.ServicesOf(row.Stack()), hasChanged) {
+			scan.markAllSlots(row.Stack())
+		}
+	}
 	if scan.mayHaveRoom {
 		for id := range d.awaitRoom {
 			d.due[id] = true
@@ -52,6 +59,13 @@ func (s *changeScan) markWithNeighbours(service string) {
 func (s *changeScan) markSlot(service, slot string) {
 	s.markWithNeighbours(service)
 	s.focus[service].Touch(slot)
+}
+
+func (s *changeScan) markAllSlots(stack string) {
+	for _, svc := range s.view.ServicesOf(stack) {
+		s.due[svc.Id] = true
+		delete(s.focus, svc.Id)
+	}
 }
 
 // rowChanged marks the services that one row concerns. For a deleted row, it goes by the last state.
@@ -79,6 +93,9 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 	case *api.Volume:
 		before, _ := delta.Before.(*api.Volume)
 		s.markVolumeUsers(before.GetSlots(), row.Slots, row.Operation.GetSlots())
+		if state.IsPausing(before) || state.IsPausing(row) {
+			s.markAllSlots(row.Stack())
+		}
 		s.mayHaveRoom = true
 	case *api.Cluster:
 		before, _ := delta.Before.(*api.Cluster)

@@ -3,6 +3,7 @@ package state
 import (
 	"strings"
 
+	"orch/engine/api"
 	"orch/engine/spec"
 )
 
@@ -19,6 +20,10 @@ func (v View) HistoryOf(volume string) *spec.History {
 func (v View) HistoryIn(volume string) *spec.History {
 	stack, name, _ := strings.Cut(volume, "/")
 	return v.findHistory(stack, func(h spec.History) bool { return h.Volume == name })
+}
+
+func (v View) writesHistory(svc *api.Service) bool {
+	return v.findHistory(svc.Stack, func(h spec.History) bool { return h.Service == svc.Name }) != nil
 }
 
 func (v View) findHistory(stack string, matches func(spec.History) bool) *spec.History {

@@ -79,6 +79,7 @@ var (
 	trashedVolumes       = subset(volumeTable, (*api.Volume).InTrash)
 	strayVolumes         = subset(volumeTable, isStray)
 	busyVolumes          = subset(volumeTable, (*api.Volume).Busy)
+	pausingVolumes       = subset(volumeTable, IsPausing)
 	openBackupRuns       = subset(backupRunTable, (*api.BackupRun).Open)
 	nodesWithClosedPorts = subset(nodeTable, func(n *api.Node) bool { return len(n.Facts.GetPlane().GetClosed()) > 0 })
 )

@@ -85,6 +85,10 @@ func (w *writer) mayStart(t *api.Task) bool {
 			return false
 		}
 	}
+	// An operator may need a console to find out why the database doesn't start.
+	if t.Console == nil && w.PauseOf(w.Service(t.ServiceId)).Row != nil {
+		return false
+	}
 	if w.set >= KnowsWriters && w.OtherWriter(t, t.NodeId) != nil {
 		return false
 	}

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -29,19 +30,17 @@ func Adopt(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api.C
 // adopt chooses the copy that an operator has named. If an operation has put that into the trash, the other volumes
 // that it has replaced return too, as in Undelete. The checks at the end are about the named volume.
 func (c choice) adopt(named *api.Volume) (*api.ChangeVolumes, error) {
-	var handovers []handover
-	for _, chosen := range withSameOperation(c.view, []*api.Volume{named}) {
-		fromRivals, err := c.choose(chosen)
-		if err != nil {
-			return nil, err
-		}
+	rows := withSameOperation(c.view, []*api.Volume{named})
+	handovers, err := c.chooseAll(rows)
+	if err != nil {
+		return nil, err
+	}
+	for _, chosen := range rows {
 		if chosen.Unowned {
 			takeOwnership(c.modify(chosen))
 		}
-		if chosen.Id == named.Id {
-			handovers = append(handovers, fromRivals...)
-		}
 	}
+	handovers = slices.DeleteFunc(handovers, func(h handover) bool { return h.from.Id != named.Id })
 	wasUsable := isLive(named) && !needsOperator(named)
 	if wasUsable && len(handovers) == 0 {
 		return nil, refuse(state.InUse, "there is nothing to adopt: the copy of volume %q on node %q is the cluster's "+

@@ -21,6 +21,10 @@ type choice struct {
 	*edit
 	by          string // the operator
 	replacesAll bool   // all other copies are rivals, as with `orch volume adopt --only`
+
+	// chooseAll sets these for the trash of the rivals, so that a second Undelete brings them back in the same way.
+	operation string
+	pauses    []string
 }
 
 // handover says which slots a copy has lost to a chosen one.
@@ -63,6 +67,9 @@ func (c choice) choose(chosen *api.Volume) ([]handover, error) {
 	}
 
 	row := c.modify(chosen)
+	if chosen.InTrash() {
+		row.Pause = nil // it is left from when the copy was last in use
+	}
 	row.Trash = nil
 	c.markChosen(row)
 	var handovers []handover
@@ -113,7 +120,8 @@ func (c choice) replace(rival, chosen *api.Volume) handover {
 	// If the rival is out of reach, its time in the trash starts again once its node reports it.
 	trashed.Trash.Unseen = !isNodeUp(c.view, rival.NodeId)
 	if undone := chosen.Trash.GetOperation(); undone != "" {
-		trashed.Trash.Operation = undone // so that a second Undelete brings the rivals back together
+		trashed.Trash.Operation = c.operation
+		trashed.Trash.Pauses = c.pauses
 		if rival.NodeId != chosen.NodeId {
 			c.returnFolders(undone, rival.NodeId, chosen.NodeId)
 		}

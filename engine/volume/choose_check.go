@@ -1,13 +1,15 @@
 package volume
 
 import (
+	"slices"
+
 	"orch/engine/api"
 	"orch/engine/state"
 )
 
 // checkCanReplace returns an error if a chosen copy can't take the place of its rivals now.
 func checkCanReplace(v state.View, chosen *api.Volume, rivals []*api.Volume) error {
-	if err := checkIdle(rivals...); err != nil {
+	if err := checkIdle(slices.DeleteFunc(slices.Clone(rivals), isReversible)...); err != nil {
 		return err
 	}
 	if err := checkIdle(chosen); err != nil {

@@ -1,9 +1,6 @@
 package volume
 
 import (
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"orch/engine/api"
@@ -20,6 +17,22 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 	if err != nil {
 		return nil, err
 	}
+	c := choice{edit: newEdit(v, now), by: by}
+	if _, err := c.chooseAll(rows); err != nil {
+		return nil, err
+	}
+	return c.change(), nil
+}
+
+// findUndeletable returns the rows that a request to undelete means. It names either a volume or a whole stack.
+func findUndeletable(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
+	if api.IsStackName(r.Volume) {
+		return lastReplaced(v, r)
+	}
+	rows, err := findTrashed(v, r)
+	if err != nil {
+		return nil, err
+	}
 	// A snapshot may not fit the code that runs now, so the operator has to name its generation. If the first row is
 	// one, all are, as findTrashed prefers other copies.
 	if s := state.VolumeSnapshotOf(rows[0]); s.GetTakenAt() != nil && r.Generation == nil {
@@ -33,62 +46,5 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 		return nil, refuse(state.InUse, "volume %q on node %q isn't this cluster's: `orch volume adopt %[1]s "+
 			"%[3]s` takes it over", r.Volume, rows[0].NodeName, flagsOf(rows[0], v.Copies(r.Volume)))
 	}
-	c := choice{edit: newEdit(v, now), by: by}
-	for _, row := range withSameOperation(v, rows) {
-		if _, err := c.choose(row); err != nil {
-			return nil, err
-		}
-	}
-	return c.change(), nil
-}
-
-// UndeleteWarning says which services can't run where an undelete puts their data, and what to do about it, or returns
-// "". changed has the rows as they are after the undelete.
-func UndeleteWarning(v state.View, changed []*api.Volume) string {
-	var warnings []string
-	isNamed := map[string]bool{} // a service's volumes move together, so one warning covers them
-	for _, row := range filter(changed, isLive) {
-		if v.Node(row.NodeId) == nil {
-			continue // the wait of its tasks says that the node was removed
-		}
-		for _, id := range servicesOf(v, row.Slots) {
-			svc := v.Service(id)
-			followsRow := svc.Spec.Mode != api.ModeGlobal && isMountedBy(v, row, svc)
-			if !followsRow || isNamed[id] {
-				continue
-			}
-			if err := checkFit(v, svc, row); err != nil {
-				isNamed[id] = true
-				warnings = append(warnings, fmt.Sprintf("service %q can't run on node %q, because %v: it will wait "+
-					"until you change that, or move the data with `orch volume move %s --node %[2]s`",
-					id, row.NodeName, err, row.Id))
-			}
-		}
-	}
-	return strings.Join(warnings, "; ")
-}
-
-// findUndeletable returns the rows that a request to undelete means. It names either a volume or a whole stack.
-func findUndeletable(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
-	if api.IsStackName(r.Volume) {
-		return lastReplaced(v, r)
-	}
-	return findTrashed(v, r)
-}
-
-// lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the row that an
-// operation has most recently put into the trash. One is enough, as withSameOperation adds the others.
-func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
-	rows := filter(v.VolumesOf(r.Volume), func(c *api.Volume) bool { return c.Trash.GetOperation() != "" })
-	switch {
-	case r.Node != "" || r.Generation != nil:
-		return nil, refuse(state.Invalid, "--node and --generation need a volume: write STACK/VOLUME")
-	case len(rows) == 0:
-		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
-			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
-	}
-	newest := slices.MaxFunc(rows, func(a, b *api.Volume) int {
-		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
-	})
-	return []*api.Volume{newest}, nil
+	return withSameOperation(v, rows), nil
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"orch/engine/api"
-	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
 
@@ -56,7 +55,5 @@ func slotsReplacedWith(rows []*api.Volume, slot string) (others []string) {
 }
 
 func (s *service) isStoppingOnReplacedData(t *api.Task) bool {
-	// Nobody can stop a task whose node or runtime is down, and waiting for it would keep the others down too.
-	canBeStopped := s.view.Node(t.NodeId).GetStatus() == api.NodeUp && t.Status.GetUnobservedSince() == nil
-	return state.MayRun(t) && canBeStopped && s.view.MismatchedVolume(t) != ""
+	return s.view.IsStoppable(t) && s.view.MismatchedVolume(t) != ""
 }

@@ -12,9 +12,9 @@ func (s *service) converge(slot *api.Slot) {
 	if slot.Version == "" {
 		return // no task starts before the rollout sets a version
 	}
-	// Work on the slot's data has precedence: a rollback to a snapshot, or an operation such as a move. Both calls may
+	// Work on the slot's data has precedence: a rollback to a snapshot, or an operation such as a move. The calls may
 	// stop tasks, and return true if nothing else may happen in the slot now.
-	if s.yieldToDataRollback(slot) || s.followOperation(slot) {
+	if s.yieldToDataRollback(slot) || s.followOperation(slot) || s.stopForPause(slot) {
 		return
 	}
 	o := s.classify(slot)

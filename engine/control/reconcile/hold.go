@@ -75,6 +75,9 @@ func (s *service) startWait(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.commonStopWait(t); wait != nil {
 		return wait
 	}
+	if wait := s.pauseWait(); wait != nil {
+		return wait
+	}
 	isPlacedStandby := t.Operation != "" && t.NodeId != ""
 	if !isPlacedStandby {
 		return nil

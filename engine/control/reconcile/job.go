@@ -75,6 +75,9 @@ func (s *service) whyCancel(run *api.JobRun) *api.Phrase {
 	case s.isJobDataRewinding():
 		// A rollback is restoring a snapshot of the job's volume. The run's next attempt would change the data again.
 		return phrase.DataGoesBack
+	case s.isInterruptedByUndelete(run):
+		// Merely stopping its task would repeat it, so a migration of the restored data would run on the previous data.
+		return phrase.DataReplaced(s.pause().Row.Id)
 	case run.Trigger == api.TriggerSchedule && s.view.IsRehearsal():
 		return phrase.Rehearsal // it was in progress during the backup from which this cluster was restored
 	}

@@ -17,7 +17,7 @@ func (s *service) dueRun() *api.JobRun {
 	if policy.GetOnDemand() || s.whyNotItsTurn() != nil {
 		return nil
 	}
-	if s.isJobHalted() || s.isJobDataRewinding() {
+	if s.isJobHalted() || s.isJobDataRewinding() || s.isPaused() {
 		return nil // its data is being moved or restored
 	}
 	if policy.GetSchedule() == "" { // it runs once for each version

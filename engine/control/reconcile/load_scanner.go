@@ -99,7 +99,7 @@ func (sc *scanner) isSuitable(node string) bool {
 
 // isDataAtRest reports whether a task's volumes are usable and current, and no operation is working on them.
 func (sc *scanner) isDataAtRest(t *api.Task) bool {
-	if place.Blocked(sc.view, sc.svc, t) != nil {
+	if place.Blocked(sc.view, sc.svc, t) != nil || sc.isStoppingForPause() {
 		return false
 	}
 	return !sc.view.LastOperationRow(t.SlotId).Busy() && sc.view.MismatchedVolume(t) == ""

@@ -118,7 +118,7 @@ func (s *service) watchDeadline(row *api.Volume) {
 // A move has waited for min_available before this step. AwaitsPeers checks that again, as a drain may have stopped
 // another replica in the same moment. The tasks then keep running, and the step may run into its deadline.
 func (s *service) halt(slot *api.Slot, row *api.Volume) {
-	mustWait := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) ||
+	mustWait := slices.ContainsFunc(row.Operation.Slots, s.stopsEarlier) || s.awaitsPausedClients() ||
 		operation.AwaitsPeers(s.view, operation.Rows(s.view, row.Operation.Id)) != nil
 	for _, t := range s.tasks[slot.Id] {
 		if !state.Live(t) || state.IsStandby(t) {

@@ -26,6 +26,9 @@ func (s *service) waitFor(slot *api.Slot, t *api.Task) *api.Wait {
 	if wait := s.commonStopWait(t); wait != nil && !t.Hold {
 		return wait
 	}
+	if wait := s.pauseWait(); wait != nil && !t.Hold {
+		return wait
+	}
 	start := laterStart
 	if t.Attempt == 1 {
 		start = firstStart

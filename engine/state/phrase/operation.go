@@ -74,3 +74,23 @@ var (
 
 // AwaitsCommonStop is the wait of a task whose data was replaced together with the data of another one.
 var AwaitsCommonStop = with1[string]("awaits_common_stop", "waiting until %s has stopped using the replaced data")
+
+// What the pause of a stack means for its tasks and its restore.
+var (
+	StopsForPause     = with1[string]("stops_for_pause", "stopped while the data of volume %q is replaced")
+	AwaitsPausedTasks = with0("awaits_paused_tasks", "waiting until all tasks have stopped using the replaced data")
+	AwaitsDatabase    = with1[string]("awaits_database", "waiting until the database is ready on volume %q")
+	DatabaseIsOverdue = with2[string, string]("database_is_overdue", "waiting until the server of volume %[1]q runs, "+
+		"because its peers may still have the replaced data; `orch ps %[2]s` shows why it doesn't, and `orch volume "+
+		"undelete %[2]s` returns to that data")
+	CancelJobHint = with1[string]("cancel_job_hint", "`orch job cancel %s` ends it now")
+)
+
+// What an operator can do if tasks don't become ready after a restore.
+var (
+	WithAdvice    = with2[*api.Phrase, *api.Phrase]("with_advice", "%s; %s")
+	MigrationHint = with1[string]("migration_hint", "if the restored data needs a migration, run `orch job run %s`")
+	ThenRunJob    = with2[string, *api.Phrase]("then_run_job", "%[2]s, and then `orch job run %[1]s`")
+	ReverseHint   = with1[string]("reverse_hint", "to return to the previous data, run `%s`")
+	ReversedBy    = with1[string]("reversed_by", "%s has returned to the previous data")
+)

@@ -26,11 +26,17 @@ func Cancel(v state.View, id, by string, now time.Time) (*api.ChangeVolumes, err
 	row := rows[0]
 	op := row.Operation
 	switch {
-	case op.Outcome == api.OutcomeCancelled:
+	case op.Outcome == api.OutcomeCancelled && !op.Committed():
 		return nil, nil
 	case op.Committed() && volumeop.Of(op).KeepsData:
 		return nil, refuse(state.InUse, "the backup of volume %q has started its tasks again already; `%s` ends its "+
 			"upload", row.Id, volumeop.CancelCommand(row))
+	case op.Outcome == api.OutcomeCancelled && row.InTrash():
+		return nil, nil // an undelete has reversed it
+	case op.Committed() && volumeop.Of(op).Restores:
+		return nil, refuse(state.InUse, "cannot cancel the %s of %q: it is committed, and tasks may have written to "+
+			"the new data; %s", volumeop.Of(op).Noun, volumeop.Argument(row),
+			phrase.Text(newRunner(v, rows, now).wayBack()))
 	case op.Committed():
 		return nil, refuse(state.InUse, "cannot cancel the %s of volume %q: it is committed, and tasks may have "+
 			"written to the new copy on node %q; `orch volume ls --trash` shows older copies",

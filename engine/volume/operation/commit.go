@@ -28,6 +28,7 @@ func (r *runner) commit() {
 			r.trashOldData(row) // first, while the row still describes the old copy
 			r.switchToNewData(row)
 			r.recordOrigin(row)
+			r.holdClients(row)
 		}
 	}
 	r.startSuccessors()
@@ -45,6 +46,7 @@ func (r *runner) trashOldData(row *api.Volume) {
 		Until:     timestamppb.New(r.now.Add(api.TrashFor)),
 		By:        r.op.By,
 		Operation: r.op.Id,
+		Pauses:    r.op.Pauses,
 	}
 	switch {
 	case r.isMove():
@@ -95,16 +97,17 @@ func (r *runner) recordOrigin(row *api.Volume) {
 	}
 }
 
-// startSuccessors releases the held tasks in the entry of the commit. Without any, that ends the operation.
+// startSuccessors releases the held tasks in the entry of the commit. With no task to wait for, that ends the
+// operation.
 func (r *runner) startSuccessors() {
 	successors := r.successors()
 	for _, t := range successors {
-		// Package reconcile releases the tasks that have to wait for their dependencies.
+		// Package reconcile releases the tasks that have to wait for their dependencies. Apply keeps paused ones held.
 		if len(r.view.Service(t.ServiceId).GetSpec().GetDependsOn()) == 0 {
 			r.changeTask(&api.TaskChange{Id: t.Id, ClearHold: true, ClearWait: true})
 		}
 	}
-	if len(successors) == 0 {
+	if len(successors) == 0 && len(r.op.Pauses) == 0 {
 		r.recordDowntime()
 		r.end(api.OutcomeSucceeded, nil)
 	}
@@ -121,6 +124,7 @@ func (r *runner) addToTrash(row *api.Volume, trash *api.VolumeTrash) {
 	}
 	row.Epoch = 0 // it hasn't been stored yet
 	row.Operation = nil
+	row.Pause = nil
 	row.Trash = trash
 	volumes.Put = append(volumes.Put, row)
 }

@@ -33,8 +33,8 @@ const (
 	waitTimeout    = time.Hour // for a shorter pass, the end of a job or other replicas
 )
 
-// Next returns the commands that advance the operations in progress, and when to call it again. Its decisions depend on
-// volumes, tasks, nodes, stacks and the runs of backups.
+// Next returns the commands that advance the operations and pauses in progress, and when to call it again. Its
+// decisions depend on volumes, tasks, nodes, stacks and the runs of backups.
 func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time) {
 	commands = endOrphanedRuns(v, now)
 	byID := map[string][]*api.Volume{}
@@ -43,6 +43,7 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 	}
 	// Two moves must not each stop a replica while counting on the other one to serve.
 	var stopping []string
+	isChanged := map[string]bool{} // by the ids of operations
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
 		r := newRunner(v, byID[id], now)
 		r.stopping = stopping
@@ -52,10 +53,22 @@ func Next(v state.View, now time.Time) (commands []*api.Command, wake time.Time)
 		}
 		// A change of the rows causes another call, so only an operation without one needs a timer.
 		if r.changes != nil {
+			isChanged[id] = true
 			commands = append(commands, &api.Command{Kind: &api.Command_Changes{Changes: r.changes}})
 		} else {
 			wake = span.Earlier(wake, r.wake)
 		}
+	}
+	for _, row := range v.PausingVolumes() {
+		if row.Pause == nil || isChanged[row.Operation.GetId()] { // a second change of the row would be refused
+			continue
+		}
+		changed, at := advancePause(v, row, now)
+		if changed != nil {
+			changes := &api.Changes{Volumes: &api.ChangeVolumes{Put: []*api.Volume{changed}}}
+			commands = append(commands, &api.Command{Kind: &api.Command_Changes{Changes: changes}})
+		}
+		wake = span.Earlier(wake, at)
 	}
 	return commands, wake
 }

@@ -70,6 +70,9 @@ func RestoreStack(v state.View, requests []RestoreRequest, now time.Time) (*Star
 		maps.Copy(all.users, g.users)
 	}
 	op := &api.VolumeOperation{Id: requests[0].ID, Kind: api.OperationRestore, By: requests[0].By, OfStack: true}
+	if err := planPause(v, op, all, contents); err != nil {
+		return nil, err
+	}
 	return beginRestore(v, all, op, contents, now), nil
 }
 

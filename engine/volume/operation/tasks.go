@@ -77,6 +77,11 @@ func (r *runner) reasonNotToStop() *api.Phrase {
 	if len(jobs) > 0 {
 		return phrase.AwaitsJob(jobs[0].Id)
 	}
+	if len(r.op.Pauses) > 0 { // any job may be writing to the database
+		if jobs := runningJobs(r.view, r.rows[0].Stack()); len(jobs) > 0 {
+			return phrase.WithAdvice(phrase.AwaitsJob(jobs[0].Id), phrase.CancelJobHint(jobs[0].ServiceId))
+		}
+	}
 	// An agent that is back stops the tasks that were given up, but can't report that any more. So it gets time for it.
 	for _, t := range r.lostTasks() {
 		backSince := r.view.Node(r.op.Source).StatusSince.AsTime() // advance has checked that the source is up
@@ -144,7 +149,7 @@ func (r *runner) enterStop(lastPass time.Duration) {
 	// The last pass shares this deadline, and gets twice the time that is expected or allowed.
 	timeout := stopMargin + 2*max(lastPass, r.op.MaxStop.AsDuration())
 	// The tasks of a service stop together, but services may stop one after the other.
-	running := r.runningTasks()
+	running := slices.Concat(r.runningTasks(), tasksOf(r.view, r.op.Pauses, state.Runs))
 	counted := map[string]bool{}
 	for _, t := range running {
 		if !counted[t.ServiceId] {
@@ -161,6 +166,9 @@ func (r *runner) enterStop(lastPass time.Duration) {
 
 // haveTasksStopped reports whether nothing can write to the volumes any more.
 func (r *runner) haveTasksStopped() bool {
+	if !havePausedTasksStopped(r.view, r.op.Pauses) {
+		return false
+	}
 	for _, t := range r.tasks(isActive) {
 		isQueuedJob := t.NodeId == "" && r.isJob(t) // it gets no node while the tasks are stopped
 		if !isQueuedJob {

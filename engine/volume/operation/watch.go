@@ -6,6 +6,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume"
 )
 
 // The steps after the commit. In start, the operation waits until its successors, the tasks that it has prepared, are
@@ -16,20 +17,19 @@ const minMonitor = 2 * time.Second
 
 // watchSuccessors ends a committed operation once its tasks have been ready for a while, or one of them fails.
 func (r *runner) watchSuccessors() {
-	var starting *api.Task
+	var unready []*api.Task
 	for _, t := range r.successors() {
 		if why := r.failureOf(t); why != nil {
 			r.failAfterCommit(why)
 			return
 		}
 		if r.isStillStarting(t) {
-			starting = t
+			unready = append(unready, t)
 		}
 	}
-	if starting != nil {
-		if r.reachedOrWake(r.op.Deadline.AsTime()) {
-			r.failAfterCommit(phrase.NotReady(starting.Id, startTimeout))
-		}
+	unready = append(unready, r.unreadyPausedTasks()...)
+	if len(unready) > 0 {
+		r.awaitReadiness(unready)
 		return
 	}
 
@@ -44,6 +44,8 @@ func (r *runner) watchSuccessors() {
 		r.enter(api.VolumeMonitor, r.monitorPeriod()+startTimeout)
 	case r.reachedOrWake(r.op.StepAt.AsTime().Add(r.monitorPeriod())):
 		r.end(api.OutcomeSucceeded, nil)
+	case r.op.Wait != nil: // a task was unready for a while during the step monitor
+		r.update(func(op *api.VolumeOperation) { op.Wait = nil })
 	}
 }
 
@@ -51,7 +53,7 @@ func (r *runner) watchSuccessors() {
 func (r *runner) failureOf(t *api.Task) *api.Phrase {
 	switch t.Status.GetState() {
 	case api.TaskState_TASK_STATE_FAILED, api.TaskState_TASK_STATE_LOST:
-		return phrase.FailsOnTarget(t.Id, r.nodeNameOf(t), whyNotRunning(t))
+		return r.withMigration(t, phrase.FailsOnTarget(t.Id, r.nodeNameOf(t), whyNotRunning(t)))
 	}
 	if state.Wanted(t) && r.view.Node(t.NodeId).GetStatus() != api.NodeUp {
 		return phrase.NodeDown(r.nodeNameOf(t))
@@ -96,9 +98,10 @@ func (r *runner) failAfterCommit(why *api.Phrase) {
 func (r *runner) wayBack() *api.Phrase {
 	for _, row := range r.rows {
 		for _, old := range r.view.Copies(row.Id) {
+			isFromBefore := old.Operation.GetId() != r.op.Id // after an undelete, the trash has the new data
 			// An Unseen copy is on a lost node, so it can't be used.
-			if old.Trash.GetOperation() == r.op.Id && !old.Missing && !old.Trash.Unseen {
-				return phrase.UndeleteHint(row.Id, old.NodeName)
+			if old.Trash.GetOperation() == r.op.Id && isFromBefore && !old.Missing && !old.Trash.Unseen {
+				return r.undeleteHint(old)
 			}
 		}
 	}
@@ -107,4 +110,15 @@ func (r *runner) wayBack() *api.Phrase {
 		return phrase.OldCopyHint(r.rows[0].Id, source.Name)
 	}
 	return phrase.NoOldCopy
+}
+
+// undeleteHint names the command that brings back a copy which the commit has replaced.
+func (r *runner) undeleteHint(old *api.Volume) *api.Phrase {
+	switch {
+	case !r.kind.Restores:
+		return phrase.UndeleteHint(old.Id, old.NodeName)
+	case r.op.OfStack && volume.IsLastReplaced(r.view, old):
+		return phrase.ReverseHint("orch volume undelete " + old.Stack())
+	}
+	return phrase.ReverseHint(volume.UndeleteCommand(r.view, old))
 }

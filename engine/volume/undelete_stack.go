@@ -1,0 +1,97 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+)
+
+// lastReplaced handles `orch volume undelete STACK`, where r.Volume is the stack's name. It returns the rows that the
+// most recent operation has put into the trash.
+func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
+	if r.Node != "" || r.Generation != nil {
+		return nil, refuse(state.Invalid, "--node and --generation need a volume: write STACK/VOLUME")
+	}
+	replaced := filter(v.VolumesOf(r.Volume), func(c *api.Volume) bool { return c.Trash.GetOperation() != "" })
+	if len(replaced) == 0 {
+		return nil, refuse(state.NotFound, "the trash has no data that a restore or a move of stack %q has "+
+			"replaced; `orch volume ls --trash` lists what it has", r.Volume)
+	}
+	newest := slices.MaxFunc(replaced, func(a, b *api.Volume) int {
+		return a.Trash.At.AsTime().Compare(b.Trash.At.AsTime())
+	})
+	rows := withSameOperation(v, []*api.Volume{newest})
+	for _, other := range replaced {
+		if !slices.Contains(rows, other) && wereRecoveredTogether(v, newest, other) {
+			rows = append(rows, other)
+		}
+	}
+	return withoutHistories(v, rows)
+}
+
+// maxRecoveryGap is how far apart two recoveries from one node may start, and still be reversed together. Orphaned
+// copies never expire, so one may be left from an earlier loss of that node.
+const maxRecoveryGap = time.Hour
+
+// wereRecoveredTogether reports whether two copies were orphaned by one loss of their node. `orch volume recover
+// --from` starts a separate recovery for each group of volumes.
+func wereRecoveredTogether(v state.View, a, b *api.Volume) bool {
+	first := recoveryOf(v, a)
+	second := recoveryOf(v, b)
+	if first == nil || second == nil || a.NodeId != b.NodeId {
+		return false
+	}
+	return first.StartedAt.AsTime().Sub(second.StartedAt.AsTime()).Abs() <= maxRecoveryGap
+}
+
+// recoveryOf returns the recovery that has orphaned a copy, if that is still its volume's newest operation; or nil.
+func recoveryOf(v state.View, orphan *api.Volume) *api.VolumeOperation {
+	if !state.IsOrphaned(orphan) || isBeingPurged(orphan) {
+		return nil
+	}
+	for _, row := range filter(v.Copies(orphan.Id), isLive) {
+		if row.Operation.GetId() == orphan.Trash.Operation {
+			return row.Operation
+		}
+	}
+	return nil
+}
+
+// withoutHistories leaves out the older copies of histories, which lack what has been recorded since.
+func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
+	isShorter := func(row *api.Volume) bool {
+		// If a restore has taken a history back, the copy in the trash has what that restore has cut off.
+		wasCutOff := phrase.Same(row.Trash.ReasonPhrase, phrase.ReplacedByRestore)
+		return v.HistoryIn(row.Id) != nil && !wasCutOff
+	}
+	others := slices.DeleteFunc(slices.Clone(rows), isShorter)
+	for _, history := range filter(rows, isShorter) {
+		// Volumes only change their node in one operation if they are tied together, so the others can't return alone.
+		isTied := v.CopyOn(history.Id, history.NodeId) == nil && slices.ContainsFunc(others, func(c *api.Volume) bool {
+			return c.Trash.Operation == history.Trash.Operation
+		})
+		// Going on to an earlier operation would take data back that the operator may not have in mind.
+		if len(others) == 0 || isTied {
+			return nil, refuse(state.InUse, "the last operation on stack %q has replaced volume %q, which is a "+
+				"history and would lose what it has recorded since: `%s` reverses it anyway. To reverse an earlier "+
+				"operation, name one of its volumes from `orch volume ls --trash`",
+				history.Stack(), history.Id, UndeleteCommand(v, history))
+		}
+	}
+	return others, nil
+}
+
+// UndeleteCommand returns the command that takes exactly this copy out of the trash, with the rest of its operation.
+func UndeleteCommand(v state.View, row *api.Volume) string {
+	return fmt.Sprintf("orch volume undelete %s %s", row.Id, flagsOf(row, v.Copies(row.Id)))
+}
+
+// IsLastReplaced reports whether `orch volume undelete STACK` means a copy.
+func IsLastReplaced(v state.View, row *api.Volume) bool {
+	rows, _ := lastReplaced(v, &api.VolumeRequest{Volume: row.Stack()})
+	return slices.Contains(rows, row)
+}

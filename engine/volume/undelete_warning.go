@@ -1,0 +1,75 @@
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// UndeleteWarning says what an operator may not expect of an undelete, and what to do about it, or returns "". changed
+// has the rows as they are after the undelete.
+func UndeleteWarning(v state.View, changed []*api.Volume) string {
+	warnings := slices.Concat(unfitWarnings(v, changed), historyWarnings(v, changed), orphanWarnings(v, changed))
+	return strings.Join(warnings, "; ")
+}
+
+// historyWarnings says what it means that a history, or a volume that has one, gets other data.
+func historyWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+	for _, row := range filter(changed, (*api.Volume).InTrash) {
+		if v.HistoryIn(row.Id) != nil {
+			warnings = append(warnings, fmt.Sprintf("volume %q is a history, and what only its present copy has "+
+				"recorded goes to the trash with it", row.Id))
+		}
+		// An archive with the scripts of 0.2.0 takes the undelete for an accident, and advises to reverse it.
+		if h := v.HistoryOf(row.Id); h != nil && h.Commands == nil {
+			warnings = append(warnings, fmt.Sprintf("if `orch doctor` then reports that the database has other data, "+
+				"`orch exec %s/%s pitr dismiss` confirms that this is intended", row.Stack(), h.Service))
+		}
+	}
+	return warnings
+}
+
+// orphanWarnings names the recovered volumes that stay as they are, although another recovery is reversed.
+func orphanWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+	isReversedRecovery := func(row *api.Volume) bool {
+		return row.InTrash() && row.Operation.GetKind() == api.OperationRecover
+	}
+	if !slices.ContainsFunc(changed, isReversedRecovery) {
+		return nil
+	}
+	for _, orphan := range filter(v.VolumesOf(changed[0].Stack()), state.IsOrphaned) {
+		isChanged := slices.ContainsFunc(changed, func(row *api.Volume) bool { return row.Id == orphan.Id })
+		if !isChanged && !isBeingPurged(orphan) && v.HistoryIn(orphan.Id) == nil {
+			warnings = append(warnings, fmt.Sprintf("volume %q was recovered separately and keeps its data, which "+
+				"may not match: `%s` reverses that too", orphan.Id, UndeleteCommand(v, orphan)))
+		}
+	}
+	return warnings
+}
+
+// unfitWarnings says which services can't run where an undelete puts their data.
+func unfitWarnings(v state.View, changed []*api.Volume) (warnings []string) {
+	isNamed := map[string]bool{} // a service's volumes move together, so one warning covers them
+	for _, row := range filter(changed, isLive) {
+		if v.Node(row.NodeId) == nil {
+			continue // the wait of its tasks says that the node was removed
+		}
+		for _, id := range servicesOf(v, row.Slots) {
+			svc := v.Service(id)
+			followsRow := svc.Spec.Mode != api.ModeGlobal && isMountedBy(v, row, svc)
+			if !followsRow || isNamed[id] {
+				continue
+			}
+			if err := checkFit(v, svc, row); err != nil {
+				isNamed[id] = true
+				warnings = append(warnings, fmt.Sprintf("service %q can't run on node %q, because %v: it will wait "+
+					"until you change that, or move the data with `orch volume move %s --node %[2]s`",
+					id, row.NodeName, err, row.Id))
+			}
+		}
+	}
+	return warnings
+}
