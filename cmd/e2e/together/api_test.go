@@ -21,6 +21,7 @@ import (
 	"orch/engine/security/access"
 	"orch/engine/security/audit"
 	"orch/engine/security/ca"
+	"orch/engine/spec"
 	"orch/playbooks/eval"
 )
 
@@ -47,6 +48,7 @@ func (c *cluster) handler() http.Handler {
 		Notify:     func(ctx context.Context, _ *api.Webhook, _ *api.Event) error { return gate.Record(ctx) },
 		NoteTunnel: func(string) {},
 		Scaling:    new(scaleloop.Loop).Describe,
+		Spans:      nodes{c}.spans,
 	}, apiconnect.Uncompressed(), connect.WithInterceptors(audit.Interceptor{}, clusterapi.Worded{}),
 		connect.WithInterceptors(clusterapi.ResolveVolumes(store{c}.View)))
 	return h
@@ -149,6 +151,12 @@ func (n nodes) Ask(ctx context.Context, node string, query *api.Ask) (*api.Answe
 		n.c.check(checkQuery(n.c.State.View(), query))
 	}
 	return &api.Answer{Image: &api.ImageDigest{Local: true}}, nil
+}
+
+func (n nodes) spans(_ context.Context, task string, h spec.History) ([]*api.HistorySpan, error) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return n.c.Spans(task, h.Volume)
 }
 
 func (nodes) Logs(context.Context, map[string][]string, *api.LogRequest, func(*api.LogBatch) error) error {

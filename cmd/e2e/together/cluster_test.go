@@ -55,6 +55,9 @@ type cluster struct {
 
 	keptKeys map[string]bool // the stacks whose own value of "key" no preview has had
 
+	line    string // of the script; the newest
+	replays replays
+
 	isAtRest      bool                 // the leader and the agents have reacted to all entries
 	areReportsDue bool                 // something has happened on a host, and its agent hasn't had a turn since
 	movedAt       map[string]time.Time // by stack; see noteMovement
@@ -80,6 +83,9 @@ func newCluster() *cluster {
 		disposable: map[string]bool{}, keptKeys: map[string]bool{},
 		movedAt: map[string]time.Time{}, lastHealthy: map[string]sighting{},
 		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
+	}
+	c.replays = replays{
+		tenures: map[string][]tenure{}, staleClients: map[string][]string{}, operations: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
@@ -177,6 +183,8 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 		}
 		c.noteOwnKey(v, d)
 		c.noteMovement(d)
+		c.checkSwitch(v, d)
+		c.checkClientsHaveStopped(v, d)
 		c.check(c.rows.apply(d))
 	}
 	c.check(c.oracle.Mistake)

@@ -24,6 +24,8 @@ var deployment = step{"Apply", 60, "deploy PLAYBOOK"}
 
 const problemNames = "{release_failed STACK|service_unready SERVICE|node_down NODE|backup_unhealthy VOLUME}"
 
+const pastTimes = "{1s|20s|20s|1m|3m|20m|8h}"
+
 var steps = []step{
 	{"", 30, "wait {1s|10s|2m|30m|30m|7h|25h|50h|240h}"},
 	{"", 8, "no-leader {3s|3s|2h|72h}"},
@@ -34,6 +36,7 @@ var steps = []step{
 	{"", 6, "{slow-docker|slow-checks|hanging-disk} SERVICE"},
 	{"", 2, "target {fails|stalls|works}"},
 	{"", 2, "checkup"},
+	{"", 2, "regret STACK"},
 
 	deployment,
 	{"SetStack", 30, "orch stack {stop|stop|stop|start|start|start|rm} STACK"},
@@ -55,6 +58,7 @@ var steps = []step{
 	{"ImportVolume", 4, "import VOLUME"},
 	{"RestoreVolume", 8, "orch volume {restore|recover|restore --as VOLUME} VOLUME --detach"},
 	{"RestoreVolume", 4, "orch volume {restore STACK|restore STACK|recover --from NODE} --detach"},
+	{"RestoreVolume", 4, "orch volume restore STACK --at " + pastTimes + " --detach"},
 	{"RenameVolume", 4, "orch volume rename STACK/{data|data|store|store-1} {data|store|store-1} {|--replace}"},
 	{"RemoveVolume", 3, "orch volume rm VOLUME"},
 	{"UndeleteVolume", 4, "orch volume undelete {COPY|COPY|STACK}"},
@@ -101,6 +105,19 @@ var steps = []step{
 	{"Autolock", 1, "orch cluster autolock {on|off}"},
 }
 
+// historySteps are added to the cases about histories. A replay needs a database with backups and a history, and often
+// a lost node, which would rarely meet by chance.
+var historySteps = []step{
+	{"", 30, "wait {10s|2m|2m|30m}"},
+	{"", 30, "{down|up|up} NODE"},
+	{"", 30, "lose STACK/{data|data|data|log|uploads}"},
+	{"", 15, "regret STACK"},
+	{"RestoreVolume", 40, "orch volume restore STACK --at " + pastTimes + " --detach"},
+	{"RestoreVolume", 20, "orch volume {restore STACK|restore VOLUME|recover --from NODE} --detach"},
+	{"UndeleteVolume", 25, "orch volume undelete STACK"},
+	{"MoveVolume", 20, "orch volume move VOLUME NODE --detach"},
+}
+
 // exempt has the methods with an audit entry that no step calls, and why.
 var exempt = map[string]string{
 	"Backup":          "it only reads",
@@ -128,7 +145,7 @@ var features = []string{
 	"{registry|||||||}", "{port=8001||}", "{host=www||}", "{take-over=STACK|||||||||}", "{--force|||||||}",
 	"{near|||||}", "{global|||||}", "{needs-shop|||||}", "{--no-start|||||||||||}",
 	"{uploads||}", "{copies=one|copies=one|copies=per_node|}", "{shared|shared canary|}", "{per-slot-uploads|||||}",
-	"{members|||||}", "{key-in-env|}",
+	"{members|||||}", "{key-in-env|}", "{history|}",
 }
 
 // drawer draws the lines of one case, mostly about what the cluster has.
@@ -137,6 +154,7 @@ type drawer struct {
 	c     *cluster
 	steps []step              // each as often as its weight
 	drawn map[string][]string // for each stack, its choice of each feature
+	fixed string              // the features that all playbooks have
 }
 
 // newDrawer returns a drawer that leaves out many kinds of steps, so that the others meet more often. See Groce et al.,
@@ -156,6 +174,14 @@ func newDrawer(r *rand.Rand, c *cluster) *drawer {
 		}
 	}
 	return d
+}
+
+// favorHistories gives all stacks a history, and draws more of the steps that use one.
+func (d *drawer) favorHistories() {
+	d.fixed = "db backup history"
+	for _, s := range historySteps {
+		d.steps = append(d.steps, slices.Repeat([]step{s}, s.weight)...)
+	}
 }
 
 func pick[T any](d *drawer, of ...T) T { return of[d.IntN(len(of))] }
@@ -213,7 +239,7 @@ func (d *drawer) playbook(stack string) string {
 			d.drawn[stack][i] = d.fill(f)
 		}
 	}
-	line := stack + " " + strings.Join(d.drawn[stack], " ") + " " + d.fill("{||tag=2|tag=slow|tag=bad}")
+	line := stack + " " + strings.Join(d.drawn[stack], " ") + " " + d.fill(d.fixed+" {||tag=2|tag=slow|tag=bad}")
 	if strings.HasSuffix(stack, "-pr") && d.IntN(10) > 0 {
 		line += " ttl"
 	}

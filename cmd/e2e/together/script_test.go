@@ -32,6 +32,7 @@ const patience = 2 * time.Minute
 // unless the line starts with "team:". With "&" at its end, the cluster gets no time to act on it.
 func (c *cluster) run(line string) (output string, err error) {
 	c.tell("$ %s", line)
+	c.line = line
 	defer c.checkViews()
 	defer c.checkVerdicts()
 	line, isHasty := strings.CutSuffix(line, " &")
@@ -117,12 +118,27 @@ func (c *cluster) happen(event, arg string) bool {
 		c.check(c.AddTarget("off", 0))
 	case "slow-docker", "slow-checks", "hanging-disk":
 		c.releaseWhileSick(event, arg)
+	case "lose":
+		c.loseAndRecover(arg)
+	case "regret":
+		c.regret(arg)
 	case "checkup":
 		c.checkServices()
 	default:
 		return false
 	}
 	return true
+}
+
+// loseAndRecover takes down the node of a volume, recovers what it had, and brings the node back.
+func (c *cluster) loseAndRecover(volume string) {
+	rows := slices.DeleteFunc(c.State.View().Copies(volume), (*api.Volume).InTrash)
+	if len(rows) == 0 {
+		return
+	}
+	for _, line := range []string{"down NODE", "wait 2m", "orch volume recover --from NODE", "up NODE"} {
+		_, _ = c.run(strings.ReplaceAll(line, "NODE", rows[0].NodeName)) // the cluster may refuse it
+	}
 }
 
 // loseLeader lets a time pass until another engine leads.

@@ -45,11 +45,16 @@ func TestEveryRuleHolds(t *testing.T) {
 	r := testseed.Rand(t)
 	clear(samples)
 	defer logSamples(t)
-	for range *cases {
+	var replayed, recovered int
+	defer func() { t.Logf("%d replays were committed, %d of them by recoveries", replayed, recovered) }()
+	for i := range *cases {
 		var script []string
 		c := play(t, func(c *cluster) {
 			c.checksViews = true
 			d := newDrawer(rand.New(rand.NewPCG(r.Uint64(), 0)), c)
+			if i%4 == 3 {
+				d.favorHistories()
+			}
 			for n := 4 + d.IntN(maxLines-3); len(script) < n && c.fault == nil; {
 				s := pick(d, d.steps...)
 				if len(script) < 2 {
@@ -59,6 +64,8 @@ func TestEveryRuleHolds(t *testing.T) {
 				_, _ = c.run(script[len(script)-1]) // the cluster may refuse it
 			}
 		})
+		replayed += len(c.replays.operations)
+		recovered += c.replays.recoveries
 		if c.fault != nil {
 			script, c = shrink(t, script, c)
 			t.Fatalf("%v\n\nThe script:\n%s\n\n%s", c.fault, strings.Join(script, "\n"), strings.Join(c.story, "\n"))

@@ -40,6 +40,13 @@ db = service(
     secrets = [secret("password", generate = 16)],
     routes = [route("db.%s.test" % name, tls = "off")],
 )
+log = volume(
+    "log",
+    backup = backup("off", every = "1h", consistency = "live"),
+    history = history(of = data, spans = ["spans"], replay = ["replay"]),
+)
+archive = service("archive", image = "db:1", resources = resources(memory_limit = "64Mi"), mounts = [mount(log, "/log")])
+database = [db] + _on("backup", _on("history", [archive], []), [])
 migrate = job("migrate", image = image, depends_on = _on("db", [ready(db)], []))
 report = job(
     "report",
@@ -84,7 +91,7 @@ monitor = service("monitor", image = image, mode = "global", resources = resourc
 
 stack(
     name,
-    services = [web] + _on("db", [db], []) + _on("global", [monitor], []) + _on("members", [members], []),
+    services = [web] + _on("db", database, []) + _on("global", [monitor], []) + _on("members", [members], []),
     jobs = _on("report", [report], []) + _on("migrate", [migrate], []),
     ttl = _on("ttl", "24h"),
 )
