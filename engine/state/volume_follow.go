@@ -56,12 +56,19 @@ func (w *writer) followVolumeDeletion(old *api.Volume) {
 	}
 }
 
+// keepsUnfilled is the command set since which a failed restore leaves its new row, even if there is no stack.
+const keepsUnfilled = 14
+
 // finishStackRemoval keeps, trashes or deletes a row whose operation has ended while its stack is gone.
 func (w *writer) finishStackRemoval(old, row *api.Volume) {
 	beganWithoutStack := old.Operation.Release == 0 // an operation records the release of its stack, if there is one
 	wasBroughtBack := beganWithoutStack && row.Exists && isDisposable(row)
 	if w.set >= keepsUndeleted && wasBroughtBack {
 		return // it has on_remove = "delete", and would go straight to the trash
+	}
+	hasFailedToFill := beganWithoutStack && IsUnfilled(row) && row.Operation.Outcome == api.OutcomeFailed
+	if w.set >= keepsUnfilled && hasFailedToFill {
+		return // the row tells why its restore has failed, and keeps the stack that follows from starting empty
 	}
 	w.applyRemovalPolicy(row)
 }

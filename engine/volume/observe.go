@@ -183,6 +183,9 @@ func (e *edit) protectsNothing(row *api.Volume, reported *api.HostVolume) bool {
 		if row.PerNode && row.Kind != api.VolumeManaged {
 			return true // a global service returns to every node anyway
 		}
+		if state.IsUnfilled(row) && e.view.Stack(row.Stack()) == nil {
+			return false // its restore has failed, and the stack that is yet to be deployed must not start empty
+		}
 		// Exists and Empty don't change when a copy goes missing, so the row of lost files stays.
 		return !row.Exists || (row.Empty && !row.Written)
 	case state.Pinned: // a service mounts it, and its tasks follow the rows
