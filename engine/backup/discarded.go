@@ -18,7 +18,7 @@ import (
 //
 // No row has the history of its data, so it is inferred from generations. A move, a restore or an import gives a row a
 // generation above all that the volume has, and only a return from the trash lowers it. If an undelete is followed by
-// two operations, or by a move whose source is purged, the evidence is gone, and discarded data passes for older data.
+// a move, and the old copies then leave the trash, the evidence is gone, and discarded data passes for older data.
 // That only matters until the row's next backup.
 
 // isDiscarded reports whether a row has returned from the trash after a backup was taken of the data in its place.
@@ -43,11 +43,20 @@ func isSinceCreation(b *api.Backup, row *api.Volume) bool {
 	return takenAt(b).After(row.CreatedAt.AsTime())
 }
 
-// isSkippedByMove reports whether a row's last operation has moved it from a generation below a backup's to one above.
+// isSkippedByMove reports whether moves have taken a row from a generation below a backup's to one above.
 // If an undelete of generation 1 discards 2, and a move then makes 1 into 3, the row has none of the data of 2.
 func isSkippedByMove(v state.View, b *api.Backup, row *api.Volume) bool {
 	if row.Operation.GetKind() != api.OperationMove || b.Generation >= row.Generation || !isSinceCreation(b, row) {
 		return false
+	}
+	// Only the last move is on record. After several, the copy that the undelete has replaced is the evidence, unless
+	// the row was filled since, perhaps from this very backup.
+	isReplaced := func(old *api.Volume) bool {
+		reason := old.GetTrash().GetReasonPhrase().GetCode()
+		return old.Generation == b.Generation && reason == phrase.TrashReplaced(0, "").Code
+	}
+	if row.Origin.GetGeneration() < b.Generation && slices.ContainsFunc(v.Copies(row.Id), isReplaced) {
+		return true
 	}
 	source := first(v.Copies(row.Id), func(old *api.Volume) bool {
 		return isLeftByMove(old) && old.Trash.Operation == row.Operation.Id

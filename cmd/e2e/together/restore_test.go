@@ -12,3 +12,12 @@ func TestAFailedRestoreKeepsALaterStackFromStartingEmpty(t *testing.T) {
 		})
 	}
 }
+
+func TestARecoverySkipsDiscardedDataAfterTwoMoves(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop db backup", "wait 2m", // the backup of the data that is kept is taken on n1
+		"orch volume restore shop/data --node n2", "orch backup run shop", "target fails", "orch volume undelete shop",
+		"orch volume move shop/data n2", "orch volume move shop/data n3", "down n3", "target works", "wait 2m",
+		`orch volume recover shop/data => taken .* on n1,`,
+	})
+}
