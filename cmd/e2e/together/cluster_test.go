@@ -85,7 +85,7 @@ func newCluster() *cluster {
 		clients: map[string]clients.Cluster{}, kept: map[string]bool{}, called: map[string]bool{},
 	}
 	c.replays = replays{
-		tenures: map[string][]tenure{}, staleClients: map[string][]string{}, operations: map[string]bool{},
+		tenures: map[string][]tenure{}, staleClients: map[string][]string{}, ofStacks: map[string]bool{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true

@@ -7,7 +7,7 @@
 //   - No two running stacks claim one port or hostname.
 //   - No task starts on empty data, and no copy is deleted early.
 //   - No command on a stack shortens a history. A replay loses no more than its plan says, and brings back no discarded
-//     data. No client of the database runs across it, or across its reversal.
+//     data. No client of the database runs across the restore of its stack, or across the reversal.
 //   - One command reverses the restore of a stack, even if its tasks don't become ready.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
 //   - After each line, health is what the agents run, once they have had a turn to report it. What isn't well has a

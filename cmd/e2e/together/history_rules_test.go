@@ -25,8 +25,8 @@ type replays struct {
 	tenures map[string][]tenure // by id of a volume, oldest first
 	// staleClients has the tasks that ran when a replay or its reversal switched a database, by the id of its volume.
 	staleClients map[string][]string
-	operations   map[string]bool // by id: those that have committed a replay
-	recoveries   int             // how many of them were recoveries
+	ofStacks     map[string]bool // the restores of stacks that have committed a replay, by id
+	recoveries   int             // how many recoveries have committed one
 }
 
 // onDisk returns the copy that a row names, even if a fault has destroyed it. It is empty if there never was one.
@@ -63,7 +63,8 @@ func (c *cluster) checkSwitch(v state.View, d state.Delta) {
 	if committed.GetReplay() != nil {
 		c.checkReplay(earlier, row)
 	}
-	if committed.GetReplay() != nil || c.replays.operations[before.GetTrash().GetOperation()] {
+	// A recovery pauses nothing, because the clients have already lost their database.
+	if c.replays.ofStacks[committed.GetId()] || c.replays.ofStacks[before.GetTrash().GetOperation()] {
 		c.replays.staleClients[row.Id] = runningClients(v, row.Stack())
 	}
 }
@@ -89,11 +90,12 @@ func (c *cluster) checkHistoryIsKept(old, row *api.Volume, committed *api.Volume
 // checkReplay fails unless a replay has produced what the volume held at the time that its plan has named.
 func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 	op := row.Operation
-	c.replays.operations[op.Id] = true
 	promised := op.Replay.Promised.AsTime()
 	source := earlier[len(earlier)-1]
 	if op.Kind == api.OperationRecover {
 		c.replays.recoveries++
+	} else {
+		c.replays.ofStacks[op.Id] = true
 	}
 	if op.OfStack || op.Replay.Until != nil {
 		for _, t := range earlier {

@@ -145,6 +145,11 @@ func (c *cluster) loseAndRecover(volume string) {
 func (c *cluster) loseLeader(d time.Duration) {
 	c.check(c.KillLeader())
 	c.api, c.Now = c.handler(), c.Now.Add(d)
+	for _, row := range c.State.View().Volumes() {
+		if row.Busy() && !c.isAtRest {
+			c.movedAt[row.Stack()] = c.Now // its simulated agent has had no turn, so the transfer only begins now
+		}
+	}
 	c.advance(0)
 }
 

@@ -46,7 +46,7 @@ func TestEveryRuleHolds(t *testing.T) {
 	clear(samples)
 	defer logSamples(t)
 	var replayed, recovered int
-	defer func() { t.Logf("%d replays were committed, %d of them by recoveries", replayed, recovered) }()
+	defer func() { t.Logf("%d replays were committed by restores, and %d by recoveries", replayed, recovered) }()
 	for i := range *cases {
 		var script []string
 		c := play(t, func(c *cluster) {
@@ -64,7 +64,7 @@ func TestEveryRuleHolds(t *testing.T) {
 				_, _ = c.run(script[len(script)-1]) // the cluster may refuse it
 			}
 		})
-		replayed += len(c.replays.operations)
+		replayed += len(c.replays.ofStacks)
 		recovered += c.replays.recoveries
 		if c.fault != nil {
 			script, c = shrink(t, script, c)

@@ -45,7 +45,12 @@ log = volume(
     backup = backup("off", every = "1h", consistency = "live"),
     history = history(of = data, spans = ["spans"], replay = ["replay"]),
 )
-archive = service("archive", image = "db:1", resources = resources(memory_limit = "64Mi"), mounts = [mount(log, "/log")])
+archive = service(
+    "archive",
+    image = "db:1",
+    resources = resources(memory_limit = "64Mi"),
+    mounts = [mount(log, "/log")],
+)
 database = [db] + _on("backup", _on("history", [archive], []), [])
 migrate = job("migrate", image = image, depends_on = _on("db", [ready(db)], []))
 report = job(
