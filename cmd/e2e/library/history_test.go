@@ -120,6 +120,20 @@ func TestReplayBringsADroppedDatabaseBack(t *testing.T) {
 		capture; replay_incoming '' $(cat target); read_incoming shop`))
 }
 
+func TestReplayWithAnInvalidDatabase(t *testing.T) {
+	s := newHistorySandbox(t)
+	s.must(`create_server; createdb interrupted; createdb slow
+		begin_drop() { query "UPDATE pg_database SET datconnlimit = -2 WHERE datname = '$1'"; }
+		begin_drop interrupted
+		archive_as 1 'query "CREATE TABLE t AS SELECT 1 n"; now >target; query "UPDATE t SET n = 2"
+			begin_drop slow; now >during; query "UPDATE t SET n = 3"; dropdb slow'`)
+	require.Equal(t, "1", s.must("capture; replay_incoming '' $(cat target); read_incoming postgres"))
+
+	_, said, err := s.run("capture; replay_incoming '' $(cat during)")
+	require.Error(t, err)
+	require.Contains(t, said, "Database slow was already being dropped")
+}
+
 func TestReplayOfUnusualArchives(t *testing.T) {
 	s := newHistorySandbox(t)
 	s.must(`create_server

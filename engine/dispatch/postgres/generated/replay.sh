@@ -65,7 +65,19 @@ replay() {
 	[ -n "$id" ] || refuse "Cannot find the last commit before that time: choose an earlier one."
 	replay_once "$number" "$base" "$listen" "--recovery_target_xid=$id"
 	dropped=$(half_dropped) || exit
-	[ -z "$dropped" ] || refuse "Database $dropped was already being dropped at that time: choose an earlier one."
+	[ -n "$dropped" ] || return 0
+
+	echo "A database is unusable at that time. Two more replays show whether an interrupted DROP has left it behind."
+	require_left_behind "$number" "$base" "$dropped"
+	replay_once "$number" "$base" "$listen" "--recovery_target_xid=$id"
+}
+
+require_left_behind() {
+	local number="$1" base="$2" names="$3" at_end gone
+	replay_once "$number" "$base" ''
+	at_end=$(half_dropped) || exit
+	gone=$(printf '%s\n' "$names" | grep -Fvx -e "$at_end")
+	[ $? = 1 ] || refuse "Database $gone was already being dropped at that time: choose an earlier one."
 }
 
 half_dropped() (
