@@ -93,7 +93,8 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 	case *api.Volume:
 		before, _ := delta.Before.(*api.Volume)
 		s.markVolumeUsers(before.GetSlots(), row.Slots, row.Operation.GetSlots())
-		if state.IsPausing(before) || state.IsPausing(row) {
+		mayRestartFailedSlots := row.InTrash() && row.Origin != nil // see reconcile/restart_data.go
+		if state.IsPausing(before) || state.IsPausing(row) || mayRestartFailedSlots {
 			s.markAllSlots(row.Stack())
 		}
 		s.mayHaveRoom = true

@@ -23,13 +23,27 @@ func historyWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("volume %q is a history, and what only its present copy has "+
 				"recorded goes to the trash with it", row.Id))
 		}
-		// An archive with the scripts of 0.2.0 takes the undelete for an accident, and advises to reverse it.
 		if h := v.HistoryOf(row.Id); h != nil && h.Commands == nil {
-			warnings = append(warnings, fmt.Sprintf("if `orch doctor` then reports that the database has other data, "+
-				"`orch exec %s/%s pitr dismiss` confirms that this is intended", row.Stack(), h.Service))
+			warnings = append(warnings, postgresWarnings(v, row, h.Service)...)
 		}
 	}
 	return warnings
+}
+
+// postgresWarnings says how postgres() may react to an undelete, which the state doesn't show. archive is the name of
+// that service.
+func postgresWarnings(v state.View, row *api.Volume, archive string) (warnings []string) {
+	// If the members have last copied their data from another one, the first sets its undeleted data aside and follows.
+	hasPeers := func(svc *api.Service) bool { return v.IsServerOf(svc, row) && state.Replicas(svc) > 1 }
+	if slices.ContainsFunc(v.ServicesOf(row.Stack()), hasPeers) {
+		warnings = append(warnings, fmt.Sprintf("the database may keep its present data if you have since used "+
+			"`pitr restore`, `pitr undo` or choose.sh, or if etcd was lost: in that case, take it back with "+
+			"`orch volume restore %s --at TIME`", row.Stack()))
+	}
+	// An archive with the scripts of 0.2.0 takes the undelete for an accident, and advises to reverse it.
+	return append(warnings, fmt.Sprintf("if `orch doctor` reports afterward that the database has other data, run "+
+		"`orch exec %s/%s pitr dismiss`, because the `pitr restore` that it advises would reverse this undelete",
+		row.Stack(), archive))
 }
 
 // orphanWarnings names the recovered volumes that stay as they are, although another recovery is reversed.

@@ -29,6 +29,9 @@ func (s *service) taskAfter(prev *api.Task, slot *api.Slot) *api.Task {
 	if prev.Retried {
 		return next // a release has given the slot a fresh start
 	}
+	if s.hasFailedOnDiscardedData(prev) {
+		return next
+	}
 	stable := wasStable(prev, s.now)
 	if !stable { // the series of failures, if there is one, isn't over
 		next.Failures = prev.Failures

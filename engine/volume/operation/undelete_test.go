@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -120,5 +121,37 @@ func TestUndeleteOfAStackReversesAllRecoveriesFromANode(t *testing.T) {
 				t.Errorf("after %s, the volumes are on %s, want %s", gap, got, want)
 			}
 		}
+	}
+}
+
+func TestAnUndeleteRestartsWhatHasGivenUpOnTheRestoredData(t *testing.T) {
+	givesUp := func(s *api.ServiceSpec) { s.Restart = &api.RestartPolicy{Condition: api.RestartNone} }
+	web := with(with(service("web"), givesUp), after("db", api.ConditionReady))
+	c := newCluster(t, with(service("db", "data"), givesUp), web, with(service("other"), givesUp)).withBackups()
+	c.start(c.askRestore("shop/data", ""))
+	c.until(api.VolumeStart)
+	for _, task := range []string{"db.1#2", "web.1#1", "other.1#1"} {
+		c.report(task, api.TaskState_TASK_STATE_FAILED)
+	}
+	c.must(c.Advance(time.Minute))
+	c.expectFree("")
+
+	c.must(c.undelete("shop"))
+	c.must(c.Advance(time.Second))
+	c.expectFree("db.1 web.1")
+	c.report("web.1#2", api.TaskState_TASK_STATE_FAILED)
+	c.expectFree("db.1")
+}
+
+func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
+	for _, instances := range []int32{1, 3} {
+		c := newShop(t, instances)
+		c.replayShop()
+		c.until("")
+		plan, err := volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop"}, "ann", c.Now)
+		c.must(err)
+		warning := volume.UndeleteWarning(c.view(), plan.Put)
+		require.Contains(t, warning, "`orch exec shop/db-archive pitr dismiss`")
+		require.Equal(t, instances == 3, strings.Contains(warning, "`orch volume restore shop --at TIME`"), warning)
 	}
 }

@@ -1,0 +1,43 @@
+package reconcile
+
+import (
+	"slices"
+	"strings"
+
+	"orch/engine/api"
+	"orch/engine/state"
+)
+
+// An application may crash on restored data until its restart policy gives up. An undelete has to reverse that too.
+
+// hasFailedOnDiscardedData reports whether a task has failed while it relied on restored data that has since been
+// replaced. Its slot then gets a fresh start.
+func (s *service) hasFailedOnDiscardedData(t *api.Task) bool {
+	if s.isJob() || t.Status.GetState() != api.TaskState_TASK_STATE_FAILED {
+		return false
+	}
+	failedAt := t.Status.StateSince.AsTime()
+	return slices.ContainsFunc(s.replaced.get(s.findReplacedCopies), func(row *api.Volume) bool {
+		discardedAt := row.Trash.At.AsTime()
+		wasInUse := !failedAt.Before(row.ChosenAt.AsTime()) && failedAt.Before(discardedAt.Add(stableAfter))
+		isFreshStart := !t.CreatedAt.AsTime().Before(discardedAt) // each slot only gets one
+		return wasInUse && !isFreshStart && s.hasDiscardedRestore(row) && s.reliesOn(row)
+	})
+}
+
+// hasDiscardedRestore reports whether a copy in the trash has restored data, and its volume has other data now. After a
+// move, the volume has the same origin as that copy.
+func (s *service) hasDiscardedRestore(trashed *api.Volume) bool {
+	return trashed.Origin != nil && !slices.ContainsFunc(s.view.Copies(trashed.Id), func(row *api.Volume) bool {
+		return !row.InTrash() && row.Origin != nil && row.Origin.Generation == trashed.Origin.Generation
+	})
+}
+
+// reliesOn reports whether the service has mounted a copy in the trash, depends on one that has, or was paused for it.
+func (s *service) reliesOn(trashed *api.Volume) bool {
+	isOwnOrNeeded := func(slot string) bool {
+		id, _, _ := strings.Cut(slot, ".")
+		return id == s.svc.Id || slices.Contains(state.Needs(s.svc), id)
+	}
+	return slices.ContainsFunc(trashed.Slots, isOwnOrNeeded) || slices.Contains(trashed.Trash.Pauses, s.svc.Id)
+}
