@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/verdict"
 	"orch/engine/volume/operation"
 )
 
@@ -216,4 +218,27 @@ func TestAReplayStopsNothingThatADrainWouldKeepDown(t *testing.T) {
 	c.setNode(&api.SetNode{Id: "n1", Availability: api.NodeDrain})
 	_, err := c.askShopReplay()
 	expectError(t, err, "`orch node activate n1`")
+}
+
+func TestAPausedServiceHasNoFault(t *testing.T) {
+	c := newShop(t, 1)
+	expectPaused := func(cause string) {
+		t.Helper()
+		c.lead()
+		status := verdict.NewJudge(c.view(), c.Now).Service(c.view().Service("shop/worker"))
+		require.False(t, verdict.OfService(nil, status).HasFault(), "%v", status)
+		require.Equal(t, cause, status.Health.Cause.GetCode(), "%v", status)
+	}
+	c.replayShop()
+	c.until(api.VolumeStop)
+	c.obey()
+	expectPaused(api.CauseOperation)
+	c.until(api.VolumeStart)
+	expectPaused(api.CauseOperation)
+	c.until("")
+
+	c.must(c.undelete("shop"))
+	c.lead()
+	c.obey()
+	expectPaused(api.CauseStarting)
 }
