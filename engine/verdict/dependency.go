@@ -31,7 +31,8 @@ func (s service) blameFailure(own fact) fact {
 	}
 	name := strings.TrimPrefix(other.Id, s.row.Stack+"/")
 	text := fmt.Sprintf("%s, which it depends on, is %s; %s", name, HealthWords(health.State), own.cause.Text)
-	return fact{dueTo(other, health, text), cmp.Or(own.since, health.Since)}
+	// An unknown start stays unknown: the service may have been healthy for long after its dependency failed.
+	return fact{dueTo(other, health, text), own.since}
 }
 
 func failsClients(h *api.HealthVerdict) bool {
