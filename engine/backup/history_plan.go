@@ -74,8 +74,8 @@ func (p *part) noteLimits(r *api.RestoreVolumeRequest, c replayChoice, now time.
 		doubt = fmt.Sprintf("%s gets all that can be read of %s, which is estimated to reach at least %s",
 			p.id, c.Replay.History, formatTime(promised))
 	}
-	p.note("%s; if it falls short, no data is replaced, and `orch volume %s %s --backup ID` takes a backup instead",
-		doubt, commandOf(r), p.id)
+	p.note("%s; if it falls short, no data is replaced, and %s takes a backup instead",
+		doubt, p.commandForBackup(r, "ID"))
 }
 
 // noteUnusedHistory names the command that would replay a part's history, for a request that asks for a backup.
@@ -163,10 +163,10 @@ func isSameReplay(running, planned *api.Replay, r *api.RestoreVolumeRequest) boo
 	return isSameTime || proto.Equal(running.Until, planned.GetUntil())
 }
 
-// commandOf returns the subcommand of `orch volume` that makes a request.
-func commandOf(r *api.RestoreVolumeRequest) string {
+// commandForBackup returns the command, of the same kind as a request, that fills a part from the given backup.
+func (p *part) commandForBackup(r *api.RestoreVolumeRequest, backup string) string {
 	if r.Recover {
-		return "recover"
+		return fmt.Sprintf("`orch volume recover %s --backup %s`", p.id, backup)
 	}
-	return "restore"
+	return fmt.Sprintf("`orch volume restore %s --backup %s`", p.id, backup)
 }

@@ -48,7 +48,7 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 	if r.Backup != "" || newest == nil || !takenAt(newest).After(takenAt(p.chosen)) { // p.chosen may be nil
 		return ""
 	}
-	command := fmt.Sprintf("`orch volume %s %s --backup %s`", commandOf(r), p.id, newest.ShortID())
+	command := p.commandForBackup(r, newest.ShortID())
 	return fmt.Sprintf("backup %s of %s is newer, but is skipped, as its set is incomplete; %s chooses it anyway",
 		newest.ShortID(), p.id, command)
 }

@@ -11,8 +11,8 @@ var (
 		"its history only reaches %s, but the plan has promised %s")
 	ReplayOvershot    = with2[string, string]("replay_overshot", "the replay went on to %s instead of stopping at %s")
 	ReplayOfOtherSpan = with2[string, string]("replay_of_other_span", "span %q was replayed instead of %q")
-	// ReplayFailed has the command (restore or recover), the volume and the cause.
+	// ReplayFailed has the command (`orch volume restore` or `orch volume recover`), the volume and the cause.
 	ReplayFailed = with3[string, string, *api.Phrase]("replay_failed",
 		"%[3]s; try again, or choose an earlier time with --at; as a last resort, "+
-			"`orch volume %[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
+			"`%[1]s %[2]s --backup ID` returns to one of its own backups, without the later writes")
 )

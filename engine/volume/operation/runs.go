@@ -54,7 +54,7 @@ func (r *runner) failureOfRun(row *api.Volume, cause *api.Phrase) *ending {
 	op := row.Operation
 	why := phrase.WorkFailed(row.Id, r.nodeName(op.Target), cause)
 	if op.Replay != nil {
-		why = phrase.ReplayFailed(op.Kind, row.Id, why)
+		why = phrase.ReplayFailed("orch volume "+op.Kind, row.Id, why)
 	}
 	return failure(why)
 }
