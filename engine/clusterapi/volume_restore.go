@@ -124,8 +124,10 @@ func (s *Server) findSpans(ctx context.Context, queries []backup.SpanQuery) map[
 
 // describeRestore returns a restore as clients get it.
 func describeRestore(v state.View, r *backup.Restoration) *api.VolumeRestore {
+	move := describeOperation(v, r.Started)
+	markHistories(v, move.Volumes)
 	return &api.VolumeRestore{
-		Move: describeOperation(v, r.Started), Volumes: r.Volumes, Pauses: r.Operation.GetPauses(),
+		Move: move, Volumes: r.Volumes, Pauses: r.Operation.GetPauses(),
 		Warnings: r.Warnings, WarningDetails: r.WarningDetails,
 	}
 }

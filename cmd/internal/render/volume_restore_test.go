@@ -78,3 +78,14 @@ func TestPlanOfAReplay(t *testing.T) {
 	require.Contains(t, text, "start again: shop/web.")
 	require.Contains(t, text, "`orch volume undelete shop` reverses all of it")
 }
+
+func TestAnArchiveLosesNoWrites(t *testing.T) {
+	v := &api.RestoredVolume{
+		Id: "shop/log", WrittenUntil: &timestamppb.Timestamp{Seconds: 120},
+		Backup: &api.Backup{Subject: "shop/log", TakenAt: &timestamppb.Timestamp{}},
+	}
+	row := &api.Volume{Operation: &api.VolumeOperation{Kind: api.OperationRecover}}
+	loss := RestoreLoss(v, &api.VolumeMove{Volumes: []*api.VolumeStatus{{Id: v.Id, Row: row, HistoryOf: "shop/db"}}})
+	require.Contains(t, loss, "2m of the history of shop/db")
+	require.NotContains(t, loss, "writes")
+}
