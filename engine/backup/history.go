@@ -184,3 +184,23 @@ func (h *history) wasRecordingUntilLoss() bool {
 	}
 	return operation.IsLost(h.v, h.row) || h.runningTask(h.v, h.service) != nil
 }
+
+// replayThatFoundEnd returns the replay of a failed recovery that has shown where the history ends, or nil.
+func (h *history) replayThatFoundEnd() *api.Replay {
+	op := h.db.row.GetOperation()
+	hasFailed := op.GetKind() == api.OperationRecover && op.Outcome == api.OutcomeFailed && !op.Committed()
+	if !hasFailed || op.Replay.GetReached() == nil || op.Replay.Until != nil {
+		return nil
+	}
+	lastSignOfLife := span.Later(takenAt(h.db.newest()), h.v.Node(h.db.row.NodeId).GetStatusSince().AsTime())
+	if lastSignOfLife.After(op.StartedAt.AsTime()) {
+		return nil // the database has been back since then
+	}
+	// If the history's own node has returned, it has more than the backup that was replayed.
+	wasRecovered := h.row.GetOperation().GetKind() == api.OperationRecover && h.row.Operation.Committed()
+	hasReturned := !op.Replay.Captures && h.canCapture() && !wasRecovered
+	if hasReturned || h.newestGood() == nil {
+		return nil
+	}
+	return op.Replay
+}

@@ -88,6 +88,10 @@ func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 			"so node %q is only cut off, or orch has stopped there; bring the node back, or turn its host off and "+
 			"run the command again", h.db.id, h.id, h.db.row.NodeName)}
 	}
+	// A capture would add nothing, and would wait for the history's own recovery, whose task may need the database.
+	if earlier := h.replayThatFoundEnd(); earlier != nil && !s.To.AsTime().After(earlier.Reached.AsTime()) {
+		return h.toEstimatedEnd()
+	}
 	if !h.canCapture() && h.readableUntil().Before(s.To.AsTime().Add(historyLag)) {
 		return h.toEstimatedEnd()
 	}
@@ -98,6 +102,10 @@ func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 // a replay of that would fail.
 func (h *history) toEstimatedEnd() replayChoice {
 	end := h.estimatedEnd()
+	earlier := h.replayThatFoundEnd()
+	if earlier != nil {
+		end = earlier.Reached.AsTime()
+	}
 	margin := spanStartTime
 	if rivalOfUndelete(h.v, h.db.row) != nil {
 		margin = taskStopTime
@@ -106,6 +114,10 @@ func (h *history) toEstimatedEnd() replayChoice {
 		return h.toOrigin()
 	}
 	replay := &api.Replay{History: h.id, Promised: timestamppb.New(end)}
+	if earlier != nil {
+		replay.Span = earlier.Span
+		return replayChoice{Content: operation.Content{Backup: h.newestGood(), Replay: replay}}
+	}
 	return replayChoice{Content: h.fromNewest(replay), isEstimate: true}
 }
 

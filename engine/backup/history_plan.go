@@ -70,12 +70,15 @@ func (p *part) noteLimits(r *api.RestoreVolumeRequest, c replayChoice, now time.
 		return
 	}
 	doubt := fmt.Sprintf("%s hasn't confirmed that it has the time %s", c.Replay.History, formatTime(promised))
+	wayOut := p.commandForBackup(r, "ID") + " takes a backup instead"
+	if c.Replay.Until == nil && r.Recover {
+		wayOut = "a second plan has the real loss"
+	}
 	if c.Replay.Until == nil {
 		doubt = fmt.Sprintf("%s gets all that can be read of %s, which is estimated to reach at least %s",
 			p.id, c.Replay.History, formatTime(promised))
 	}
-	p.note("%s; if it falls short, no data is replaced, and %s takes a backup instead",
-		doubt, p.commandForBackup(r, "ID"))
+	p.note("%s; if it falls short, no data is replaced, and %s", doubt, wayOut)
 }
 
 // noteUnusedHistory names the command that would replay a part's history, for a request that asks for a backup.

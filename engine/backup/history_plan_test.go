@@ -213,3 +213,32 @@ func TestLostFilesNameTheirPeriod(t *testing.T) {
 		require.NotContains(t, warnings[0], "volume restore")
 	}
 }
+
+func TestARecoveryLearnsWhereALostHistoryEnds(t *testing.T) {
+	for _, hasNewerDump := range []bool{false, true} {
+		w := journaledBlog(t)
+		stoppedAt := w.Now
+		w.StallHistories()
+		w.pass(10 * time.Minute)
+		if hasNewerDump {
+			w.pass(time.Hour)
+		}
+		w.loseNodesOf(data, journal)
+		w.accepted(w.Restore(recoveryOf(data)))
+		w.accepted(w.Restore(recoveryOf(journal)))
+		w.Hold("app/journal", api.TaskState_TASK_STATE_STARTING)
+		w.pass(2 * time.Minute)
+		require.Equal(t, api.OutcomeFailed, w.view().Copies(data)[0].Operation.Outcome)
+
+		// The history doesn't respond, as when its service waits for the database.
+		plan := w.accepted(backup.Restore(w.view(), recoveryOf(data), "again", "ann", w.Now))
+		if hasNewerDump {
+			require.Contains(t, plan.Warnings[0], "the backup is newer")
+		} else {
+			require.Equal(t, stoppedAt.UTC(), plan.Volumes[0].Replay.Promised.AsTime())
+		}
+		w.must(w.ChangeBackups(plan.Changes(), nil))
+		w.pass(5 * time.Minute)
+		require.NotNil(t, w.view().Copies(data)[0].Origin)
+	}
+}

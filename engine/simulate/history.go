@@ -62,10 +62,16 @@ func (w *World) flush(c *Copy) {
 	}
 }
 
+// StallHistories makes all histories stop recording, while their tasks and their backups continue.
+func (w *World) StallHistories() { w.historiesStall = true }
+
 // recordHistories lets each history catch up with its volume.
 func (w *World) recordHistories() {
 	if w.targets.planner == nil {
 		return // a history needs backups, and large worlds have none
+	}
+	if w.historiesStall {
+		return
 	}
 	written := w.reachableCopies()
 	v := w.State.View()

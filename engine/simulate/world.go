@@ -82,6 +82,8 @@ type World struct {
 	brokenImages map[string]breakage      // see Break
 	hostFaults   map[string]string        // see HostFault; by node id
 	fixedRoles   map[roleKey][]string     // see SetRole; the slots that have each role
+
+	historiesStall bool // see StallHistories
 }
 
 // Epoch is when the time of a new world starts: at noon of a Tuesday.

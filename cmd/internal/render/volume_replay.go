@@ -74,3 +74,20 @@ func ReplayResult(row *api.Volume) []string {
 func NewBaseNote(r *api.Replay) string {
 	return fmt.Sprintf("New commits are only protected once %s has a new base backup.", r.History)
 }
+
+// HasFallenShort reports whether a recovery has failed because its plan has overestimated an archive. The cluster then
+// knows where that ends, so another plan doesn't fail in this way. op may be nil.
+func HasFallenShort(op *api.VolumeOperation) bool {
+	reached := op.GetReplay().GetReached()
+	if reached == nil || op.Outcome != api.OutcomeFailed {
+		return false
+	}
+	return reached.AsTime().Before(op.Replay.Promised.AsTime().Truncate(time.Microsecond))
+}
+
+// FallenShortText returns the sentence between such a recovery of a row and the next plan.
+func FallenShortText(row *api.Volume) string {
+	r := row.Operation.Replay
+	return fmt.Sprintf("The archive %s already ends at %s, so the recovery of %s needs a new plan.",
+		r.History, zonedTime(r.Reached), row.Id)
+}

@@ -191,8 +191,9 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 	tried := map[string]bool{}    // by the key of a row
 	followed := map[string]bool{} // by the id of an operation
 	shouldStart := func(v *api.VolumeStatus) bool { return !tried[v.Row.Key()] && r.needsRecovery(v) }
-	shouldFollow := func(v *api.VolumeStatus) bool {
-		return v.Row.Busy() && v.Row.Operation.Kind == api.OperationRecover && !followed[v.Row.Operation.Id]
+	replanned := map[string]bool{} // by the key of a row
+	shouldReplan := func(v *api.VolumeStatus) bool {
+		return !replanned[v.Row.Key()] && render.HasFallenShort(v.Row.Operation)
 	}
 	// Each round takes one step and reads the rows again, as a recovery also covers the volumes that are tied to it.
 	for {
@@ -201,6 +202,13 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 		}
 		if i := slices.IndexFunc(r.volumes, r.mayStartEmpty); i >= 0 {
 			r.startEmpty(ctx, r.volumes[i].Row)
+			continue
+		}
+		if i := slices.IndexFunc(r.volumes, shouldReplan); i >= 0 {
+			row := r.volumes[i].Row
+			r.say("%s", render.FallenShortText(row))
+			replanned[row.Key()] = true
+			tried[row.Key()] = false
 			continue
 		}
 		if i := slices.IndexFunc(r.volumes, shouldStart); i >= 0 {
@@ -216,11 +224,10 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 			r.awaitReplicaBackups(ctx)
 			continue
 		}
-		i := slices.IndexFunc(r.volumes, shouldFollow)
-		if i < 0 {
+		op := r.nextToFollow(followed)
+		if op == nil {
 			return nil
 		}
-		op := r.volumes[i].Row.Operation
 		followed[op.Id] = true
 		// If this recovery fails, its volumes are lost again, and shouldStart must not retry it for each of them.
 		for _, key := range op.Rows {
@@ -234,6 +241,22 @@ func (r *recovery) recoverVolumes(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// nextToFollow returns a recovery in progress whose id isn't among the followed ones, or nil. Replays come first: they
+// may need a second plan, and the tasks of the other recoveries may wait for their databases.
+func (r *recovery) nextToFollow(followed map[string]bool) (next *api.VolumeOperation) {
+	for _, v := range r.volumes {
+		op := v.Row.Operation
+		if !v.Row.Busy() || op.Kind != api.OperationRecover || followed[op.Id] {
+			continue
+		}
+		if op.Replay != nil {
+			return op
+		}
+		next = cmp.Or(next, op)
+	}
+	return next
 }
 
 // needsRecovery reports whether a lost volume has to come back from its backup, and nothing is at work on it yet.

@@ -150,7 +150,7 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	// A task may also need one of the delayed replicas.
 	delayed := make(chan []error)
 	go func() { delayed <- abandonWhenSafe(ctx, client, n.delayed) }()
-	for _, restore := range started {
+	for _, restore := range replaysFirst(started) {
 		n.noteError(o.follow(cmd, client, restore)) // after an interrupt, each says that it continues
 	}
 	if len(n.delayed) > 0 && ctx.Err() == nil {
@@ -201,6 +201,20 @@ func (n *nodeRecovery) start(ctx context.Context, client clients.Cluster, out io
 		started = append(started, restore)
 	}
 	return started
+}
+
+// replaysFirst returns recoveries in the order in which to follow them. A replay may need a second plan, and the tasks
+// of the others may wait for its database.
+func replaysFirst(all []*api.VolumeRestore) []*api.VolumeRestore {
+	var replays, others []*api.VolumeRestore
+	for _, restore := range all {
+		if render.HasReplay(restore) {
+			replays = append(replays, restore)
+		} else {
+			others = append(others, restore)
+		}
+	}
+	return slices.Concat(replays, others)
 }
 
 // replaysFrom reports whether a volume is the history that one of the plans replays.

@@ -20,6 +20,7 @@ import (
 // restoreOptions are the flags of `orch volume restore` and `orch volume recover`.
 type restoreOptions struct {
 	recovers                       bool
+	isSecondPlan                   bool // the first one has overestimated an archive
 	at                             cli.Moment
 	backup, node, from, as, output string
 	cancel, detach, yes            bool
@@ -150,8 +151,13 @@ func (o *restoreOptions) run(cmd *cobra.Command, client clients.Cluster, args []
 	case len(args) == 0:
 		return o.recoverNode(cmd, client)
 	}
+	return o.restore(cmd, client, args[0])
+}
+
+// restore plans, confirms and follows the restore or the recovery of one volume or stack.
+func (o *restoreOptions) restore(cmd *cobra.Command, client clients.Cluster, volume string) error {
 	request := &api.RestoreVolumeRequest{
-		Volume: args[0], From: o.from, At: o.at.Timestamp(), Backup: o.backup, Node: o.node, As: o.as,
+		Volume: volume, From: o.from, At: o.at.Timestamp(), Backup: o.backup, Node: o.node, As: o.as,
 		Recover: o.recovers,
 	}
 	plan, err := clients.Call(cmd.Context(), client.PlanVolumeRestore, request)
@@ -214,12 +220,33 @@ func (o *restoreOptions) follow(cmd *cobra.Command, client clients.Cluster, rest
 		return nil
 	}
 	if err := render.FollowVolumeOperation(cmd, client, restore.Move.Operation, o.output); err != nil {
-		return err
+		row := rowThatFellShort(cmd.Context(), client, restore)
+		if row == nil || o.isSecondPlan || o.backup != "" { // that backup belongs to another volume
+			return err
+		}
+		fmt.Fprintln(o.planOutput(cmd), render.FallenShortText(row))
+		second := *o
+		second.isSecondPlan = true
+		return second.restore(cmd, client, row.Id)
 	}
 	if isText {
 		o.printResult(out, restore)
 	}
 	return render.AwaitRestoredTasks(cmd.Context(), client, restore, cmd.ErrOrStderr())
+}
+
+// rowThatFellShort returns a row of a failed recovery for which render.HasFallenShort holds, or nil.
+func rowThatFellShort(ctx context.Context, client clients.Cluster, failed *api.VolumeRestore) *api.Volume {
+	if !render.HasReplay(failed) {
+		return nil
+	}
+	list, _ := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{}) // the caller has a better error
+	for _, v := range list.GetVolumes() {
+		if op := v.Row.GetOperation(); op.GetId() == failed.Move.Operation && render.HasFallenShort(op) {
+			return v.Row
+		}
+	}
+	return nil
 }
 
 // printResult prints the warnings of a finished recovery or replay, and how to undo a finished restore.

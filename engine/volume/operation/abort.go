@@ -81,6 +81,7 @@ func (r *runner) abort(outcome string, why *api.Phrase) {
 		if inLastPass {
 			row.ChosenAt = timestamppb.New(r.op.StepAt.AsTime().Add(time.Nanosecond))
 		}
+		recordEndOfHistory(row.Operation, r.runOf(row).GetWork().GetReplayed())
 		r.purgeIncoming(row)
 	}
 }

@@ -67,3 +67,16 @@ func recordReplay(op *api.VolumeOperation, replayed *api.HistorySpan) {
 	op.Replay.Reached = replayed.To
 	op.TakenAt = replayed.To
 }
+
+// recordEndOfHistory stores in a failed recovery where its history ends, if the plan could only estimate that, and the
+// replay has fallen short. The next plan goes by it, as the same estimate would fail again. replayed may be nil.
+func recordEndOfHistory(op *api.VolumeOperation, replayed *api.HistorySpan) {
+	planned := op.Replay
+	if op.Kind != api.OperationRecover || planned == nil || replayed.GetTo() == nil {
+		return
+	}
+	wasEstimate := planned.Span == "" && planned.Until == nil
+	if wasEstimate && replayed.To.AsTime().Before(planned.Promised.AsTime()) {
+		recordReplay(op, replayed)
+	}
+}
