@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"io"
 	"testing"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -106,4 +108,39 @@ func TestAReplicaStartsEmptyAfterTheBackupsOfItsService(t *testing.T) {
 	require.True(t, r.mayStartEmpty(second))
 	second.Replica = false
 	require.False(t, r.mayStartEmpty(second))
+}
+
+// shortArchive is a cluster with a lost volume, whose recoveries all fall short.
+type shortArchive struct {
+	slowNode
+	attempts int
+}
+
+func (c *shortArchive) ListVolumes(
+	context.Context, *connect.Request[api.ListVolumesRequest],
+) (*connect.Response[api.ListVolumesResponse], error) {
+	all := []*api.VolumeStatus{{Id: "shop/data", Row: &c.row, Condition: api.VolumeStranded}}
+	return connect.NewResponse(&api.ListVolumesResponse{Volumes: all}), nil
+}
+
+func (c *shortArchive) RestoreVolume(
+	context.Context, *connect.Request[api.RestoreVolumeRequest],
+) (*connect.Response[api.VolumeRestore], error) {
+	c.attempts++
+	replay := &api.Replay{Promised: timestamppb.Now(), Reached: &timestamppb.Timestamp{Seconds: 1}}
+	c.row.Operation = &api.VolumeOperation{Kind: api.OperationRecover, Outcome: api.OutcomeFailed, Replay: replay}
+	return connect.NewResponse(&api.VolumeRestore{}), nil
+}
+
+func TestARecoveryThatFallsShortGetsOneMorePlan(t *testing.T) {
+	c := &shortArchive{}
+	c.facts = make([]*api.NodeFacts, 20)
+	c.row.NodeId = "old"
+	r := &recovery{
+		cmd: &cobra.Command{}, client: c, record: &datadir.Restored{Nodes: []datadir.FormerNode{{ID: "old"}}},
+		recoveries: map[string]*api.VolumeOperation{},
+	}
+	r.cmd.SetOut(io.Discard)
+	require.NoError(t, r.recoverVolumes(t.Context()))
+	require.Equal(t, 2, c.attempts)
 }
