@@ -186,6 +186,21 @@
   paths: [playbooks/lib/postgres, playbooks/lib/postgres.star, cmd/e2e/hosts/**/postgres*]
 
 - target: test-hosts
+  run: [RecoveryTakesOneCommand]
+  time: 40m
+  note: RUN=RecoveryTakesOneCommand/1 leaves out the three instances, which wait two minutes for each lost node.
+  paths:
+    - agent/backup/replay.go
+    - engine/backup/capture.go
+    - engine/backup/history*
+    - engine/backup/match*
+    - engine/dispatch/postgres
+    - engine/volume/operation
+    - playbooks/lib/postgres/scripts/archive
+    - cmd/e2e/hosts/postgres_recovery*
+    - cmd/e2e/hosts/testdata/postgres-uploads.py
+
+- target: test-hosts
   run: [MariaDB, WordPress]
   time: 4m
   note: Its first run downloads Debian 13's packages.

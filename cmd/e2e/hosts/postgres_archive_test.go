@@ -94,7 +94,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	sum := func(want string) { t.Helper(); require.Equal(t, want, a.ask("SELECT sum(id) FROM orders")) }
 	a.deployWith("")
 	a.ask("CREATE TABLE orders AS SELECT 1 AS id")
-	a.backUp()
+	dump := a.backUp()
 	a.follow("Point-in-time recovery")
 	before := a.awaitHistory()
 	a.ask("UPDATE orders SET id = 2")
@@ -113,6 +113,10 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	require.Equal(t, "1", a.orch(append(onCopy, "SELECT sum(id) FROM orders")...))
 	a.refuses("read-only", append(onCopy, "DELETE FROM orders")...)
 	sum("2")
+	a.ask("ALTER TABLE orders ADD PRIMARY KEY (id)")
+	a.follow("Copy deleted rows back")
+	sum("3")
+	a.ask("DELETE FROM orders WHERE id = 1; ALTER TABLE orders DROP CONSTRAINT orders_pkey")
 	a.follow("Restore")
 	sum("1")
 	a.follow("Reverse a restore")
@@ -121,7 +125,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	doctor.Healed()
 
 	// The dump is older than the archive.
-	a.orch("volume", "restore", a.data, "--yes")
+	a.orch("volume", "restore", a.data, "--backup", dump, "--yes")
 	sum("1")
 	a.followAdvice("may lack commits")
 	sum("2")
@@ -144,7 +148,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	doctor.Finds("the archive has a gap")
 	inArchive("chmod 700 */wal")
 	a.refuses("in place of the time", pitr("copy", inGap)...)
-	a.follow("After a disaster")
+	a.orch(pitr("dismiss")...)
 	a.awaitHistory()
 	doctor.Healed()
 
@@ -157,7 +161,7 @@ func TestPostgresArchiveRecipes(t *testing.T) {
 	a.awaitHistory()
 	a.orch(pitr("verify")...)
 
-	// The steps under "Older times".
+	// The steps for older times in docs/reference/postgres.md.
 	a.refuses("Its backups may have older times", pitr("copy", before)...)
 	a.orch("volume", "restore", archive, "--backup", intact, "--yes")
 	a.prints("copy is running", pitr("copy", before)...)
@@ -273,7 +277,7 @@ func (a *archiveHosts) crashPrimary(instances int) {
 	a.awaitCommits()
 }
 
-// burn loses all servers after the next scheduled backup of the archive, and follows doctor's advice.
+// burn loses all servers after the next scheduled backup of the archive, and restores the cluster, which replays it.
 func (a *archiveHosts) burn() {
 	a.Helper()
 	previous := a.lastBackup()
@@ -281,7 +285,6 @@ func (a *archiveHosts) burn() {
 	a.Logf("at risk just before that backup has ended: %s", time.Since(previous))
 	burnt := a.ask("SELECT clock_timestamp()")
 	a.restoreCluster()
-	a.followAdvice("may lack commits")
 	a.Logf("lost with all servers: %s", a.ask(fmt.Sprintf(`SELECT '%s' - max(at)
 		FROM written, pg_xact_commit_timestamp(xmin) at WHERE at <= '%[1]s'`, burnt)))
 }
