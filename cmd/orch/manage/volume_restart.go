@@ -15,8 +15,8 @@ import (
 	"orch/engine/state"
 )
 
-// stopOrderTimeout is how long the leader may take to tell the tasks on replaced data to stop.
-const stopOrderTimeout = 10 * time.Second
+// oldTasksTimeout is how long the tasks on replaced data may take to stop serving.
+const oldTasksTimeout = time.Minute
 
 // awaitRestart waits until the tasks of the copies that a command has replaced serve again. changed has the rows as
 // they are after that command.
@@ -32,16 +32,26 @@ func awaitRestart(cmd *cobra.Command, client clients.Cluster, changed []*api.Vol
 	if len(slots) == 0 {
 		return nil
 	}
-	// Until the old tasks are told to stop, their services are still healthy. AwaitServices reports any error.
-	_ = wait.For(cmd.Context(), stopOrderTimeout, 50*time.Millisecond, func(ctx context.Context) bool {
+	// Until the old tasks have drained, their services are still healthy. AwaitServices reports any error.
+	_ = wait.For(cmd.Context(), oldTasksTimeout, 50*time.Millisecond, func(ctx context.Context) bool {
 		r, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{Stack: replaced[0].Stack()})
 		if err != nil {
 			return connect.CodeOf(err) == connect.CodeNotFound // the stack was removed
 		}
-		return !slices.ContainsFunc(r.Tasks, func(t *api.Task) bool { return state.Wanted(t) && usesAny(t, replaced) })
+		return !slices.ContainsFunc(r.Tasks, func(t *api.Task) bool { return hasYetToDrain(t, replaced) })
 	})
 	services := append(render.ServicesOfSlots(slots), render.UndeletePauses(changed)...)
 	return render.AwaitServices(cmd.Context(), client, services, 0, cmd.ErrOrStderr())
+}
+
+// hasYetToDrain reports whether a task has to stop because some copies were replaced, but still counts for its service.
+func hasYetToDrain(t *api.Task, replaced []*api.Volume) bool {
+	if state.Wanted(t) {
+		return usesAny(t, replaced)
+	}
+	isPaused := slices.Contains(render.UndeletePauses(replaced), t.ServiceId)
+	isDraining := state.ServingLevelOf(t, nil) == state.ServingUntilDrained && !t.Unreachable
+	return isDraining && (isPaused || usesAny(t, replaced))
 }
 
 func usesAny(t *api.Task, rows []*api.Volume) bool {
