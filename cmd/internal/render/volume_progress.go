@@ -112,6 +112,10 @@ func PassBytes(s *api.VolumeOperationStatus) (done, size uint64) {
 	}
 	for _, v := range s.Volumes {
 		volumeDone, volumeSize := volumePassBytes(s, v)
+		// While a replay reports no bytes, the other volumes' bytes would make the whole step look complete.
+		if v.Operation.GetReplay() != nil && volumeSize == 0 {
+			return 0, 0
+		}
 		done += volumeDone
 		size += volumeSize
 	}

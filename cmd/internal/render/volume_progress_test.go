@@ -78,3 +78,12 @@ func TestEndsOfAMove(t *testing.T) {
 	require.Equal(t, "the move continues in the cluster; `orch volume move shop/data n2` follows it",
 		continuesText(moving(after, 0)))
 }
+
+func TestAReplayIsNotCompleteWithTheOtherVolumes(t *testing.T) {
+	done, size := PassBytes(&api.VolumeOperationStatus{Volumes: []*api.Volume{
+		{Operation: &api.VolumeOperation{Step: api.VolumeRestoring, Work: &api.VolumeWork{Size: 462}}},
+		{Operation: &api.VolumeOperation{Step: api.VolumeRestoring, Replay: &api.Replay{}}},
+	}})
+	require.Zero(t, done)
+	require.Zero(t, size)
+}
