@@ -2,6 +2,7 @@ package problem
 
 import (
 	"fmt"
+	"strings"
 
 	"orch/engine/api"
 	"orch/internal/prose"
@@ -31,4 +32,14 @@ func describeReplays(recoverable []string, volumes []*api.VolumeStatus) string {
 		return ""
 	}
 	return ", which also brings back " + prose.List(kept)
+}
+
+// qualifyArchiveAdvice returns a task's advice, with a caution if it is from PostgreSQL's archive and would bring
+// replaced data back. Deployed scripts can't be corrected, and in 0.2.0 they take every undelete for an accident.
+func qualifyArchiveAdvice(advice string) string {
+	if !strings.Contains(advice, " pitr restore end-") {
+		return advice
+	}
+	return "after `orch volume undelete`, those are the commits that it has discarded, so only dismiss this; " +
+		"otherwise, " + advice
 }
