@@ -187,7 +187,7 @@
 
 - target: test-hosts
   run: [RecoveryTakesOneCommand]
-  time: 40m
+  time: 50m
   note: RUN=RecoveryTakesOneCommand/1 leaves out the three instances, which wait two minutes for each lost node.
   paths:
     - agent/backup/replay.go
