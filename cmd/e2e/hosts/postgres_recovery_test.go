@@ -178,6 +178,9 @@ func (s *uploadSite) repair(args ...string) string {
 func (s *uploadSite) lose(lost *testhosts.Host) {
 	losesOnlyCopy := s.instances == 1 && lost == s.databaseHost()
 	losesArchive := lost == s.holderOf(archive)
+	if losesOnlyCopy && losesArchive {
+		s.outdateDump()
+	}
 	s.Hosts = append(s.But(lost), lost)
 	s.client.use(s.Hosts[0])
 	crashed := time.Now()
@@ -204,6 +207,16 @@ func (s *uploadSite) lose(lost *testhosts.Host) {
 	token := s.orch("cluster", "token", "-q", "engine")
 	s.Orch(lost, "join", "--token", token, "--advertise", lost.Addr, s.Hosts[0].Addr)
 	s.Whole()
+}
+
+// outdateDump makes the archive's backup clearly newer than the database's, as it is for most of each hour. Otherwise
+// a recovery of both would load the dump.
+func (s *uploadSite) outdateDump() {
+	clearlyNewer := time.Now().Add(15 * time.Second)
+	s.Eventually("the archive has a newer backup", func() bool {
+		s.orch("backup", "run", archive)
+		return s.lastBackup().After(clearlyNewer)
+	})
 }
 
 // deleteRows deletes some rows, and returns a time just before that.
