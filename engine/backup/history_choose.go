@@ -165,7 +165,7 @@ func (h *history) toTimeBetween(at time.Time, previous, next *api.HistorySpan, d
 	if previous == nil {
 		return h.toForgottenTime(at)
 	}
-	gap := fmt.Sprintf("%s has a gap from %s to %s", h.id, formatTime(previous.To.AsTime()),
+	gap := fmt.Sprintf("%s isn't known to have the times between %s and %s", h.id, formatTime(previous.To.AsTime()),
 		formatTime(next.From.AsTime()))
 	if takenAt(dump).After(previous.To.AsTime()) {
 		return useDump("%s", gap)

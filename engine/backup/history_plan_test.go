@@ -17,7 +17,7 @@ import (
 
 // journaledBlog returns a world in which the database, its history and the uploads have each run on their own node for
 // 82 minutes. A fourth node is free.
-func journaledBlog(t *testing.T) world {
+func journaledBlog(t *testing.T, edits ...func(*api.StackSpec)) world {
 	w, s := newWorld(t), blog(time.Hour)
 	w.must(w.NodeUp(&api.Node{Id: "c"}))
 	svc, vol := proto.CloneOf(s.Services[0]), proto.CloneOf(s.Volumes[0])
@@ -25,6 +25,9 @@ func journaledBlog(t *testing.T) world {
 	vol.Name, vol.Backup.Service, vol.Backup.Every = "journal", "journal", simulate.Duration(2*time.Minute)
 	vol.History = &api.HistorySpec{Of: "data", Spans: []string{"spans"}, Replay: []string{"replay"}}
 	s.Services, s.Volumes = append(s.Services, svc), append(s.Volumes, vol)
+	for _, edit := range edits {
+		edit(s)
+	}
 	w.run(s)
 	w.pass(80 * time.Minute)
 	w.must(w.NodeUp(&api.Node{Id: "d"}))
@@ -155,7 +158,7 @@ func TestAStackGoesToATime(t *testing.T) {
 		require.Contains(t, strings.Join(plan.Warnings, "\n"), want.warning)
 	}
 	_, err := planAt(35)
-	require.ErrorContains(t, err, "has a gap")
+	require.ErrorContains(t, err, "isn't known to have the times between")
 	_, err = planAt(100)
 	require.ErrorContains(t, err, "no suitable backup")
 

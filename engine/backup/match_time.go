@@ -3,9 +3,11 @@ package backup
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -26,7 +28,7 @@ func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
 		if p.isReplayed() {
 			continue
 		}
-		if p.rank >= rankDependent && v.HistoryOf(p.id) == nil {
+		if p.hasFilesOf(v, db) {
 			p.chooseFilesFor(v, r, at)
 			continue
 		}
@@ -34,32 +36,85 @@ func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
 		p.chosen = cmp.Or(p.chosen, newestAllowed(p.candidates, r))
 		if p.chosen != nil && takenAt(p.chosen).Before(at) {
 			p.isExplained = true
-			p.note("%s can't match %s: it lacks what was written %s", p.id, db.id, formatPeriod(takenAt(p.chosen), at))
+			p.note("%s can't match %s: it lacks what was written %s%s", p.id, db.id,
+				formatPeriod(takenAt(p.chosen), at), p.explainEarlierBackup(v, at))
 		}
 	}
 }
 
+func (p *part) isKnownDatabase(v state.View) bool {
+	return p.spec.Consistency == api.ConsistencyDump || v.HistoryOf(p.id) != nil
+}
+
+// hasFilesOf reports whether a part counts as files to which a database refers. Its rank is only guessed from names, so
+// it means more that its writer is a client of that database.
+func (p *part) hasFilesOf(v state.View, db *part) bool {
+	if p.isKnownDatabase(v) {
+		return false
+	}
+	writer := v.Service(spec.ServiceID(api.StackOfSubject(p.id), p.spec.Service))
+	isClient := slices.ContainsFunc(writer.GetSpec().GetDependsOn(), func(d *api.Dependency) bool {
+		return d.Service == db.spec.Service
+	})
+	return isClient || p.rank >= rankDependent
+}
+
+// explainEarlierBackup returns the end of a warning: why a part gets no backup from after a time, and what to do if it
+// was mistaken for a database.
+func (p *part) explainEarlierBackup(v state.View, at time.Time) string {
+	const risk = "whose later backups could have what you want to undo"
+	if p.isKnownDatabase(v) {
+		return ", as it is a database, " + risk
+	}
+	text := ", as it may be a database, " + risk
+	if advice := p.adviseAddingWrittenUntil(v, at); advice != "" {
+		text += "; if it only has plain files, you can add the missing ones" + advice
+	}
+	return text
+}
+
+// backupsAround returns a part's last backup before a time, and the first one since then that should have the data
+// which was in use at that time. Both may be nil.
+func (p *part) backupsAround(v state.View, r *api.RestoreVolumeRequest, at time.Time) (before, after *api.Backup) {
+	earlier := filter(p.candidates, func(b *api.Backup) bool { return takenAt(b).Before(at) })
+	later := filter(p.unexpired, func(b *api.Backup) bool { return fitsConfirmedPlan(b, r) })
+	before = preferGood(earlier)
+	// Data that has replaced the volume's since then may come from any other time.
+	if old := replacedCopyAt(v, p.row, at); old != nil {
+		if old.Origin != nil {
+			before = cmp.Or(originOfData(v, old, filter(earlier, isGood)), before)
+		}
+		later = filter(later, func(b *api.Backup) bool { return b.Generation == old.Generation })
+	} else if before != nil && !p.isContinuedSince(v, at) {
+		later = filter(later, func(b *api.Backup) bool { return b.Generation == before.Generation })
+	}
+	return before, oldestSince(later, at)
+}
+
+// isContinuedSince reports whether a part still has the data that it had at a time.
+func (p *part) isContinuedSince(v state.View, at time.Time) bool {
+	return p.hasData() && !replacedAt(v, p.row).After(at)
+}
+
 // chooseFilesFor gives a part the data that should have the most of the files which existed at a time.
 func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time.Time) {
-	before := preferGood(filter(p.candidates, func(b *api.Backup) bool { return takenAt(b).Before(at) }))
-	// Data that has replaced the volume's since then may come from any other time.
-	isContinued := p.hasData() && !replacedAt(v, p.row).After(at)
-	after := oldestSince(filter(p.unexpired, func(b *api.Backup) bool {
-		hasSameData := before == nil || b.Generation == before.Generation
-		return (isContinued || hasSameData) && fitsConfirmedPlan(b, r)
-	}), at)
+	before, after := p.backupsAround(v, r, at)
 	p.candidates = nil
 	p.isExplained = true
 
 	// Fewer files show that deletions have outnumbered uploads, as when the mistake has deleted files, too.
 	hasLostFiles := before != nil && after != nil && isGood(before) && after.Files < before.Files
 	isBeforeConfirmed := before != nil && hasConfirmedPlan(r) && fitsConfirmedPlan(before, r)
-	canKeepData := isContinued && !p.row.Missing
+	canKeepData := p.isContinuedSince(v, at) && !p.row.Missing
 	switch {
 	case after != nil && !hasLostFiles:
 		p.chosen = after
 		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
 			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))
+		if replacedAt(v, p.row).After(at) && replacedCopyAt(v, p.row, at) == nil {
+			p.note("the data of %s was replaced after %s, so that backup may be of other data than was in use then, "+
+				"and lack more files; `orch volume ls --trash` lists the other copies", p.id, formatTime(at))
+		}
 	case after == nil && canKeepData && !isBeforeConfirmed:
 		p.note("%s keeps its present data, as no backup has all that was written until %s, so the database may refer "+
 			"to files that are missing: any that were deleted since then%s", p.id, formatTime(at),
@@ -67,7 +122,8 @@ func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time
 	case before != nil:
 		p.chosen = before
 		p.note("%s gets its last backup before %s, so the database may refer to files that are missing: any that "+
-			"were written %s%s", p.id, formatTime(at), formatPeriod(takenAt(before), at), p.adviseAddingReplaced(v))
+			"were written %s%s", p.id, formatTime(at), formatPeriod(takenAt(before), at),
+			p.adviseAddingWrittenUntil(v, at))
 	default:
 		p.isExplained = false // it has no backup, which leftOutWarnings says
 	}
@@ -79,8 +135,17 @@ func (p *part) adviseAdding(v state.View, b *api.Backup) string {
 		return ""
 	}
 	other := p.id + "-" + b.ShortID()
-	return fmt.Sprintf("; to add those that existed at %s, run `orch volume restore %s --backup %s --as %s`, and "+
-		"then %s", formatTime(takenAt(b)), p.id, b.ShortID(), other, p.commandToAdd(v, other))
+	return fmt.Sprintf("; to add those that existed at %s, run `orch volume restore %s --backup %s --as %s` soon, as "+
+		"that backup may expire with the next one, and then %s",
+		formatTime(takenAt(b)), p.id, b.ShortID(), other, p.commandToAdd(v, other))
+}
+
+// adviseAddingWrittenUntil returns the end of a warning: how to add the files of the data that was in use at a time.
+func (p *part) adviseAddingWrittenUntil(v state.View, at time.Time) string {
+	if old := replacedCopyAt(v, p.row, at); old != nil && !old.Missing && !old.Trash.Purge {
+		return p.adviseAddingCopy(v, old)
+	}
+	return p.adviseAddingReplaced(v)
 }
 
 // adviseAddingReplaced returns the end of a warning: how to add the files of the data that goes to the trash.
@@ -88,12 +153,16 @@ func (p *part) adviseAddingReplaced(v state.View) string {
 	if !p.hasData() || p.row.Missing || p.isReplacedAlready() {
 		return ""
 	}
-	command := p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, p.row.NodeName, p.row.Generation))
-	switch node := v.Node(p.row.NodeId); {
+	return p.adviseAddingCopy(v, p.row)
+}
+
+func (p *part) adviseAddingCopy(v state.View, row *api.Volume) string {
+	command := p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, row.NodeName, row.Generation))
+	switch node := v.Node(row.NodeId); {
 	case node == nil:
 		return ""
 	case node.Status != api.NodeUp:
-		return fmt.Sprintf("; if node %s comes back, %s adds them", p.row.NodeName, command)
+		return fmt.Sprintf("; if node %s comes back, %s adds them", row.NodeName, command)
 	}
 	return fmt.Sprintf("; while the replaced data is in the trash, %s adds those that it has", command)
 }

@@ -1,0 +1,52 @@
+package backup_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+	"orch/engine/backup"
+	"orch/engine/volume"
+)
+
+func TestFilesThatLookLikeADatabase(t *testing.T) {
+	for want, dependencies := range map[string][]*api.Dependency{
+		"may be a database.*plain files.*`orch volume export app/uploads --node": nil,
+
+		"gets its first backup after.*may expire": {{Service: "db", Condition: api.ConditionReady}},
+	} {
+		w := journaledBlog(t, func(s *api.StackSpec) {
+			web := s.Services[1]
+			web.Task.Image, web.DependsOn = "postgres:17", dependencies
+		})
+		r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(50)}
+		require.Regexp(t, want, w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 0))).Warnings)
+	}
+}
+
+func TestATimeInUndoneDataGetsNoLaterFilesOfOtherData(t *testing.T) {
+	w := journaledBlog(t)
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(50)}))
+	w.pass(5 * time.Minute)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(1)}
+	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+	w.pass(time.Hour)
+	w.deleteBackupsOfGeneration(uploads, 1)
+	plan := w.accepted(w.planWithSpans(r, w.spanAgo("undone", 64, 60)))
+	require.Regexp(t, "app/uploads gets its last backup before.*were written.*--generation 1 ", plan.Warnings)
+
+	// Another undelete overwrites the record of when that copy was in use.
+	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+	plan = w.accepted(w.planWithSpans(r, w.spanAgo("undone", 64, 60)))
+	require.Regexp(t, "may be of other data", plan.Warnings)
+}
+
+func (w world) deleteBackupsOfGeneration(id string, generation uint64) {
+	for _, b := range backup.Unexpired(w.view(), id) {
+		if b.Generation == generation {
+			w.must(w.ChangeBackups(backup.Delete(w.view(), id, []string{b.Id}, w.Now)))
+		}
+	}
+}
