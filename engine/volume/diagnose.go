@@ -60,8 +60,10 @@ func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
 	if state.IsOrphaned(row) && isPresent && !isBeingPurged(row) {
 		d.Problem = fmt.Sprintf("node %q is back with an orphaned copy of volume %q, which may have data that its "+
 			"backup lacked", row.NodeName, row.Id)
-		d.Advice = fmt.Sprintf("`orch volume undelete %[1]s %[2]s` returns to that copy; "+
-			"`orch volume purge %[1]s %[2]s` deletes it", row.Id, flagsOf(row, v.Copies(row.Id)))
+		exportFlags := fmt.Sprintf("--node %s --generation %d", row.NodeName, row.Generation)
+		d.Advice = fmt.Sprintf("first save its files with `orch volume export %[1]s old.tar %[3]s`; "+
+			"`orch volume undelete %[1]s %[2]s` returns to that copy, without what was written since; "+
+			"`orch volume purge %[1]s %[2]s` deletes it", row.Id, flagsOf(row, v.Copies(row.Id)), exportFlags)
 	}
 	return d
 }

@@ -155,3 +155,17 @@ func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 		require.Equal(t, instances == 3, strings.Contains(warning, "`orch volume restore shop --at TIME`"), warning)
 	}
 }
+
+func TestAWaitingRecoveryOnlyNamesItsCause(t *testing.T) {
+	c := newCluster(t).withBackups()
+	c.down("n1")
+	c.control()
+	c.start(c.askRecover("n2"))
+	c.until(api.VolumeStart)
+	c.reportUnready("db.1#2")
+	c.Now = c.lead()
+	c.lead()
+	if got := phrase.Reason(c.op().Wait); got != "shop/db.1 isn't ready: HTTP 500" {
+		t.Errorf("the wait is %q", got)
+	}
+}

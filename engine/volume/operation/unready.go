@@ -35,7 +35,11 @@ func (r *runner) awaitReadiness(unready []*api.Task) {
 	if !r.reachedOrWake(r.op.StepAt.AsTime().Add(usualStart)) {
 		return
 	}
-	why := phrase.WithAdvice(r.explain(t, phrase.SlotUnready(t.SlotId)), r.wayBack())
+	why := r.explain(t, phrase.SlotUnready(t.SlotId))
+	// Nothing has failed yet, so it would only alarm to say that there is no way back.
+	if wayBack := r.wayBack(); !phrase.Same(wayBack, phrase.NoOldCopy) {
+		why = phrase.WithAdvice(why, wayBack)
+	}
 	if !phrase.Same(phrase.ReasonOf(r.op.Wait), why) {
 		wait := &api.Wait{ReasonPhrase: why, Since: r.op.StepAt, Deadline: r.op.Deadline}
 		r.update(func(op *api.VolumeOperation) { op.Wait = wait })
