@@ -97,7 +97,7 @@ func VolumeStepText(s *api.VolumeOperationStatus, step string) string {
 	if op := operationOf(s); step == api.VolumeCopy && op.GetStep() == step && len(op.Passes) > 0 {
 		return "copying what has changed meanwhile"
 	}
-	for _, v := range s.Volumes {
+	for _, v := range shownVolumes(s) {
 		if r := v.Operation.GetReplay(); r != nil && step == api.VolumeRestoring {
 			return "reading and replaying the archive " + r.History
 		}
@@ -105,12 +105,32 @@ func VolumeStepText(s *api.VolumeOperationStatus, step string) string {
 	return cmp.Or(volumeop.Steps[step].Doing.Fill("", s.Source, s.Target), step) // a newer engine may have others
 }
 
+// shownVolumes returns the volumes that the line about the current step describes. While data is restored, that is one
+// replay after the other, and then the volumes that get backups.
+func shownVolumes(s *api.VolumeOperationStatus) []*api.Volume {
+	if operationOf(s).GetStep() != api.VolumeRestoring {
+		return s.Volumes
+	}
+	for _, v := range s.Volumes {
+		if isReplayed(v) && v.Operation.Work == nil {
+			return []*api.Volume{v}
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(s.Volumes), isReplayed)
+	if slices.ContainsFunc(others, func(v *api.Volume) bool { return v.Operation.GetWork() == nil }) {
+		return others
+	}
+	return s.Volumes
+}
+
+func isReplayed(v *api.Volume) bool { return v.Operation.GetReplay() != nil }
+
 // PassBytes returns how far the current pass of an operation has got, or zeros if no pass runs.
 func PassBytes(s *api.VolumeOperationStatus) (done, size uint64) {
 	if !volumeop.Steps[operationOf(s).GetStep()].HasBytes {
 		return 0, 0
 	}
-	for _, v := range s.Volumes {
+	for _, v := range shownVolumes(s) {
 		volumeDone, volumeSize := volumePassBytes(s, v)
 		// While a replay reports no bytes, the other volumes' bytes would make the whole step look complete.
 		if v.Operation.GetReplay() != nil && volumeSize == 0 {
@@ -156,6 +176,10 @@ func (p *volumeProgress) bytes(s *api.VolumeOperationStatus, now time.Time) stri
 		return text
 	}
 	text += " of " + bytesize.Format(size)
+	// An archive is backed up, read and then replayed, so its bytes don't tell how long that takes.
+	if slices.ContainsFunc(s.Volumes, isReplayed) {
+		return text
+	}
 	if elapsed := now.Sub(p.pass.at); elapsed >= time.Second && done > p.pass.done && done < size {
 		seconds := elapsed.Seconds() * float64(size-done) / float64(done-p.pass.done)
 		const maxSeconds = 1e9 // the estimate for a stalled pass would overflow a Duration

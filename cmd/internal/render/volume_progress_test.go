@@ -87,3 +87,19 @@ func TestAReplayIsNotCompleteWithTheOtherVolumes(t *testing.T) {
 	require.Zero(t, done)
 	require.Zero(t, size)
 }
+
+func TestAReplayShowsItsOwnBytesAndNoEstimate(t *testing.T) {
+	replay := &api.VolumeOperation{Step: api.VolumeRestoring, Run: "r", Replay: &api.Replay{History: "s/log"}}
+	files := &api.VolumeOperation{Step: api.VolumeRestoring, Work: &api.VolumeWork{Size: 2048}}
+	s := &api.VolumeOperationStatus{Volumes: []*api.Volume{{Operation: replay}, {Operation: files}}}
+	p, start := &volumeProgress{}, time.Unix(1e9, 0)
+	require.Empty(t, p.bytes(s, start))
+
+	s.BackupProgress = []*api.BackupWork{{Run: "r", Size: 100 << 20}}
+	require.Equal(t, ": 0 B of 100 MiB", p.bytes(s, start))
+	s.BackupProgress[0].Done = 184
+	require.Equal(t, ": 184 B of 100 MiB", p.bytes(s, start.Add(time.Minute)))
+
+	replay.Work, files.Work = &api.VolumeWork{}, nil
+	require.Contains(t, VolumeStepText(s, api.VolumeRestoring), "reading the backup")
+}

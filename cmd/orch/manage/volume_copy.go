@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -153,6 +154,9 @@ func describeCopy(row *api.Volume, known []*api.VolumeStatus) string {
 	for _, v := range known {
 		if v.Row.Key() == row.Key() && v.Row.NodeId == row.NodeId {
 			details = append(details, render.VolumeSize(v), v.Place)
+			if trash := v.Row.GetTrash(); trash.GetOperation() != "" && trash.Snapshot == nil {
+				details = append(details, "replaced at "+trash.At.AsTime().Local().Format(time.DateTime+" MST"))
+			}
 		}
 	}
 	text := row.Id + " on " + row.NodeName

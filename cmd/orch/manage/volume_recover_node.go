@@ -25,6 +25,7 @@ type nodeRecovery struct {
 	plans    []*api.VolumeRestore // of those requests
 	replicas []*api.Volume        // that their peers fill again
 	delayed  []*api.Volume        // replicas that can't be given up yet, because the node has only just gone down
+	running  []string             // ids of earlier recoveries that have switched the data, and wait for tasks
 	unused   []string             // ids of those that no service needs, which stay
 	problems []string             // why other volumes don't come back
 }
@@ -54,6 +55,31 @@ func wasRecovered(ctx context.Context, client clients.Cluster, live []*api.Volum
 	})
 }
 
+// committedRecoveries returns the ids of the recoveries from a node that are still in progress, although their volumes
+// have left it.
+func committedRecoveries(
+	ctx context.Context, client clients.Cluster, live []*api.VolumeStatus, node string,
+) (ids []string, err error) {
+	isRunning := map[string]bool{} // by the ids of operations
+	for _, v := range live {
+		if op := v.Row.GetOperation(); op.GetKind() == api.OperationRecover && v.Row.Busy() {
+			isRunning[op.Id] = true
+		}
+	}
+	if len(isRunning) == 0 {
+		return nil, nil
+	}
+	trash, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true})
+	for _, v := range trash.GetVolumes() {
+		id := v.Row.GetTrash().GetOperation()
+		isOnNode := v.Node == node || v.Row.GetNodeId() == node
+		if isOnNode && isRunning[id] && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
 // planNode works out how each lost volume of the node comes back.
 func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (n nodeRecovery, err error) {
 	list, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{})
@@ -72,6 +98,12 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 		case v.Problem != "":
 			lost = append(lost, v)
 		}
+	}
+	if n.running, err = committedRecoveries(ctx, client, list.Volumes, o.from); err != nil {
+		return n, err
+	}
+	if len(lost) == 0 && len(n.running) > 0 {
+		return n, nil
 	}
 	if len(lost) == 0 && wasRecovered(ctx, client, list.Volumes, o.from) {
 		return n, errRecovered
@@ -152,6 +184,12 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	go func() { delayed <- abandonWhenSafe(ctx, client, n.delayed) }()
 	for _, restore := range replaysFirst(started) {
 		n.noteError(o.follow(cmd, client, restore)) // after an interrupt, each says that it continues
+	}
+	for _, id := range n.running {
+		fmt.Fprintf(out, "An earlier recovery from %s is still waiting for its tasks.\n", o.from)
+		if !o.detach {
+			n.noteError(render.FollowVolumeOperation(cmd, client, id, o.output))
+		}
 	}
 	if len(n.delayed) > 0 && ctx.Err() == nil {
 		fmt.Fprintf(out, "Waiting until the replicas of %s can be replaced, for about two minutes at most.\n", o.from)
