@@ -48,10 +48,10 @@ func (h *history) chooseReplay(r *api.RestoreVolumeRequest) (replayChoice, *api.
 	if c.Replay == nil {
 		return c, nil
 	}
-	// An estimate is low on purpose, so it would lose against a dump that the history has long passed.
+	// An estimate is low on purpose, so it would lose against a dump that the history has passed.
 	reach := c.Replay.Promised.AsTime()
 	if c.isEstimate && c.Replay.Until == nil {
-		reach = h.readableUntil().Add(-historyLag)
+		reach = h.readableUntil()
 	}
 	if takenAt(dump).After(reach) {
 		return useDump("%s is only known to reach %s, and the backup is newer", h.id, formatTime(reach)), dump

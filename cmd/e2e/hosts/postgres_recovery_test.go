@@ -210,7 +210,7 @@ func (s *uploadSite) lose(lost *testhosts.Host) {
 }
 
 // outdateDump makes the archive's backup clearly newer than the database's, as it is for most of each hour. Otherwise
-// a recovery of both would load the dump.
+// a recovery of both may load the dump.
 func (s *uploadSite) outdateDump() {
 	clearlyNewer := time.Now().Add(15 * time.Second)
 	s.Eventually("the archive has a newer backup", func() bool {

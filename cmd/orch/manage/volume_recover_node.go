@@ -203,6 +203,10 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 	if o.detach {
 		return nil
 	}
+	if len(n.replicas)+len(n.delayed) > 0 {
+		fmt.Fprintln(out, "The replicas are only filled once their tasks have a node, which may take a new server: "+
+			"see `orch ps`.")
+	}
 	if len(n.unused) > 0 {
 		fmt.Fprintf(out, "The volumes of %s are back, except for those that no service uses: %s. If its host is gone "+
 			"for good, `orch node rm %[1]s --abandon-volumes` gives them up.\n", o.from, strings.Join(n.unused, ", "))
