@@ -23,11 +23,28 @@ func historyWarnings(v state.View, changed []*api.Volume) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("volume %q is a history, and what only its present copy has "+
 				"recorded goes to the trash with it", row.Id))
 		}
-		if h := v.HistoryOf(row.Id); h != nil && h.Commands == nil {
+		h := v.HistoryOf(row.Id)
+		if h == nil {
+			continue
+		}
+		warnings = append(warnings, lossWarning(row, changed))
+		if h.Commands == nil {
 			warnings = append(warnings, postgresWarnings(v, row, h.Service)...)
 		}
 	}
 	return warnings
+}
+
+// lossWarning says what a database loses when an undelete replaces a row's data.
+func lossWarning(replaced *api.Volume, changed []*api.Volume) string {
+	loss := fmt.Sprintf("what was written to volume %q since its data was last replaced goes to the trash", replaced.Id)
+	isLaterReplay := func(row *api.Volume) bool {
+		return row.Id == replaced.Id && row.Generation > replaced.Generation && row.Origin.GetReplay() != nil
+	}
+	if slices.ContainsFunc(changed, isLaterReplay) {
+		return "this applies a restore again that an earlier undelete has reversed, and " + loss
+	}
+	return loss
 }
 
 // postgresWarnings says how postgres() may react to an undelete, which the state doesn't show. archive is the name of

@@ -153,6 +153,13 @@ func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 		warning := volume.UndeleteWarning(c.view(), plan.Put)
 		require.Contains(t, warning, "`orch exec shop/db-archive pitr dismiss`")
 		require.Equal(t, instances == 3, strings.Contains(warning, "`orch volume restore shop --at TIME`"), warning)
+		require.Contains(t, warning, "since its data was last replaced goes to the trash")
+		require.NotContains(t, warning, "applies a restore again")
+
+		c.must(c.undelete("shop"))
+		plan, err = volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop"}, "ann", c.Now)
+		c.must(err)
+		require.Contains(t, volume.UndeleteWarning(c.view(), plan.Put), "applies a restore again")
 	}
 }
 
