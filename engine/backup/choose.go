@@ -52,7 +52,8 @@ func choose(v state.View, r *api.RestoreVolumeRequest, unlisted *api.Backup) (ch
 
 // mayReplay reports whether a request for one volume may do without a backup of that volume.
 func mayReplay(v state.View, r *api.RestoreVolumeRequest) bool {
-	return r.Recover && r.Backup == "" && v.HistoryOf(r.Volume) != nil && len(rowsInUse(v, r.Volume)) > 0
+	allowsReplay := r.Recover && r.Backup == ""
+	return allowsReplay && v.HistoryOf(r.Volume) != nil && len(rowsInUse(v, r.Volume)) > 0
 }
 
 // namedRows is what the flags --backup and --node refer to. A field is nil without its flag.

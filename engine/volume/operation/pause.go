@@ -135,7 +135,8 @@ func (r *runner) unreadyPausedTasks() (all []*api.Task) {
 	for _, id := range r.op.Pauses {
 		for slot, tasks := range r.view.SlotTasks(id) {
 			t := state.Latest(tasks)
-			if state.IsRegular(slot) && t != nil && !slices.ContainsFunc(tasks, state.Serving) && r.isExpectedBack(t) {
+			isOut := t != nil && !slices.ContainsFunc(tasks, state.Serving)
+			if isOut && state.IsRegular(slot) && r.isExpectedBack(t) {
 				all = append(all, t)
 			}
 		}

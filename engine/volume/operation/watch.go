@@ -100,7 +100,8 @@ func (r *runner) wayBack() *api.Phrase {
 		for _, old := range r.view.Copies(row.Id) {
 			isFromBefore := old.Operation.GetId() != r.op.Id // after an undelete, the trash has the new data
 			// An Unseen copy is on a lost node, so it can't be used.
-			if old.Trash.GetOperation() == r.op.Id && isFromBefore && !old.Missing && !old.Trash.Unseen {
+			isWithinReach := !old.Missing && !old.Trash.GetUnseen()
+			if old.Trash.GetOperation() == r.op.Id && isFromBefore && isWithinReach {
 				return r.undeleteHint(old)
 			}
 		}
