@@ -74,6 +74,8 @@ var may = map[string][]string{
 	"engine/state/rows":   {},
 	"engine/state/phrase": {"engine/api"},
 
+	"engine/state/presence": {"engine/api", "engine/spec", "engine/state"},
+
 	"engine/store":        {"engine/api", "engine/state"},
 	"engine/store/backup": {"engine/state", "engine/security/seal"},
 
@@ -457,6 +459,7 @@ var pure = map[string][]string{ // package or file -> allowed exceptions
 	"engine/spec":                  nil,
 	"engine/state":                 {"sync"}, // guards the pointer to the rows, and an index of them
 	"engine/state/phrase":          {"sync"}, // caches where messages have phrases
+	"engine/state/presence":        nil,
 	"engine/control/reconcile":     nil,
 	"engine/control/release":       nil,
 	"engine/control/rollout":       nil,
@@ -645,7 +648,8 @@ func arrows(t *testing.T, f file) {
 			to == "engine/security/login/testprovider" || to == "cmd/e2e" {
 			t.Errorf("%s imports %s, which is for tests", f.name, to)
 		}
-		if to == "engine/state/phrase" && slices.Contains(allowed, "engine/state") { // rows can't be read without it
+		explainsRows := to == "engine/state/phrase" || to == "engine/state/presence"
+		if explainsRows && slices.Contains(allowed, "engine/state") {
 			continue
 		}
 		if to == "engine/api/volumeop" && slices.Contains(allowed, "engine/api") { // it explains a message
