@@ -2364,6 +2364,7 @@ type Ask struct {
 	//	*Ask_Written
 	//	*Ask_Folder
 	//	*Ask_Cleanup
+	//	*Ask_RegistryLogin
 	What          isAsk_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2575,6 +2576,15 @@ func (x *Ask) GetCleanup() *CleanupQuery {
 	return nil
 }
 
+func (x *Ask) GetRegistryLogin() *RegistryLoginQuery {
+	if x != nil {
+		if x, ok := x.What.(*Ask_RegistryLogin); ok {
+			return x.RegistryLogin
+		}
+	}
+	return nil
+}
+
 type isAsk_What interface {
 	isAsk_What()
 }
@@ -2651,6 +2661,10 @@ type Ask_Cleanup struct {
 	Cleanup *CleanupQuery `protobuf:"bytes,19,opt,name=cleanup,proto3,oneof"`
 }
 
+type Ask_RegistryLogin struct {
+	RegistryLogin *RegistryLoginQuery `protobuf:"bytes,20,opt,name=registry_login,json=registryLogin,proto3,oneof"`
+}
+
 func (*Ask_Traffic) isAsk_What() {}
 
 func (*Ask_Check) isAsk_What() {}
@@ -2686,6 +2700,8 @@ func (*Ask_Written) isAsk_What() {}
 func (*Ask_Folder) isAsk_What() {}
 
 func (*Ask_Cleanup) isAsk_What() {}
+
+func (*Ask_RegistryLogin) isAsk_What() {}
 
 // PortsQuery has a node connect once to each routed or published TCP port of one of its tasks.
 type PortsQuery struct {
@@ -3051,6 +3067,7 @@ type Answer struct {
 	Folder        *FolderPreview         `protobuf:"bytes,16,opt,name=folder,proto3" json:"folder,omitempty"`
 	ErrorCode     string                 `protobuf:"bytes,17,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"` // only for a TargetQuery; as in BackupWork
 	Cleanup       *NodeCleanup           `protobuf:"bytes,18,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
+	RegistryLogin *RegistryLoginCheck    `protobuf:"bytes,19,opt,name=registry_login,json=registryLogin,proto3" json:"registry_login,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3207,6 +3224,13 @@ func (x *Answer) GetErrorCode() string {
 func (x *Answer) GetCleanup() *NodeCleanup {
 	if x != nil {
 		return x.Cleanup
+	}
+	return nil
+}
+
+func (x *Answer) GetRegistryLogin() *RegistryLoginCheck {
+	if x != nil {
+		return x.RegistryLogin
 	}
 	return nil
 }
@@ -6295,7 +6319,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\tin_flight\x18\x02 \x03(\v2\x1f.orch.v1.Followed.InFlightEntryR\binFlight\x1a;\n" +
 	"\rInFlightEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xe1\a\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xad\b\n" +
 	"\x03Ask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\atraffic\x18\x02 \x01(\v2\x15.orch.v1.TrafficQueryH\x00R\atraffic\x12+\n" +
@@ -6316,7 +6340,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x05ports\x18\x10 \x01(\v2\x13.orch.v1.PortsQueryB\x04\x88\xb5\x18\rH\x00R\x05ports\x127\n" +
 	"\awritten\x18\x11 \x01(\v2\x15.orch.v1.WrittenQueryB\x04\x88\xb5\x18\rH\x00R\awritten\x124\n" +
 	"\x06folder\x18\x12 \x01(\v2\x14.orch.v1.FolderQueryB\x04\x88\xb5\x18\x0eH\x00R\x06folder\x127\n" +
-	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanupB\x06\n" +
+	"\acleanup\x18\x13 \x01(\v2\x15.orch.v1.CleanupQueryB\x04\x88\xb5\x18\x0eH\x00R\acleanup\x12J\n" +
+	"\x0eregistry_login\x18\x14 \x01(\v2\x1b.orch.v1.RegistryLoginQueryB\x04\x88\xb5\x18\x0eH\x00R\rregistryLoginB\x06\n" +
 	"\x04what\"&\n" +
 	"\n" +
 	"PortsQuery\x12\x18\n" +
@@ -6340,7 +6365,7 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\adeleted\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\adeleted\x12\x1e\n" +
 	"\awritten\x18\x04 \x03(\tB\x04\x88\xb5\x18\x0eR\awritten\x12\x1a\n" +
 	"\x05trash\x18\x05 \x01(\tB\x04\x88\xb5\x18\x0eR\x05trash\x12\x1c\n" +
-	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xb5\x06\n" +
+	"\x06causes\x18\x06 \x03(\tB\x04\x88\xb5\x18\x0eR\x06causes\"\xff\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12/\n" +
@@ -6363,7 +6388,8 @@ const file_engine_api_agent_proto_rawDesc = "" +
 	"\x06folder\x18\x10 \x01(\v2\x16.orch.v1.FolderPreviewB\x04\x88\xb5\x18\x0eR\x06folder\x12#\n" +
 	"\n" +
 	"error_code\x18\x11 \x01(\tB\x04\x88\xb5\x18\x0eR\terrorCode\x124\n" +
-	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\"<\n" +
+	"\acleanup\x18\x12 \x01(\v2\x14.orch.v1.NodeCleanupB\x04\x88\xb5\x18\x0eR\acleanup\x12H\n" +
+	"\x0eregistry_login\x18\x13 \x01(\v2\x1b.orch.v1.RegistryLoginCheckB\x04\x88\xb5\x18\x0eR\rregistryLogin\"<\n" +
 	"\fAddressQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x9a\x01\n" +
@@ -6733,18 +6759,20 @@ var file_engine_api_agent_proto_goTypes = []any{
 	(*BackupQuery)(nil),           // 98: orch.v1.BackupQuery
 	(*TargetQuery)(nil),           // 99: orch.v1.TargetQuery
 	(*LoadQuery)(nil),             // 100: orch.v1.LoadQuery
-	(*FileRef)(nil),               // 101: orch.v1.FileRef
-	(*Volume)(nil),                // 102: orch.v1.Volume
-	(*StaleFiles)(nil),            // 103: orch.v1.StaleFiles
-	(*VolumeWork)(nil),            // 104: orch.v1.VolumeWork
-	(*NodeImage)(nil),             // 105: orch.v1.NodeImage
-	(*BackupWork)(nil),            // 106: orch.v1.BackupWork
-	(*LoadReport)(nil),            // 107: orch.v1.LoadReport
-	(*Symptom)(nil),               // 108: orch.v1.Symptom
-	(*BackupRun)(nil),             // 109: orch.v1.BackupRun
-	(*BackupRepository)(nil),      // 110: orch.v1.BackupRepository
-	(*RegistryCredential)(nil),    // 111: orch.v1.RegistryCredential
-	(*HealthCheck)(nil),           // 112: orch.v1.HealthCheck
+	(*RegistryLoginQuery)(nil),    // 101: orch.v1.RegistryLoginQuery
+	(*FileRef)(nil),               // 102: orch.v1.FileRef
+	(*Volume)(nil),                // 103: orch.v1.Volume
+	(*StaleFiles)(nil),            // 104: orch.v1.StaleFiles
+	(*VolumeWork)(nil),            // 105: orch.v1.VolumeWork
+	(*NodeImage)(nil),             // 106: orch.v1.NodeImage
+	(*BackupWork)(nil),            // 107: orch.v1.BackupWork
+	(*LoadReport)(nil),            // 108: orch.v1.LoadReport
+	(*Symptom)(nil),               // 109: orch.v1.Symptom
+	(*RegistryLoginCheck)(nil),    // 110: orch.v1.RegistryLoginCheck
+	(*BackupRun)(nil),             // 111: orch.v1.BackupRun
+	(*BackupRepository)(nil),      // 112: orch.v1.BackupRepository
+	(*RegistryCredential)(nil),    // 113: orch.v1.RegistryCredential
+	(*HealthCheck)(nil),           // 114: orch.v1.HealthCheck
 }
 var file_engine_api_agent_proto_depIdxs = []int32{
 	1,   // 0: orch.v1.AgentMessage.hello:type_name -> orch.v1.Hello
@@ -6832,70 +6860,72 @@ var file_engine_api_agent_proto_depIdxs = []int32{
 	22,  // 82: orch.v1.Ask.written:type_name -> orch.v1.WrittenQuery
 	25,  // 83: orch.v1.Ask.folder:type_name -> orch.v1.FolderQuery
 	23,  // 84: orch.v1.Ask.cleanup:type_name -> orch.v1.CleanupQuery
-	101, // 85: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
-	102, // 86: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
-	84,  // 87: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
-	103, // 88: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
-	38,  // 89: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
-	52,  // 90: orch.v1.Answer.findings:type_name -> orch.v1.Finding
-	36,  // 91: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
-	30,  // 92: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
-	46,  // 93: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
-	104, // 94: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
-	105, // 95: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
-	106, // 96: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
-	107, // 97: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
-	58,  // 98: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
-	108, // 99: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
-	26,  // 100: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
-	24,  // 101: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
-	102, // 102: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
-	86,  // 103: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
-	102, // 104: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
-	30,  // 105: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
-	104, // 106: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
-	34,  // 107: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
-	109, // 108: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
-	110, // 109: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
-	9,   // 110: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
-	9,   // 111: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
-	81,  // 112: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
-	111, // 113: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
-	112, // 114: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
-	81,  // 115: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
-	39,  // 116: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
-	40,  // 117: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
-	81,  // 118: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
-	86,  // 119: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
-	81,  // 120: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
-	86,  // 121: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
-	44,  // 122: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
-	45,  // 123: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
-	86,  // 124: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
-	47,  // 125: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
-	49,  // 126: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
-	42,  // 127: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
-	50,  // 128: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
-	43,  // 129: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
-	48,  // 130: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
-	42,  // 131: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
-	86,  // 132: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
-	81,  // 133: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
-	86,  // 134: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
-	59,  // 135: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
-	86,  // 136: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
-	86,  // 137: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
-	62,  // 138: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
-	86,  // 139: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	0,   // 140: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
-	61,  // 141: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
-	6,   // 142: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
-	63,  // 143: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
-	142, // [142:144] is the sub-list for method output_type
-	140, // [140:142] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	101, // 85: orch.v1.Ask.registry_login:type_name -> orch.v1.RegistryLoginQuery
+	102, // 86: orch.v1.WrittenQuery.file_versions:type_name -> orch.v1.FileRef
+	103, // 87: orch.v1.FolderQuery.row:type_name -> orch.v1.Volume
+	84,  // 88: orch.v1.FolderQuery.volume:type_name -> orch.v1.VolumeSpec
+	104, // 89: orch.v1.FolderPreview.held:type_name -> orch.v1.StaleFiles
+	38,  // 90: orch.v1.Answer.traffic:type_name -> orch.v1.TrafficCount
+	52,  // 91: orch.v1.Answer.findings:type_name -> orch.v1.Finding
+	36,  // 92: orch.v1.Answer.image:type_name -> orch.v1.ImageDigest
+	30,  // 93: orch.v1.Answer.volumes:type_name -> orch.v1.HostVolume
+	46,  // 94: orch.v1.Answer.usage:type_name -> orch.v1.NodeUsage
+	105, // 95: orch.v1.Answer.volume_work:type_name -> orch.v1.VolumeWork
+	106, // 96: orch.v1.Answer.images:type_name -> orch.v1.NodeImage
+	107, // 97: orch.v1.Answer.backup_work:type_name -> orch.v1.BackupWork
+	108, // 98: orch.v1.Answer.load:type_name -> orch.v1.LoadReport
+	58,  // 99: orch.v1.Answer.logs:type_name -> orch.v1.LoggedTask
+	109, // 100: orch.v1.Answer.symptoms:type_name -> orch.v1.Symptom
+	26,  // 101: orch.v1.Answer.folder:type_name -> orch.v1.FolderPreview
+	24,  // 102: orch.v1.Answer.cleanup:type_name -> orch.v1.NodeCleanup
+	110, // 103: orch.v1.Answer.registry_login:type_name -> orch.v1.RegistryLoginCheck
+	103, // 104: orch.v1.VolumeQuery.candidates:type_name -> orch.v1.Volume
+	86,  // 105: orch.v1.HostVolume.replaced_at:type_name -> google.protobuf.Timestamp
+	103, // 106: orch.v1.VolumeOrders.volumes:type_name -> orch.v1.Volume
+	30,  // 107: orch.v1.VolumeReport.held:type_name -> orch.v1.HostVolume
+	105, // 108: orch.v1.VolumeReport.work:type_name -> orch.v1.VolumeWork
+	34,  // 109: orch.v1.BackupOrders.orders:type_name -> orch.v1.BackupOrder
+	111, // 110: orch.v1.BackupOrder.run:type_name -> orch.v1.BackupRun
+	112, // 111: orch.v1.BackupOrder.repository:type_name -> orch.v1.BackupRepository
+	9,   // 112: orch.v1.BackupOrder.loader:type_name -> orch.v1.Assignment
+	9,   // 113: orch.v1.BackupOrder.job:type_name -> orch.v1.Assignment
+	81,  // 114: orch.v1.BackupOrder.job_timeout:type_name -> google.protobuf.Duration
+	113, // 115: orch.v1.ImageQuery.credential:type_name -> orch.v1.RegistryCredential
+	114, // 116: orch.v1.ImageDigest.health:type_name -> orch.v1.HealthCheck
+	81,  // 117: orch.v1.TrafficQuery.window:type_name -> google.protobuf.Duration
+	39,  // 118: orch.v1.TrafficCount.tasks:type_name -> orch.v1.TaskTraffic
+	40,  // 119: orch.v1.TaskTraffic.seconds:type_name -> orch.v1.TrafficSecond
+	81,  // 120: orch.v1.UsageHistory.interval:type_name -> google.protobuf.Duration
+	86,  // 121: orch.v1.UsageHistory.until:type_name -> google.protobuf.Timestamp
+	81,  // 122: orch.v1.TrafficHistory.interval:type_name -> google.protobuf.Duration
+	86,  // 123: orch.v1.TrafficHistory.until:type_name -> google.protobuf.Timestamp
+	44,  // 124: orch.v1.TrafficHistory.versions:type_name -> orch.v1.VersionTraffic
+	45,  // 125: orch.v1.VersionTraffic.intervals:type_name -> orch.v1.TrafficInterval
+	86,  // 126: orch.v1.NodeUsage.time:type_name -> google.protobuf.Timestamp
+	47,  // 127: orch.v1.NodeUsage.tasks:type_name -> orch.v1.TaskUsage
+	49,  // 128: orch.v1.NodeUsage.services:type_name -> orch.v1.ServiceTraffic
+	42,  // 129: orch.v1.NodeUsage.history:type_name -> orch.v1.UsageHistory
+	50,  // 130: orch.v1.NodeUsage.runtime_calls:type_name -> orch.v1.RuntimeCalls
+	43,  // 131: orch.v1.NodeUsage.traffic:type_name -> orch.v1.TrafficHistory
+	48,  // 132: orch.v1.TaskUsage.network:type_name -> orch.v1.NetworkUsage
+	42,  // 133: orch.v1.TaskUsage.history:type_name -> orch.v1.UsageHistory
+	86,  // 134: orch.v1.CheckQuery.now:type_name -> google.protobuf.Timestamp
+	81,  // 135: orch.v1.ExecRequest.timeout:type_name -> google.protobuf.Duration
+	86,  // 136: orch.v1.LogRequest.since:type_name -> google.protobuf.Timestamp
+	59,  // 137: orch.v1.LogRequest.filter:type_name -> orch.v1.LogFilter
+	86,  // 138: orch.v1.LogsQuery.stack_created_at:type_name -> google.protobuf.Timestamp
+	86,  // 139: orch.v1.LogFilter.until:type_name -> google.protobuf.Timestamp
+	62,  // 140: orch.v1.LogBatch.lines:type_name -> orch.v1.LogLine
+	86,  // 141: orch.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	0,   // 142: orch.v1.AgentService.Session:input_type -> orch.v1.AgentMessage
+	61,  // 143: orch.v1.AgentService.PublishLogs:input_type -> orch.v1.LogBatch
+	6,   // 144: orch.v1.AgentService.Session:output_type -> orch.v1.EngineMessage
+	63,  // 145: orch.v1.AgentService.PublishLogs:output_type -> orch.v1.PublishLogsResponse
+	144, // [144:146] is the sub-list for method output_type
+	142, // [142:144] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_agent_proto_init() }
@@ -6963,6 +6993,7 @@ func file_engine_api_agent_proto_init() {
 		(*Ask_Written)(nil),
 		(*Ask_Folder)(nil),
 		(*Ask_Cleanup)(nil),
+		(*Ask_RegistryLogin)(nil),
 	}
 	file_engine_api_agent_proto_msgTypes[30].OneofWrappers = []any{}
 	file_engine_api_agent_proto_msgTypes[53].OneofWrappers = []any{}

@@ -239,18 +239,125 @@ func (x *RegistryCredential) GetHelper() string {
 	return ""
 }
 
+// RegistryLoginQuery has a node try a login at its registry, with the settings of its Docker.
+type RegistryLoginQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Credential    *RegistryCredential    `protobuf:"bytes,2,opt,name=credential,proto3" json:"credential,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistryLoginQuery) Reset() {
+	*x = RegistryLoginQuery{}
+	mi := &file_engine_api_registry_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistryLoginQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistryLoginQuery) ProtoMessage() {}
+
+func (x *RegistryLoginQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_registry_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistryLoginQuery.ProtoReflect.Descriptor instead.
+func (*RegistryLoginQuery) Descriptor() ([]byte, []int) {
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RegistryLoginQuery) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *RegistryLoginQuery) GetCredential() *RegistryCredential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+// RegistryLoginCheck is the result of trying a login.
+type RegistryLoginCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`  // why it was refused or couldn't be tried; empty: the registry has accepted it
+	Refused       bool                   `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"` // the registry has refused it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistryLoginCheck) Reset() {
+	*x = RegistryLoginCheck{}
+	mi := &file_engine_api_registry_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistryLoginCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistryLoginCheck) ProtoMessage() {}
+
+func (x *RegistryLoginCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_registry_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistryLoginCheck.ProtoReflect.Descriptor instead.
+func (*RegistryLoginCheck) Descriptor() ([]byte, []int) {
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RegistryLoginCheck) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *RegistryLoginCheck) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
 type PutRegistryLoginRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
 	Stacks        string                 `protobuf:"bytes,2,opt,name=stacks,proto3" json:"stacks,omitempty"`
 	Credential    *RegistryCredential    `protobuf:"bytes,3,opt,name=credential,proto3" json:"credential,omitempty"`
+	Check         bool                   `protobuf:"varint,4,opt,name=check,proto3" json:"check,omitempty"` // have a node try the login, which is stored whatever the result
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutRegistryLoginRequest) Reset() {
 	*x = PutRegistryLoginRequest{}
-	mi := &file_engine_api_registry_proto_msgTypes[3]
+	mi := &file_engine_api_registry_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +369,7 @@ func (x *PutRegistryLoginRequest) String() string {
 func (*PutRegistryLoginRequest) ProtoMessage() {}
 
 func (x *PutRegistryLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[3]
+	mi := &file_engine_api_registry_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +382,7 @@ func (x *PutRegistryLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryLoginRequest.ProtoReflect.Descriptor instead.
 func (*PutRegistryLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PutRegistryLoginRequest) GetHost() string {
@@ -299,16 +406,24 @@ func (x *PutRegistryLoginRequest) GetCredential() *RegistryCredential {
 	return nil
 }
 
+func (x *PutRegistryLoginRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 type PutRegistryLoginResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Replaced      bool                   `protobuf:"varint,1,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	Check         *RegistryLoginCheck    `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"` // unset: it wasn't requested, or the engine has version 0.2.0 or older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutRegistryLoginResponse) Reset() {
 	*x = PutRegistryLoginResponse{}
-	mi := &file_engine_api_registry_proto_msgTypes[4]
+	mi := &file_engine_api_registry_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +435,7 @@ func (x *PutRegistryLoginResponse) String() string {
 func (*PutRegistryLoginResponse) ProtoMessage() {}
 
 func (x *PutRegistryLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[4]
+	mi := &file_engine_api_registry_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +448,7 @@ func (x *PutRegistryLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryLoginResponse.ProtoReflect.Descriptor instead.
 func (*PutRegistryLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutRegistryLoginResponse) GetReplaced() bool {
@@ -341,6 +456,13 @@ func (x *PutRegistryLoginResponse) GetReplaced() bool {
 		return x.Replaced
 	}
 	return false
+}
+
+func (x *PutRegistryLoginResponse) GetCheck() *RegistryLoginCheck {
+	if x != nil {
+		return x.Check
+	}
+	return nil
 }
 
 type ListRegistryLoginsRequest struct {
@@ -351,7 +473,7 @@ type ListRegistryLoginsRequest struct {
 
 func (x *ListRegistryLoginsRequest) Reset() {
 	*x = ListRegistryLoginsRequest{}
-	mi := &file_engine_api_registry_proto_msgTypes[5]
+	mi := &file_engine_api_registry_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -363,7 +485,7 @@ func (x *ListRegistryLoginsRequest) String() string {
 func (*ListRegistryLoginsRequest) ProtoMessage() {}
 
 func (x *ListRegistryLoginsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[5]
+	mi := &file_engine_api_registry_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -376,7 +498,7 @@ func (x *ListRegistryLoginsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegistryLoginsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegistryLoginsRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{7}
 }
 
 type ListRegistryLoginsResponse struct {
@@ -388,7 +510,7 @@ type ListRegistryLoginsResponse struct {
 
 func (x *ListRegistryLoginsResponse) Reset() {
 	*x = ListRegistryLoginsResponse{}
-	mi := &file_engine_api_registry_proto_msgTypes[6]
+	mi := &file_engine_api_registry_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +522,7 @@ func (x *ListRegistryLoginsResponse) String() string {
 func (*ListRegistryLoginsResponse) ProtoMessage() {}
 
 func (x *ListRegistryLoginsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[6]
+	mi := &file_engine_api_registry_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +535,7 @@ func (x *ListRegistryLoginsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegistryLoginsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegistryLoginsResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListRegistryLoginsResponse) GetLogins() []*RegistryLogin {
@@ -433,7 +555,7 @@ type DeleteRegistryLoginRequest struct {
 
 func (x *DeleteRegistryLoginRequest) Reset() {
 	*x = DeleteRegistryLoginRequest{}
-	mi := &file_engine_api_registry_proto_msgTypes[7]
+	mi := &file_engine_api_registry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +567,7 @@ func (x *DeleteRegistryLoginRequest) String() string {
 func (*DeleteRegistryLoginRequest) ProtoMessage() {}
 
 func (x *DeleteRegistryLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[7]
+	mi := &file_engine_api_registry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +580,7 @@ func (x *DeleteRegistryLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRegistryLoginRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRegistryLoginRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteRegistryLoginRequest) GetHost() string {
@@ -483,7 +605,7 @@ type DeleteRegistryLoginResponse struct {
 
 func (x *DeleteRegistryLoginResponse) Reset() {
 	*x = DeleteRegistryLoginResponse{}
-	mi := &file_engine_api_registry_proto_msgTypes[8]
+	mi := &file_engine_api_registry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +617,7 @@ func (x *DeleteRegistryLoginResponse) String() string {
 func (*DeleteRegistryLoginResponse) ProtoMessage() {}
 
 func (x *DeleteRegistryLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[8]
+	mi := &file_engine_api_registry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +630,7 @@ func (x *DeleteRegistryLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRegistryLoginResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRegistryLoginResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{10}
 }
 
 type GetRegistryCredentialRequest struct {
@@ -521,7 +643,7 @@ type GetRegistryCredentialRequest struct {
 
 func (x *GetRegistryCredentialRequest) Reset() {
 	*x = GetRegistryCredentialRequest{}
-	mi := &file_engine_api_registry_proto_msgTypes[9]
+	mi := &file_engine_api_registry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +655,7 @@ func (x *GetRegistryCredentialRequest) String() string {
 func (*GetRegistryCredentialRequest) ProtoMessage() {}
 
 func (x *GetRegistryCredentialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[9]
+	mi := &file_engine_api_registry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +668,7 @@ func (x *GetRegistryCredentialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryCredentialRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryCredentialRequest) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetRegistryCredentialRequest) GetHost() string {
@@ -572,7 +694,7 @@ type GetRegistryCredentialResponse struct {
 
 func (x *GetRegistryCredentialResponse) Reset() {
 	*x = GetRegistryCredentialResponse{}
-	mi := &file_engine_api_registry_proto_msgTypes[10]
+	mi := &file_engine_api_registry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +706,7 @@ func (x *GetRegistryCredentialResponse) String() string {
 func (*GetRegistryCredentialResponse) ProtoMessage() {}
 
 func (x *GetRegistryCredentialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_registry_proto_msgTypes[10]
+	mi := &file_engine_api_registry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +719,7 @@ func (x *GetRegistryCredentialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryCredentialResponse.ProtoReflect.Descriptor instead.
 func (*GetRegistryCredentialResponse) Descriptor() ([]byte, []int) {
-	return file_engine_api_registry_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_registry_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetRegistryCredentialResponse) GetCredential() *RegistryCredential {
@@ -628,15 +750,25 @@ const file_engine_api_registry_proto_rawDesc = "" +
 	"\busername\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\busername\x12 \n" +
 	"\bpassword\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\bpassword\x12+\n" +
 	"\x0eidentity_token\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\ridentityToken\x12\x1c\n" +
-	"\x06helper\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\x06helper\"\x82\x01\n" +
+	"\x06helper\x18\x04 \x01(\tB\x04\x88\xb5\x18\vR\x06helper\"q\n" +
+	"\x12RegistryLoginQuery\x12\x18\n" +
+	"\x04host\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x04host\x12A\n" +
+	"\n" +
+	"credential\x18\x02 \x01(\v2\x1b.orch.v1.RegistryCredentialB\x04\x88\xb5\x18\x0eR\n" +
+	"credential\"T\n" +
+	"\x12RegistryLoginCheck\x12\x1e\n" +
+	"\aproblem\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aproblem\x12\x1e\n" +
+	"\arefused\x18\x02 \x01(\bB\x04\x88\xb5\x18\x0eR\arefused\"\x98\x01\n" +
 	"\x17PutRegistryLoginRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x16\n" +
 	"\x06stacks\x18\x02 \x01(\tR\x06stacks\x12;\n" +
 	"\n" +
 	"credential\x18\x03 \x01(\v2\x1b.orch.v1.RegistryCredentialR\n" +
-	"credential\"6\n" +
+	"credential\x12\x14\n" +
+	"\x05check\x18\x04 \x01(\bR\x05check\"i\n" +
 	"\x18PutRegistryLoginResponse\x12\x1a\n" +
-	"\breplaced\x18\x01 \x01(\bR\breplaced\"\x1b\n" +
+	"\breplaced\x18\x01 \x01(\bR\breplaced\x121\n" +
+	"\x05check\x18\x02 \x01(\v2\x1b.orch.v1.RegistryLoginCheckR\x05check\"\x1b\n" +
 	"\x19ListRegistryLoginsRequest\"L\n" +
 	"\x1aListRegistryLoginsResponse\x12.\n" +
 	"\x06logins\x18\x01 \x03(\v2\x16.orch.v1.RegistryLoginR\x06logins\"H\n" +
@@ -664,31 +796,35 @@ func file_engine_api_registry_proto_rawDescGZIP() []byte {
 	return file_engine_api_registry_proto_rawDescData
 }
 
-var file_engine_api_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_engine_api_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_engine_api_registry_proto_goTypes = []any{
 	(*RegistryLogin)(nil),                 // 0: orch.v1.RegistryLogin
 	(*RemoveRegistryLogin)(nil),           // 1: orch.v1.RemoveRegistryLogin
 	(*RegistryCredential)(nil),            // 2: orch.v1.RegistryCredential
-	(*PutRegistryLoginRequest)(nil),       // 3: orch.v1.PutRegistryLoginRequest
-	(*PutRegistryLoginResponse)(nil),      // 4: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsRequest)(nil),     // 5: orch.v1.ListRegistryLoginsRequest
-	(*ListRegistryLoginsResponse)(nil),    // 6: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginRequest)(nil),    // 7: orch.v1.DeleteRegistryLoginRequest
-	(*DeleteRegistryLoginResponse)(nil),   // 8: orch.v1.DeleteRegistryLoginResponse
-	(*GetRegistryCredentialRequest)(nil),  // 9: orch.v1.GetRegistryCredentialRequest
-	(*GetRegistryCredentialResponse)(nil), // 10: orch.v1.GetRegistryCredentialResponse
-	(*timestamppb.Timestamp)(nil),         // 11: google.protobuf.Timestamp
+	(*RegistryLoginQuery)(nil),            // 3: orch.v1.RegistryLoginQuery
+	(*RegistryLoginCheck)(nil),            // 4: orch.v1.RegistryLoginCheck
+	(*PutRegistryLoginRequest)(nil),       // 5: orch.v1.PutRegistryLoginRequest
+	(*PutRegistryLoginResponse)(nil),      // 6: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsRequest)(nil),     // 7: orch.v1.ListRegistryLoginsRequest
+	(*ListRegistryLoginsResponse)(nil),    // 8: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginRequest)(nil),    // 9: orch.v1.DeleteRegistryLoginRequest
+	(*DeleteRegistryLoginResponse)(nil),   // 10: orch.v1.DeleteRegistryLoginResponse
+	(*GetRegistryCredentialRequest)(nil),  // 11: orch.v1.GetRegistryCredentialRequest
+	(*GetRegistryCredentialResponse)(nil), // 12: orch.v1.GetRegistryCredentialResponse
+	(*timestamppb.Timestamp)(nil),         // 13: google.protobuf.Timestamp
 }
 var file_engine_api_registry_proto_depIdxs = []int32{
-	11, // 0: orch.v1.RegistryLogin.updated_at:type_name -> google.protobuf.Timestamp
-	2,  // 1: orch.v1.PutRegistryLoginRequest.credential:type_name -> orch.v1.RegistryCredential
-	0,  // 2: orch.v1.ListRegistryLoginsResponse.logins:type_name -> orch.v1.RegistryLogin
-	2,  // 3: orch.v1.GetRegistryCredentialResponse.credential:type_name -> orch.v1.RegistryCredential
-	4,  // [4:4] is the sub-list for method output_type
-	4,  // [4:4] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	13, // 0: orch.v1.RegistryLogin.updated_at:type_name -> google.protobuf.Timestamp
+	2,  // 1: orch.v1.RegistryLoginQuery.credential:type_name -> orch.v1.RegistryCredential
+	2,  // 2: orch.v1.PutRegistryLoginRequest.credential:type_name -> orch.v1.RegistryCredential
+	4,  // 3: orch.v1.PutRegistryLoginResponse.check:type_name -> orch.v1.RegistryLoginCheck
+	0,  // 4: orch.v1.ListRegistryLoginsResponse.logins:type_name -> orch.v1.RegistryLogin
+	2,  // 5: orch.v1.GetRegistryCredentialResponse.credential:type_name -> orch.v1.RegistryCredential
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_registry_proto_init() }
@@ -703,7 +839,7 @@ func file_engine_api_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_registry_proto_rawDesc), len(file_engine_api_registry_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5463,6 +5463,7 @@ type SecretValue struct {
 	ConfinedTo    string                 `protobuf:"bytes,15,opt,name=confined_to,json=confinedTo,proto3" json:"confined_to,omitempty"` // the holder of the operator who set such a value, if it is limited to stacks
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`    // when such a value goes, unless its preview is deployed
 	Note          string                 `protobuf:"bytes,17,opt,name=note,proto3" json:"note,omitempty"`                               // not stored: why the stack that it is meant for doesn't use it, and what to do
+	Webhooks      []string               `protobuf:"bytes,18,rep,name=webhooks,proto3" json:"webhooks,omitempty"`                       // not stored: names of the webhooks whose URL it is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5614,6 +5615,13 @@ func (x *SecretValue) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *SecretValue) GetWebhooks() []string {
+	if x != nil {
+		return x.Webhooks
+	}
+	return nil
 }
 
 // SecretRotation is the newest rotation of a secret of the cluster, through the stacks that use it. After its start,
@@ -7590,7 +7598,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\tsilent_at\x18\a \x03(\v2$.orch.v1.WatchProgress.SilentAtEntryB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bsilentAt\x1aW\n" +
 	"\rSilentAtEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
-	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01\"\xf7\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05value:\x028\x01\"\x99\x05\n" +
 	"\vSecretValue\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x16\n" +
@@ -7614,7 +7622,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"confinedTo\x12?\n" +
 	"\n" +
 	"expires_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\texpiresAt\x12\x18\n" +
-	"\x04note\x18\x11 \x01(\tB\x04\x88\xb5\x18\fR\x04note\"\xb7\x03\n" +
+	"\x04note\x18\x11 \x01(\tB\x04\x88\xb5\x18\fR\x04note\x12 \n" +
+	"\bwebhooks\x18\x12 \x03(\tB\x04\x88\xb5\x18\x0eR\bwebhooks\"\xb7\x03\n" +
 	"\x0eSecretRotation\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12$\n" +
