@@ -2492,12 +2492,15 @@ func (x *ListBackupsResponse) GetDiscarded() []string {
 
 // RunBackupRequest starts a backup or a check now, or once nothing is in its way.
 type RunBackupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Subject       string                 `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"` // backup: or the name of a stack, for all of its volumes
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`       // backup | verify
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`       // name or id. backup: only the copy there. verify: check it there.
-	Backup        string                 `protobuf:"bytes,4,opt,name=backup,proto3" json:"backup,omitempty"`   // verify: id, or its start; empty: the newest of each copy
-	Target        string                 `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`   // of the cluster's state: only to this one; empty: to all
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Subject string                 `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"` // backup: or the name of a stack, for all of its volumes
+	Kind    string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`       // backup | verify
+	Node    string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`       // name or id. backup: only the copy there. verify: check it there.
+	Backup  string                 `protobuf:"bytes,4,opt,name=backup,proto3" json:"backup,omitempty"`   // verify: id, or its start; empty: the newest of each copy
+	Target  string                 `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`   // of the cluster's state: only to this one; empty: to all
+	// backup: go on without the volumes whose node is down or was removed, unless that leaves none. Otherwise they make
+	// the request fail.
+	SkipAbsent    bool `protobuf:"varint,6,opt,name=skip_absent,json=skipAbsent,proto3" json:"skip_absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2567,9 +2570,17 @@ func (x *RunBackupRequest) GetTarget() string {
 	return ""
 }
 
+func (x *RunBackupRequest) GetSkipAbsent() bool {
+	if x != nil {
+		return x.SkipAbsent
+	}
+	return false
+}
+
 type RunBackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Runs          []*BackupRun           `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	Skipped       []string               `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"` // with skip_absent: a sentence for each volume or copy that gets no backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2607,6 +2618,13 @@ func (*RunBackupResponse) Descriptor() ([]byte, []int) {
 func (x *RunBackupResponse) GetRuns() []*BackupRun {
 	if x != nil {
 		return x.Runs
+	}
+	return nil
+}
+
+func (x *RunBackupResponse) GetSkipped() []string {
+	if x != nil {
+		return x.Skipped
 	}
 	return nil
 }
@@ -3173,15 +3191,18 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x13ListBackupsResponse\x121\n" +
 	"\bstatuses\x18\x01 \x03(\v2\x15.orch.v1.BackupStatusR\bstatuses\x12)\n" +
 	"\abackups\x18\x02 \x03(\v2\x0f.orch.v1.BackupR\abackups\x12\x1c\n" +
-	"\tdiscarded\x18\x03 \x03(\tR\tdiscarded\"\x84\x01\n" +
+	"\tdiscarded\x18\x03 \x03(\tR\tdiscarded\"\xa5\x01\n" +
 	"\x10RunBackupRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x16\n" +
 	"\x06backup\x18\x04 \x01(\tR\x06backup\x12\x16\n" +
-	"\x06target\x18\x05 \x01(\tR\x06target\";\n" +
+	"\x06target\x18\x05 \x01(\tR\x06target\x12\x1f\n" +
+	"\vskip_absent\x18\x06 \x01(\bR\n" +
+	"skipAbsent\"U\n" +
 	"\x11RunBackupResponse\x12&\n" +
-	"\x04runs\x18\x01 \x03(\v2\x12.orch.v1.BackupRunR\x04runs\"/\n" +
+	"\x04runs\x18\x01 \x03(\v2\x12.orch.v1.BackupRunR\x04runs\x12\x18\n" +
+	"\askipped\x18\x02 \x03(\tR\askipped\"/\n" +
 	"\x13CancelBackupRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\">\n" +
 	"\x14CancelBackupResponse\x12&\n" +

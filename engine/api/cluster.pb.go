@@ -13254,7 +13254,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x16CreateLoginLinkRequest\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\tR\boperator\"+\n" +
 	"\x17CreateLoginLinkResponse\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key2\x96X\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key2\x9cX\n" +
 	"\x0eClusterService\x12=\n" +
 	"\x04Info\x12\x14.orch.v1.InfoRequest\x1a\x15.orch.v1.InfoResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12;\n" +
 	"\x04Plan\x12\x14.orch.v1.PlanRequest\x1a\x15.orch.v1.PlanResponse\"\x06ҵ\x18\x02\b\x02\x12L\n" +
@@ -13351,11 +13351,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0fRollbackService\x12\x1f.orch.v1.RollbackServiceRequest\x1a\x16.orch.v1.ApplyResponse\"\x1bҵ\x18\x17\b\x03(\x01\x1a\x11\n" +
 	"\brollback\x12\x05stack\x12_\n" +
 	"\rRemoveService\x12\x1d.orch.v1.RemoveServiceRequest\x1a\x16.orch.v1.ApplyResponse\"\x17ҵ\x18\x13\b\x03\x1a\x0f\n" +
-	"\x06remove\x12\x05stack\x12v\n" +
-	"\rSignalRollout\x12\x1d.orch.v1.SignalRolloutRequest\x1a\x1e.orch.v1.SignalRolloutResponse\"&ҵ\x18\"\b\x03\x1a\x1e\n" +
+	"\x06remove\x12\x05stack\x12x\n" +
+	"\rSignalRollout\x12\x1d.orch.v1.SignalRolloutRequest\x1a\x1e.orch.v1.SignalRolloutResponse\"(ҵ\x18$\b\x03(\x01\x1a\x1e\n" +
 	"\a$signal\x12\x13rollout of $service\x12I\n" +
-	"\bListJobs\x12\x18.orch.v1.ListJobsRequest\x1a\x19.orch.v1.ListJobsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12R\n" +
-	"\x06RunJob\x12\x16.orch.v1.RunJobRequest\x1a\x17.orch.v1.RunJobResponse\"\x17ҵ\x18\x13\b\x03\x1a\x0f\n" +
+	"\bListJobs\x12\x18.orch.v1.ListJobsRequest\x1a\x19.orch.v1.ListJobsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12T\n" +
+	"\x06RunJob\x12\x16.orch.v1.RunJobRequest\x1a\x17.orch.v1.RunJobResponse\"\x19ҵ\x18\x15\b\x03(\x01\x1a\x0f\n" +
 	"\x03run\x12\bjob $job\x12^\n" +
 	"\tCancelJob\x12\x19.orch.v1.CancelJobRequest\x1a\x1a.orch.v1.CancelJobResponse\"\x1aҵ\x18\x16\b\x03\x1a\x12\n" +
 	"\x06cancel\x12\bjob $job\x12P\n" +
@@ -13375,8 +13375,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\vListSecrets\x12\x1b.orch.v1.ListSecretsRequest\x1a\x1c.orch.v1.ListSecretsResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12l\n" +
 	"\fRemoveSecret\x12\x1c.orch.v1.RemoveSecretRequest\x1a\x1d.orch.v1.RemoveSecretResponse\"\x1fҵ\x18\x1b\b\x03\x1a\x17\n" +
 	"\x06remove\x12\rsecret /$name\x12U\n" +
-	"\fGetRecipient\x12\x1c.orch.v1.GetRecipientRequest\x1a\x1d.orch.v1.GetRecipientResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12h\n" +
-	"\fRotateSecret\x12\x1c.orch.v1.RotateSecretRequest\x1a\x1d.orch.v1.RotateSecretResponse\"\x1bҵ\x18\x17\b\x03\x1a\x13\n" +
+	"\fGetRecipient\x12\x1c.orch.v1.GetRecipientRequest\x1a\x1d.orch.v1.GetRecipientResponse\"\bҵ\x18\x04\b\x02\x10\x01\x12j\n" +
+	"\fRotateSecret\x12\x1c.orch.v1.RotateSecretRequest\x1a\x1d.orch.v1.RotateSecretResponse\"\x1dҵ\x18\x19\b\x03(\x01\x1a\x13\n" +
 	"\x03set\x12\fsecret $name\x12}\n" +
 	"\x13StartSecretRotation\x12#.orch.v1.StartSecretRotationRequest\x1a$.orch.v1.StartSecretRotationResponse\"\x1bҵ\x18\x17\b\x03\x1a\x13\n" +
 	"\x03set\x12\fsecret $name\x12c\n" +
