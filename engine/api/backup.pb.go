@@ -1816,8 +1816,9 @@ type BackupStatus struct {
 	After    []string               `protobuf:"bytes,16,rep,name=after,proto3" json:"after,omitempty"`                       // the subjects in its set that are backed up first
 	// run_backup | verify_backup | recover_volume | inspect_tasks | inspect_volume | manual. It is the step that `advice`
 	// recommends, and is empty if there is no advice, or if the engine is older.
-	AdviceCode    string `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"`
-	Note          string `protobuf:"bytes,18,opt,name=note,proto3" json:"note,omitempty"` // what an operator should know although no backup is late or has failed; may be empty
+	AdviceCode    string        `protobuf:"bytes,17,opt,name=advice_code,json=adviceCode,proto3" json:"advice_code,omitempty"`
+	Note          string        `protobuf:"bytes,18,opt,name=note,proto3" json:"note,omitempty"`   // what an operator should know although no backup is late or has failed; may be empty
+	Steps         []*AdviceStep `protobuf:"bytes,19,rep,name=steps,proto3" json:"steps,omitempty"` // `advice` as data, if that is to run a backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1976,6 +1977,13 @@ func (x *BackupStatus) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *BackupStatus) GetSteps() []*AdviceStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 type PutBackupTargetRequest struct {
@@ -2956,7 +2964,7 @@ var File_engine_api_backup_proto protoreflect.FileDescriptor
 
 const file_engine_api_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/backup.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\x93\x03\n" +
+	"\x17engine/api/backup.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/since.proto\x1a\x15engine/api/spec.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/volume.proto\"\x93\x03\n" +
 	"\fBackupTarget\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x04name\x12\x16\n" +
 	"\x03url\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x03url\x12\x1c\n" +
@@ -3140,7 +3148,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"repository\x18\x01 \x01(\v2\x19.orch.v1.BackupRepositoryB\x04\x88\xb5\x18\vR\n" +
 	"repository\x12\x18\n" +
 	"\x04step\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x04step\x12\x1e\n" +
-	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\xbb\x04\n" +
+	"\acontent\x18\x03 \x01(\tB\x04\x88\xb5\x18\vR\acontent\"\xe6\x04\n" +
 	"\fBackupStatus\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04copy\x18\x02 \x01(\tR\x04copy\x12\x16\n" +
@@ -3161,7 +3169,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x05after\x18\x10 \x03(\tR\x05after\x12\x1f\n" +
 	"\vadvice_code\x18\x11 \x01(\tR\n" +
 	"adviceCode\x12\x12\n" +
-	"\x04note\x18\x12 \x01(\tR\x04note\"\xeb\x01\n" +
+	"\x04note\x18\x12 \x01(\tR\x04note\x12)\n" +
+	"\x05steps\x18\x13 \x03(\v2\x13.orch.v1.AdviceStepR\x05steps\"\xeb\x01\n" +
 	"\x16PutBackupTargetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x120\n" +
@@ -3282,6 +3291,7 @@ var file_engine_api_backup_proto_goTypes = []any{
 	(*Replay)(nil),                     // 42: orch.v1.Replay
 	(*HistorySpan)(nil),                // 43: orch.v1.HistorySpan
 	(*ChangeVolumes)(nil),              // 44: orch.v1.ChangeVolumes
+	(*AdviceStep)(nil),                 // 45: orch.v1.AdviceStep
 }
 var file_engine_api_backup_proto_depIdxs = []int32{
 	38, // 0: orch.v1.BackupTarget.cluster_every:type_name -> google.protobuf.Duration
@@ -3331,25 +3341,26 @@ var file_engine_api_backup_proto_depIdxs = []int32{
 	39, // 44: orch.v1.BackupStatus.next_at:type_name -> google.protobuf.Timestamp
 	39, // 45: orch.v1.BackupStatus.late_at:type_name -> google.protobuf.Timestamp
 	9,  // 46: orch.v1.BackupStatus.runs:type_name -> orch.v1.BackupRun
-	1,  // 47: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
-	38, // 48: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
-	0,  // 49: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
-	0,  // 50: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
-	0,  // 51: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
-	1,  // 52: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
-	18, // 53: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
-	4,  // 54: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
-	9,  // 55: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
-	9,  // 56: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
-	9,  // 57: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
-	12, // 58: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
-	4,  // 59: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
-	4,  // 60: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	45, // 47: orch.v1.BackupStatus.steps:type_name -> orch.v1.AdviceStep
+	1,  // 48: orch.v1.PutBackupTargetRequest.secrets:type_name -> orch.v1.BackupSecrets
+	38, // 49: orch.v1.PutBackupTargetRequest.cluster_every:type_name -> google.protobuf.Duration
+	0,  // 50: orch.v1.PutBackupTargetResponse.target:type_name -> orch.v1.BackupTarget
+	0,  // 51: orch.v1.ListBackupTargetsResponse.targets:type_name -> orch.v1.BackupTarget
+	0,  // 52: orch.v1.GetRecoveryKeyResponse.target:type_name -> orch.v1.BackupTarget
+	1,  // 53: orch.v1.GetRecoveryKeyResponse.secrets:type_name -> orch.v1.BackupSecrets
+	18, // 54: orch.v1.ListBackupsResponse.statuses:type_name -> orch.v1.BackupStatus
+	4,  // 55: orch.v1.ListBackupsResponse.backups:type_name -> orch.v1.Backup
+	9,  // 56: orch.v1.RunBackupResponse.runs:type_name -> orch.v1.BackupRun
+	9,  // 57: orch.v1.CancelBackupResponse.runs:type_name -> orch.v1.BackupRun
+	9,  // 58: orch.v1.BackupRunStatus.run:type_name -> orch.v1.BackupRun
+	12, // 59: orch.v1.BackupRunStatus.progress:type_name -> orch.v1.BackupWork
+	4,  // 60: orch.v1.BackupRunStatus.backup:type_name -> orch.v1.Backup
+	4,  // 61: orch.v1.DeleteBackupsResponse.backups:type_name -> orch.v1.Backup
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_backup_proto_init() }
@@ -3357,6 +3368,7 @@ func file_engine_api_backup_proto_init() {
 	if File_engine_api_backup_proto != nil {
 		return
 	}
+	file_engine_api_advice_proto_init()
 	file_engine_api_since_proto_init()
 	file_engine_api_spec_proto_init()
 	file_engine_api_state_proto_init()

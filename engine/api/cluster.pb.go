@@ -1890,6 +1890,7 @@ type ServiceStatus struct {
 	Health        *HealthVerdict `protobuf:"bytes,35,opt,name=health,proto3" json:"health,omitempty"`
 	Change        *ChangeVerdict `protobuf:"bytes,36,opt,name=change,proto3" json:"change,omitempty"`
 	UnlikeCompose bool           `protobuf:"varint,37,opt,name=unlike_compose,json=unlikeCompose,proto3" json:"unlike_compose,omitempty"` // it waits for a health check that Compose would ignore; `reason` ends with that hint
+	RolloutAdvice *Advice        `protobuf:"bytes,38,opt,name=rollout_advice,json=rolloutAdvice,proto3" json:"rollout_advice,omitempty"`  // for a rollout that needs an operator; older engines send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2183,6 +2184,13 @@ func (x *ServiceStatus) GetUnlikeCompose() bool {
 	return false
 }
 
+func (x *ServiceStatus) GetRolloutAdvice() *Advice {
+	if x != nil {
+		return x.RolloutAdvice
+	}
+	return nil
+}
+
 // RoleStatus says which tasks have a role of their service.
 type RoleStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2250,6 +2258,7 @@ type NextStart struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`       // name of the node that it depends on; may be empty
 	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // why the task could not start; empty: it could
 	Advice        string                 `protobuf:"bytes,3,opt,name=advice,proto3" json:"advice,omitempty"`   // the commands that resolve the problem
+	Steps         []*AdviceStep          `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`     // `advice` as data, if it is about a volume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2303,6 +2312,13 @@ func (x *NextStart) GetAdvice() string {
 		return x.Advice
 	}
 	return ""
+}
+
+func (x *NextStart) GetSteps() []*AdviceStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 type ListStacksRequest struct {
@@ -2889,6 +2905,7 @@ func (x *ListServicesResponse) GetStacks() []*StackStatus {
 
 type ListNodesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Advice        bool                   `protobuf:"varint,1,opt,name=advice,proto3" json:"advice,omitempty"` // also return advice; older engines ignore this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2923,11 +2940,19 @@ func (*ListNodesRequest) Descriptor() ([]byte, []int) {
 	return file_engine_api_cluster_proto_rawDescGZIP(), []int{29}
 }
 
+func (x *ListNodesRequest) GetAdvice() bool {
+	if x != nil {
+		return x.Advice
+	}
+	return false
+}
+
 type ListNodesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*Node                `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Leader        string                 `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
-	Unfit         map[string]string      `protobuf:"bytes,3,rep,name=unfit,proto3" json:"unfit,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why engines can't do their work, by node id
+	Unfit         map[string]string      `protobuf:"bytes,3,rep,name=unfit,proto3" json:"unfit,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`   // why engines can't do their work, by node id
+	Advice        map[string]*Advice     `protobuf:"bytes,4,rep,name=advice,proto3" json:"advice,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by node id: how to do without a node that is down, or to finish its drain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2979,6 +3004,13 @@ func (x *ListNodesResponse) GetLeader() string {
 func (x *ListNodesResponse) GetUnfit() map[string]string {
 	if x != nil {
 		return x.Unfit
+	}
+	return nil
+}
+
+func (x *ListNodesResponse) GetAdvice() map[string]*Advice {
+	if x != nil {
+		return x.Advice
 	}
 	return nil
 }
@@ -3713,7 +3745,9 @@ type VolumeStatus struct {
 	SafeAdvice string `protobuf:"bytes,18,opt,name=safe_advice,json=safeAdvice,proto3" json:"safe_advice,omitempty"`
 	HistoryOf  string `protobuf:"bytes,19,opt,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"` // id of the volume whose history it is; empty: it is an ordinary volume
 	// Set if it is on the node of that volume, and could move away from it: the name of a node that can take it.
-	SaferNode     string `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
+	SaferNode     string        `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
+	Steps         []*AdviceStep `protobuf:"bytes,21,rep,name=steps,proto3" json:"steps,omitempty"` // `advice` as data, or the move to `safer_node`; older engines send none
+	Retry         *Advice       `protobuf:"bytes,22,opt,name=retry,proto3" json:"retry,omitempty"` // what to do about its failed operation; unset: there is none, or the engine is older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3886,6 +3920,20 @@ func (x *VolumeStatus) GetSaferNode() string {
 		return x.SaferNode
 	}
 	return ""
+}
+
+func (x *VolumeStatus) GetSteps() []*AdviceStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *VolumeStatus) GetRetry() *Advice {
+	if x != nil {
+		return x.Retry
+	}
+	return nil
 }
 
 type RemoveVolumeRequest struct {
@@ -12281,7 +12329,7 @@ var File_engine_api_cluster_proto protoreflect.FileDescriptor
 
 const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
+	"\x18engine/api/cluster.proto\x12\aorch.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/agent.proto\x1a\x17engine/api/backup.proto\x1a\x16engine/api/image.proto\x1a\x15engine/api/node.proto\x1a\x18engine/api/ingress.proto\x1a\x15engine/api/spec.proto\x1a\x18engine/api/problem.proto\x1a\x19engine/api/registry.proto\x1a\x16engine/api/state.proto\x1a\x17engine/api/tunnel.proto\x1a\x17engine/api/policy.proto\x1a\x16engine/api/route.proto\x1a\x16engine/api/scale.proto\x1a\x16engine/api/since.proto\x1a\x18engine/api/verdict.proto\x1a\x17engine/api/volume.proto\x1a\x15engine/api/team.proto\"\r\n" +
 	"\vInfoRequest\"\xfc\x03\n" +
 	"\fInfoResponse\x12*\n" +
 	"\acluster\x18\x01 \x01(\v2\x10.orch.v1.ClusterR\acluster\x12\x16\n" +
@@ -12463,7 +12511,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"failed_log\x18\x0f \x01(\tR\tfailedLog\x12.\n" +
 	"\x06health\x18\x10 \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
-	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xc4\v\n" +
+	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xfc\v\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -12504,7 +12552,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x11only_surge_serves\x18\" \x01(\bR\x0fonlySurgeServes\x12.\n" +
 	"\x06health\x18# \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
 	"\x06change\x18$ \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\x12%\n" +
-	"\x0eunlike_compose\x18% \x01(\bR\runlikeCompose\x1a<\n" +
+	"\x0eunlike_compose\x18% \x01(\bR\runlikeCompose\x126\n" +
+	"\x0erollout_advice\x18& \x01(\v2\x0f.orch.v1.AdviceR\rrolloutAdvice\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -12515,11 +12564,12 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"RoleStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06single\x18\x02 \x01(\bR\x06single\x12\x14\n" +
-	"\x05tasks\x18\x03 \x03(\tR\x05tasks\"Q\n" +
+	"\x05tasks\x18\x03 \x03(\tR\x05tasks\"|\n" +
 	"\tNextStart\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
-	"\x06advice\x18\x03 \x01(\tR\x06advice\"\x13\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\x12)\n" +
+	"\x05steps\x18\x04 \x03(\v2\x13.orch.v1.AdviceStepR\x05steps\"\x13\n" +
 	"\x11ListStacksRequest\"B\n" +
 	"\x12ListStacksResponse\x12,\n" +
 	"\x06stacks\x18\x01 \x03(\v2\x14.orch.v1.StackStatusR\x06stacks\"+\n" +
@@ -12573,16 +12623,21 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x13ListServicesRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\"D\n" +
 	"\x14ListServicesResponse\x12,\n" +
-	"\x06stacks\x18\x01 \x03(\v2\x14.orch.v1.StackStatusR\x06stacks\"\x12\n" +
-	"\x10ListNodesRequest\"\xc7\x01\n" +
+	"\x06stacks\x18\x01 \x03(\v2\x14.orch.v1.StackStatusR\x06stacks\"*\n" +
+	"\x10ListNodesRequest\x12\x16\n" +
+	"\x06advice\x18\x01 \x01(\bR\x06advice\"\xd3\x02\n" +
 	"\x11ListNodesResponse\x12#\n" +
 	"\x05nodes\x18\x01 \x03(\v2\r.orch.v1.NodeR\x05nodes\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12;\n" +
-	"\x05unfit\x18\x03 \x03(\v2%.orch.v1.ListNodesResponse.UnfitEntryR\x05unfit\x1a8\n" +
+	"\x05unfit\x18\x03 \x03(\v2%.orch.v1.ListNodesResponse.UnfitEntryR\x05unfit\x12>\n" +
+	"\x06advice\x18\x04 \x03(\v2&.orch.v1.ListNodesResponse.AdviceEntryR\x06advice\x1a8\n" +
 	"\n" +
 	"UnfitEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"[\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aJ\n" +
+	"\vAdviceEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
+	"\x05value\x18\x02 \x01(\v2\x0f.orch.v1.AdviceR\x05value:\x028\x01\"[\n" +
 	"\x0fGetUsageRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -12631,7 +12686,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\x02 \x03(\v2(.orch.v1.ListVolumesResponse.SilentEntryR\x06silent\x1a9\n" +
 	"\vSilentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf8\x04\n" +
 	"\fVolumeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -12658,7 +12713,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"history_of\x18\x13 \x01(\tR\thistoryOf\x12\x1d\n" +
 	"\n" +
-	"safer_node\x18\x14 \x01(\tR\tsaferNodeB\a\n" +
+	"safer_node\x18\x14 \x01(\tR\tsaferNode\x12)\n" +
+	"\x05steps\x18\x15 \x03(\v2\x13.orch.v1.AdviceStepR\x05steps\x12%\n" +
+	"\x05retry\x18\x16 \x01(\v2\x0f.orch.v1.AdviceR\x05retryB\a\n" +
 	"\x05_size\"A\n" +
 	"\x13RemoveVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -13456,7 +13513,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0fCreateLoginLink\x12\x1f.orch.v1.CreateLoginLinkRequest\x1a .orch.v1.CreateLoginLinkResponse\"1ҵ\x18-\b\x02\x1a)\n" +
 	"\x13create a login link\x12\x12operator $operator\x12X\n" +
 	"\x06Backup\x12\x16.orch.v1.BackupRequest\x1a\x14.orch.v1.BackupChunk\"\x1eҵ\x18\x1a\b\x04\x1a\x16\n" +
-	"\aback up\x12\vthe cluster0\x01B\x15Z\x13orch/engine/api;apiP\ab\x06proto3"
+	"\aback up\x12\vthe cluster0\x01B\x15Z\x13orch/engine/api;apiP\bb\x06proto3"
 
 var (
 	file_engine_api_cluster_proto_rawDescOnce sync.Once
@@ -13470,7 +13527,7 @@ func file_engine_api_cluster_proto_rawDescGZIP() []byte {
 	return file_engine_api_cluster_proto_rawDescData
 }
 
-var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
+var file_engine_api_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_engine_api_cluster_proto_goTypes = []any{
 	(*InfoRequest)(nil),                     // 0: orch.v1.InfoRequest
 	(*InfoResponse)(nil),                    // 1: orch.v1.InfoResponse
@@ -13667,553 +13724,562 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	nil,                                     // 192: orch.v1.ListTasksResponse.ImagesEntry
 	nil,                                     // 193: orch.v1.ListTasksResponse.MarksEntry
 	nil,                                     // 194: orch.v1.ListNodesResponse.UnfitEntry
-	nil,                                     // 195: orch.v1.GetUsageResponse.NodesEntry
-	nil,                                     // 196: orch.v1.GetUsageResponse.SilentEntry
-	nil,                                     // 197: orch.v1.ListVolumesResponse.SilentEntry
-	nil,                                     // 198: orch.v1.ScaleServiceRequest.AlsoEntry
-	nil,                                     // 199: orch.v1.SlotExplanation.NodeNamesEntry
-	nil,                                     // 200: orch.v1.SecretRotationStatus.RefusalsEntry
-	nil,                                     // 201: orch.v1.UpdateNodeRequest.LabelsEntry
-	nil,                                     // 202: orch.v1.RebalanceResponse.SkippedEntry
-	nil,                                     // 203: orch.v1.AdmitRequest.LabelsEntry
-	(*Cluster)(nil),                         // 204: orch.v1.Cluster
-	(*durationpb.Duration)(nil),             // 205: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 206: google.protobuf.Timestamp
-	(*Bundle)(nil),                          // 207: orch.v1.Bundle
-	(*GivenSecret)(nil),                     // 208: orch.v1.GivenSecret
-	(*BuiltImages)(nil),                     // 209: orch.v1.BuiltImages
-	(*Change)(nil),                          // 210: orch.v1.Change
-	(*StackSpec)(nil),                       // 211: orch.v1.StackSpec
-	(*Reach)(nil),                           // 212: orch.v1.Reach
-	(*Source)(nil),                          // 213: orch.v1.Source
-	(*Image)(nil),                           // 214: orch.v1.Image
-	(*Op)(nil),                              // 215: orch.v1.Op
-	(*Volume)(nil),                          // 216: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 217: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 218: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 219: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 220: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 221: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 222: orch.v1.ServiceProblem
-	(*Release)(nil),                         // 223: orch.v1.Release
-	(*Task)(nil),                            // 224: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 225: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 226: orch.v1.Node
-	(*Network)(nil),                         // 227: orch.v1.Network
-	(*Finding)(nil),                         // 228: orch.v1.Finding
-	(*Backup)(nil),                          // 229: orch.v1.Backup
-	(*Replay)(nil),                          // 230: orch.v1.Replay
-	(*VolumeWork)(nil),                      // 231: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 232: orch.v1.BackupWork
-	(*Service)(nil),                         // 233: orch.v1.Service
-	(*Slot)(nil),                            // 234: orch.v1.Slot
-	(*Scale)(nil),                           // 235: orch.v1.Scale
-	(*Load)(nil),                            // 236: orch.v1.Load
-	(*LoadHistory)(nil),                     // 237: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 238: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 239: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 240: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 241: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 242: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 243: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 244: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 245: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 246: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 247: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 248: orch.v1.Phrase
-	(*Peer)(nil),                            // 249: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 250: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 251: orch.v1.Allowance
-	(*CiRule)(nil),                          // 252: orch.v1.CiRule
-	(*Operator)(nil),                        // 253: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 254: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 255: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 256: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 257: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 258: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 259: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 260: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 261: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 262: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 263: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 264: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 265: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 266: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 267: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 268: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 269: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 270: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 271: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 272: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 273: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 274: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 275: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 276: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 277: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 278: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 279: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 280: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 281: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 282: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 283: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 284: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 285: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 286: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 287: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 288: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 289: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 290: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 291: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 292: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 293: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 294: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 295: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 296: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 297: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 298: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 299: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 300: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 301: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 302: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 303: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 304: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 305: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 306: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 307: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 308: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 309: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 310: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 311: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 312: orch.v1.Membership
+	nil,                                     // 195: orch.v1.ListNodesResponse.AdviceEntry
+	nil,                                     // 196: orch.v1.GetUsageResponse.NodesEntry
+	nil,                                     // 197: orch.v1.GetUsageResponse.SilentEntry
+	nil,                                     // 198: orch.v1.ListVolumesResponse.SilentEntry
+	nil,                                     // 199: orch.v1.ScaleServiceRequest.AlsoEntry
+	nil,                                     // 200: orch.v1.SlotExplanation.NodeNamesEntry
+	nil,                                     // 201: orch.v1.SecretRotationStatus.RefusalsEntry
+	nil,                                     // 202: orch.v1.UpdateNodeRequest.LabelsEntry
+	nil,                                     // 203: orch.v1.RebalanceResponse.SkippedEntry
+	nil,                                     // 204: orch.v1.AdmitRequest.LabelsEntry
+	(*Cluster)(nil),                         // 205: orch.v1.Cluster
+	(*durationpb.Duration)(nil),             // 206: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 207: google.protobuf.Timestamp
+	(*Bundle)(nil),                          // 208: orch.v1.Bundle
+	(*GivenSecret)(nil),                     // 209: orch.v1.GivenSecret
+	(*BuiltImages)(nil),                     // 210: orch.v1.BuiltImages
+	(*Change)(nil),                          // 211: orch.v1.Change
+	(*StackSpec)(nil),                       // 212: orch.v1.StackSpec
+	(*Reach)(nil),                           // 213: orch.v1.Reach
+	(*Source)(nil),                          // 214: orch.v1.Source
+	(*Image)(nil),                           // 215: orch.v1.Image
+	(*Op)(nil),                              // 216: orch.v1.Op
+	(*Volume)(nil),                          // 217: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 218: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 219: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 220: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 221: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 222: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 223: orch.v1.ServiceProblem
+	(*Advice)(nil),                          // 224: orch.v1.Advice
+	(*AdviceStep)(nil),                      // 225: orch.v1.AdviceStep
+	(*Release)(nil),                         // 226: orch.v1.Release
+	(*Task)(nil),                            // 227: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 228: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 229: orch.v1.Node
+	(*Network)(nil),                         // 230: orch.v1.Network
+	(*Finding)(nil),                         // 231: orch.v1.Finding
+	(*Backup)(nil),                          // 232: orch.v1.Backup
+	(*Replay)(nil),                          // 233: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 234: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 235: orch.v1.BackupWork
+	(*Service)(nil),                         // 236: orch.v1.Service
+	(*Slot)(nil),                            // 237: orch.v1.Slot
+	(*Scale)(nil),                           // 238: orch.v1.Scale
+	(*Load)(nil),                            // 239: orch.v1.Load
+	(*LoadHistory)(nil),                     // 240: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 241: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 242: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 243: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 244: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 245: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 246: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 247: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 248: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 249: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 250: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 251: orch.v1.Phrase
+	(*Peer)(nil),                            // 252: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 253: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 254: orch.v1.Allowance
+	(*CiRule)(nil),                          // 255: orch.v1.CiRule
+	(*Operator)(nil),                        // 256: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 257: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 258: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 259: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 260: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 261: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 262: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 263: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 264: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 265: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 266: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 267: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 268: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 269: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 270: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 271: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 272: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 273: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 274: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 275: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 276: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 277: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 278: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 279: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 280: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 281: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 282: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 283: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 284: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 285: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 286: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 287: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 288: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 289: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 290: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 291: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 292: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 293: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 294: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 295: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 296: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 297: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 298: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 299: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 300: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 301: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 302: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 303: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 304: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 305: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 306: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 307: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 308: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 309: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 310: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 311: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 312: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 313: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 314: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 315: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
-	204, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
+	205, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
 	2,   // 1: orch.v1.InfoResponse.engines:type_name -> orch.v1.EngineStatus
-	205, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
-	205, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
-	206, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
-	207, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
-	208, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
-	209, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
+	206, // 2: orch.v1.InfoResponse.commit_stall:type_name -> google.protobuf.Duration
+	206, // 3: orch.v1.InfoResponse.max_ttl:type_name -> google.protobuf.Duration
+	207, // 4: orch.v1.EngineStatus.heard:type_name -> google.protobuf.Timestamp
+	208, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
+	209, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
+	210, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
 	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	210, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	211, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	211, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	212, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
 	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
 	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
 	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
 	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
 	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	212, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	213, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	213, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	213, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	214, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
+	214, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
 	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
 	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	214, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	215, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	205, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	207, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	215, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	216, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	206, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	208, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
 	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	208, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	209, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	213, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	210, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	209, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	210, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	214, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	211, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
 	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
 	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	206, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	216, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	213, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	207, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	217, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	214, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
 	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
 	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	216, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	206, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	217, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	218, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	219, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	220, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	206, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	206, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	206, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	217, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	207, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	218, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	219, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	220, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	221, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	207, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	207, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	207, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
 	189, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	221, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	222, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
 	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
 	190, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
 	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	222, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	217, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	218, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
-	16,  // 54: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	223, // 55: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	224, // 56: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	191, // 57: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	192, // 58: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	26,  // 59: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	193, // 60: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	206, // 61: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	206, // 62: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	225, // 63: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 64: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	226, // 65: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	194, // 66: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	195, // 67: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	196, // 68: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 69: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	227, // 70: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 71: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 72: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	228, // 73: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	222, // 74: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
-	45,  // 75: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	197, // 76: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	216, // 77: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	206, // 78: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	216, // 79: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	216, // 80: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	205, // 81: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 82: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	216, // 83: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	206, // 84: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 85: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 86: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 87: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	229, // 88: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	206, // 89: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	230, // 90: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	216, // 91: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	231, // 92: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	232, // 93: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	233, // 94: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 95: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	234, // 96: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	224, // 97: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	219, // 98: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	198, // 99: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	221, // 100: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	235, // 101: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	236, // 102: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	206, // 103: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	237, // 104: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	238, // 105: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 106: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	239, // 107: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	240, // 108: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	240, // 109: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	206, // 110: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	240, // 111: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	219, // 112: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 113: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	206, // 114: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	206, // 115: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 116: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 117: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 118: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	213, // 119: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	213, // 120: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	215, // 121: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	205, // 122: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	206, // 123: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	241, // 124: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 125: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	205, // 126: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	93,  // 127: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
-	93,  // 128: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
-	94,  // 129: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
-	17,  // 130: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	97,  // 131: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	98,  // 132: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	224, // 133: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	199, // 134: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	99,  // 135: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	207, // 136: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	104, // 137: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	242, // 138: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	206, // 139: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	243, // 140: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	206, // 141: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	213, // 142: orch.v1.Event.source:type_name -> orch.v1.Source
-	107, // 143: orch.v1.Event.follows:type_name -> orch.v1.Event
-	244, // 144: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 145: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	245, // 146: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	245, // 147: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	200, // 148: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	246, // 149: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	226, // 150: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	224, // 151: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 152: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	201, // 153: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	247, // 154: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	226, // 155: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	132, // 156: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	202, // 157: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	248, // 158: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	205, // 159: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	249, // 160: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	206, // 161: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	203, // 162: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	205, // 163: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	249, // 164: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	250, // 165: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	250, // 166: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	249, // 167: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	205, // 168: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	251, // 169: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	252, // 170: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	252, // 171: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	253, // 172: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	166, // 173: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	254, // 174: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	167, // 175: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	255, // 176: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	206, // 177: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	206, // 178: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	206, // 179: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	256, // 180: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	257, // 181: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	258, // 182: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	259, // 183: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	260, // 184: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	261, // 185: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	262, // 186: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	263, // 187: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 188: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 189: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 190: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	264, // 191: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	265, // 192: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	266, // 193: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	267, // 194: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	268, // 195: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	269, // 196: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	270, // 197: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	271, // 198: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	272, // 199: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	273, // 200: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 201: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 202: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 203: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 204: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 205: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 206: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 207: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 208: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 209: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 210: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 211: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 212: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 213: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 214: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 215: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 216: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 217: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 218: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 219: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 220: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 221: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 222: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 223: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 224: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 225: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	274, // 226: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	275, // 227: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	276, // 228: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	277, // 229: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	278, // 230: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	279, // 231: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	280, // 232: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	281, // 233: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	282, // 234: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 235: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 236: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 237: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 238: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 239: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 240: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 241: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 242: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 243: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 244: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 245: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 246: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 247: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 248: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 249: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 250: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 251: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 252: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 253: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 254: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 255: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	283, // 256: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	284, // 257: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 258: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 259: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 260: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 261: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 262: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 263: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 264: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 265: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	168, // 266: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	170, // 267: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	172, // 268: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	174, // 269: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	176, // 270: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	178, // 271: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	180, // 272: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	285, // 273: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	286, // 274: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	287, // 275: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	184, // 276: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	186, // 277: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	182, // 278: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 279: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 280: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 281: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 282: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 283: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 284: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 285: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 286: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 287: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 288: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 289: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 290: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 291: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 292: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 293: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 294: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 295: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 296: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 297: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 298: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 299: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 300: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 301: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 302: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	187, // 303: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 304: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 305: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 306: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 307: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	288, // 308: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	289, // 309: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	290, // 310: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	291, // 311: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	292, // 312: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	293, // 313: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	294, // 314: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	295, // 315: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	296, // 316: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	297, // 317: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 318: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 319: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 320: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 321: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 322: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 323: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 324: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 325: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 326: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 327: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 328: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 329: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 330: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 331: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 332: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 333: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 334: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 335: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 336: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 337: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 338: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 339: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 340: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 341: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 342: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	298, // 343: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	299, // 344: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	300, // 345: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	301, // 346: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	302, // 347: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	303, // 348: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	304, // 349: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	305, // 350: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	306, // 351: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 352: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 353: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 354: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 355: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 356: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 357: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 358: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 359: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 360: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 361: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 362: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 363: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 364: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 365: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 366: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 367: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 368: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 369: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	307, // 370: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 371: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 372: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	283, // 373: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	308, // 374: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 375: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 376: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 377: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 378: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 379: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 380: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 381: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 382: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	169, // 383: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	171, // 384: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	173, // 385: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	175, // 386: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	177, // 387: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	179, // 388: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	181, // 389: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	309, // 390: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	310, // 391: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	311, // 392: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	185, // 393: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 394: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	183, // 395: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 396: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 397: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 398: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 399: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 400: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 401: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 402: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 403: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	312, // 404: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 405: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 406: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 407: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 408: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 409: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 410: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 411: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 412: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 413: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 414: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	251, // 415: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 416: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	252, // 417: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 418: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 419: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	188, // 420: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 421: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	305, // [305:422] is the sub-list for method output_type
-	188, // [188:305] is the sub-list for method input_type
-	188, // [188:188] is the sub-list for extension type_name
-	188, // [188:188] is the sub-list for extension extendee
-	0,   // [0:188] is the sub-list for field type_name
+	223, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	218, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	219, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	224, // 54: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
+	225, // 55: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
+	16,  // 56: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	226, // 57: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	227, // 58: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	191, // 59: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	192, // 60: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	26,  // 61: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	193, // 62: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	207, // 63: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	207, // 64: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	228, // 65: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 66: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	229, // 67: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	194, // 68: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	195, // 69: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
+	196, // 70: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	197, // 71: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 72: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	230, // 73: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 74: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 75: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	231, // 76: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	223, // 77: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	45,  // 78: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	198, // 79: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	217, // 80: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	225, // 81: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
+	224, // 82: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
+	207, // 83: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	217, // 84: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	217, // 85: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	206, // 86: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 87: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	217, // 88: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	207, // 89: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 90: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	56,  // 91: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 92: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	232, // 93: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	207, // 94: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	233, // 95: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	217, // 96: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	234, // 97: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	235, // 98: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	236, // 99: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 100: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	237, // 101: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	227, // 102: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	220, // 103: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	199, // 104: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	222, // 105: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	238, // 106: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	239, // 107: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	207, // 108: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	240, // 109: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	241, // 110: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 111: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	242, // 112: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	243, // 113: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	243, // 114: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	207, // 115: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	243, // 116: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	220, // 117: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 118: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	207, // 119: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	207, // 120: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 121: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 122: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 123: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	214, // 124: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	214, // 125: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	216, // 126: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	206, // 127: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	207, // 128: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	244, // 129: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 130: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	206, // 131: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	93,  // 132: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
+	93,  // 133: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
+	94,  // 134: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
+	17,  // 135: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	97,  // 136: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	98,  // 137: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	227, // 138: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	200, // 139: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	99,  // 140: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	208, // 141: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	104, // 142: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	245, // 143: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	207, // 144: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	246, // 145: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	207, // 146: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	214, // 147: orch.v1.Event.source:type_name -> orch.v1.Source
+	107, // 148: orch.v1.Event.follows:type_name -> orch.v1.Event
+	247, // 149: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 150: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	248, // 151: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	248, // 152: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	201, // 153: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	249, // 154: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	229, // 155: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	227, // 156: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 157: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	202, // 158: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	250, // 159: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	229, // 160: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	132, // 161: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	203, // 162: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	251, // 163: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	206, // 164: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	252, // 165: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	207, // 166: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	204, // 167: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	206, // 168: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	252, // 169: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	253, // 170: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	253, // 171: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	252, // 172: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	206, // 173: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	254, // 174: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	255, // 175: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	255, // 176: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	256, // 177: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	166, // 178: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	257, // 179: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	167, // 180: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	258, // 181: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	207, // 182: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	207, // 183: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	207, // 184: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	259, // 185: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	260, // 186: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	261, // 187: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	262, // 188: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	263, // 189: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	264, // 190: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	265, // 191: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	224, // 192: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
+	266, // 193: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 194: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 195: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 196: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	267, // 197: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	268, // 198: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	269, // 199: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	270, // 200: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	271, // 201: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	272, // 202: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	273, // 203: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	274, // 204: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	275, // 205: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	276, // 206: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 207: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 208: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 209: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 210: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 211: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 212: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 213: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 214: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 215: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 216: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 217: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 218: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 219: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 220: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 221: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 222: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 223: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 224: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 225: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 226: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 227: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 228: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 229: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 230: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 231: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	277, // 232: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	278, // 233: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	279, // 234: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	280, // 235: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	281, // 236: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	282, // 237: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	283, // 238: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	284, // 239: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	285, // 240: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 241: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 242: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 243: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 244: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 245: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 246: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 247: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 248: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 249: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 250: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 251: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 252: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 253: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 254: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 255: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 256: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 257: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 258: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 259: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 260: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 261: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	286, // 262: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	287, // 263: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 264: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 265: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 266: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 267: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 268: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 269: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 270: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 271: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	168, // 272: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	170, // 273: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	172, // 274: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	174, // 275: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	176, // 276: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	178, // 277: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	180, // 278: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	288, // 279: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	289, // 280: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	290, // 281: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	184, // 282: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	186, // 283: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	182, // 284: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 285: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 286: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 287: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 288: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 289: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 290: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 291: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 292: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 293: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 294: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 295: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 296: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 297: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 298: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 299: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 300: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 301: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 302: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 303: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 304: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 305: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 306: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 307: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 308: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	187, // 309: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 310: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 311: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 312: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 313: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	291, // 314: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	292, // 315: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	293, // 316: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	294, // 317: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	295, // 318: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	296, // 319: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	297, // 320: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	298, // 321: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	299, // 322: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	300, // 323: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 324: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 325: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 326: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 327: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 328: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 329: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 330: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 331: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 332: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 333: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 334: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 335: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 336: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 337: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 338: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 339: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 340: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 341: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 342: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 343: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 344: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 345: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 346: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 347: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 348: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	301, // 349: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	302, // 350: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	303, // 351: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	304, // 352: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	305, // 353: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	306, // 354: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	307, // 355: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	308, // 356: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	309, // 357: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 358: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 359: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 360: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 361: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 362: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 363: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 364: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 365: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 366: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 367: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 368: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 369: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 370: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 371: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 372: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 373: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 374: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 375: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	310, // 376: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 377: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 378: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	286, // 379: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	311, // 380: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 381: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 382: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 383: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 384: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 385: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 386: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 387: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 388: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	169, // 389: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	171, // 390: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	173, // 391: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	175, // 392: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	177, // 393: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	179, // 394: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	181, // 395: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	312, // 396: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	313, // 397: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	314, // 398: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	185, // 399: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 400: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	183, // 401: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 402: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 403: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 404: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 405: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 406: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 407: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 408: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 409: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	315, // 410: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 411: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 412: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 413: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 414: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 415: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 416: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 417: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 418: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 419: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 420: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	254, // 421: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 422: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	255, // 423: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 424: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 425: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	188, // 426: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 427: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	311, // [311:428] is the sub-list for method output_type
+	194, // [194:311] is the sub-list for method input_type
+	194, // [194:194] is the sub-list for extension type_name
+	194, // [194:194] is the sub-list for extension extendee
+	0,   // [0:194] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }
@@ -14221,6 +14287,7 @@ func file_engine_api_cluster_proto_init() {
 	if File_engine_api_cluster_proto != nil {
 		return
 	}
+	file_engine_api_advice_proto_init()
 	file_engine_api_agent_proto_init()
 	file_engine_api_backup_proto_init()
 	file_engine_api_image_proto_init()
@@ -14251,7 +14318,7 @@ func file_engine_api_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_cluster_proto_rawDesc), len(file_engine_api_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   204,
+			NumMessages:   205,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

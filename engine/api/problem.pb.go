@@ -182,6 +182,7 @@ type ServiceProblem struct {
 	Note          bool                   `protobuf:"varint,5,opt,name=note,proto3" json:"note,omitempty"`  // there is no sign that clients fail because of it
 	Slot          string                 `protobuf:"bytes,6,opt,name=slot,proto3" json:"slot,omitempty"`   // id of the one that keeps restarting; empty for other problems
 	Since         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"` // when it began; unset: unknown
+	Steps         []*AdviceStep          `protobuf:"bytes,8,rep,name=steps,proto3" json:"steps,omitempty"` // the commands in `advice` that the engine has tried
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +262,13 @@ func (x *ServiceProblem) GetSlot() string {
 func (x *ServiceProblem) GetSince() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Since
+	}
+	return nil
+}
+
+func (x *ServiceProblem) GetSteps() []*AdviceStep {
+	if x != nil {
+		return x.Steps
 	}
 	return nil
 }
@@ -964,7 +972,7 @@ var File_engine_api_problem_proto protoreflect.FileDescriptor
 
 const file_engine_api_problem_proto_rawDesc = "" +
 	"\n" +
-	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
+	"\x18engine/api/problem.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17engine/api/advice.proto\x1a\x16engine/api/since.proto\"\x90\x04\n" +
 	"\aSymptom\x12\x1c\n" +
 	"\x04kind\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04kind\x12\"\n" +
 	"\aservice\x18\x02 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\aservice\x12\x1c\n" +
@@ -979,7 +987,7 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	" \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\rlastFailureAt\x12\x1c\n" +
 	"\x04text\x18\v \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x04text\x12 \n" +
 	"\x06advice\x18\f \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06advice\x12:\n" +
-	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05since\"\xc4\x01\n" +
+	"\x05since\x18\r \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05since\"\xef\x01\n" +
 	"\x0eServiceProblem\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x12\n" +
@@ -987,7 +995,8 @@ const file_engine_api_problem_proto_rawDesc = "" +
 	"\x06advice\x18\x04 \x01(\tR\x06advice\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\bR\x04note\x12\x12\n" +
 	"\x04slot\x18\x06 \x01(\tR\x04slot\x120\n" +
-	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xfe\x03\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12)\n" +
+	"\x05steps\x18\b \x03(\v2\x13.orch.v1.AdviceStepR\x05steps\"\xfe\x03\n" +
 	"\aProblem\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\rR\x02id\x12\x18\n" +
 	"\x04code\x18\x02 \x01(\tB\x04\x88\xb5\x18\rR\x04code\x12\x1a\n" +
@@ -1071,28 +1080,30 @@ var file_engine_api_problem_proto_goTypes = []any{
 	(*ListAcknowledgementsRequest)(nil),     // 10: orch.v1.ListAcknowledgementsRequest
 	(*ListAcknowledgementsResponse)(nil),    // 11: orch.v1.ListAcknowledgementsResponse
 	(*timestamppb.Timestamp)(nil),           // 12: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),             // 13: google.protobuf.Duration
+	(*AdviceStep)(nil),                      // 13: orch.v1.AdviceStep
+	(*durationpb.Duration)(nil),             // 14: google.protobuf.Duration
 }
 var file_engine_api_problem_proto_depIdxs = []int32{
 	12, // 0: orch.v1.Symptom.last_failure_at:type_name -> google.protobuf.Timestamp
 	12, // 1: orch.v1.Symptom.since:type_name -> google.protobuf.Timestamp
 	12, // 2: orch.v1.ServiceProblem.since:type_name -> google.protobuf.Timestamp
-	12, // 3: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
-	2,  // 4: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
-	12, // 5: orch.v1.Acknowledgement.created_at:type_name -> google.protobuf.Timestamp
-	12, // 6: orch.v1.Acknowledgement.expires_at:type_name -> google.protobuf.Timestamp
-	4,  // 7: orch.v1.ChangeAcknowledgements.put:type_name -> orch.v1.Acknowledgement
-	4,  // 8: orch.v1.ChangeAcknowledgements.delete:type_name -> orch.v1.Acknowledgement
-	13, // 9: orch.v1.AcknowledgeProblemRequest.duration:type_name -> google.protobuf.Duration
-	4,  // 10: orch.v1.AcknowledgeProblemResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	2,  // 11: orch.v1.AcknowledgeProblemResponse.remaining:type_name -> orch.v1.Problem
-	4,  // 12: orch.v1.WithdrawAcknowledgementResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	4,  // 13: orch.v1.ListAcknowledgementsResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	13, // 3: orch.v1.ServiceProblem.steps:type_name -> orch.v1.AdviceStep
+	12, // 4: orch.v1.Problem.began_at:type_name -> google.protobuf.Timestamp
+	2,  // 5: orch.v1.ChangeProblems.problems:type_name -> orch.v1.Problem
+	12, // 6: orch.v1.Acknowledgement.created_at:type_name -> google.protobuf.Timestamp
+	12, // 7: orch.v1.Acknowledgement.expires_at:type_name -> google.protobuf.Timestamp
+	4,  // 8: orch.v1.ChangeAcknowledgements.put:type_name -> orch.v1.Acknowledgement
+	4,  // 9: orch.v1.ChangeAcknowledgements.delete:type_name -> orch.v1.Acknowledgement
+	14, // 10: orch.v1.AcknowledgeProblemRequest.duration:type_name -> google.protobuf.Duration
+	4,  // 11: orch.v1.AcknowledgeProblemResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	2,  // 12: orch.v1.AcknowledgeProblemResponse.remaining:type_name -> orch.v1.Problem
+	4,  // 13: orch.v1.WithdrawAcknowledgementResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	4,  // 14: orch.v1.ListAcknowledgementsResponse.acknowledgements:type_name -> orch.v1.Acknowledgement
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_problem_proto_init() }
@@ -1100,6 +1111,7 @@ func file_engine_api_problem_proto_init() {
 	if File_engine_api_problem_proto != nil {
 		return
 	}
+	file_engine_api_advice_proto_init()
 	file_engine_api_since_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -32,7 +32,7 @@ func Find(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	})
 	if len(found) == 0 {
 		return nil, refuse(state.NotFound, "volume %q has no copy with %s; it has %s",
-			r.Volume, flagsOfRequest(r), listFlags(all))
+			r.Volume, "`"+Flags(r)+"`", listFlags(all))
 	}
 	return found, nil
 }
@@ -59,8 +59,8 @@ func IsOn(row *api.Volume, node string) bool {
 	return node == "" || node == row.NodeName || node == row.NodeId
 }
 
-// flagsOfRequest returns the flags by which a request tells copies apart.
-func flagsOfRequest(r *api.VolumeRequest) string {
+// Flags returns the flags by which a request tells copies apart.
+func Flags(r *api.VolumeRequest) string {
 	var flags []string
 	if r.Node != "" {
 		flags = append(flags, "--node "+r.Node)
@@ -68,21 +68,26 @@ func flagsOfRequest(r *api.VolumeRequest) string {
 	if r.Generation != nil {
 		flags = append(flags, fmt.Sprint("--generation ", *r.Generation))
 	}
-	return "`" + strings.Join(flags, " ") + "`"
+	return strings.Join(flags, " ")
+}
+
+// RequestFor returns the shortest request that names a row's node, and tells the row from the other copies.
+func RequestFor(row *api.Volume, copies []*api.Volume) *api.VolumeRequest {
+	r := &api.VolumeRequest{Volume: row.Id, Node: row.NodeName}
+	namesakes := filter(copies, func(c *api.Volume) bool { return c.NodeName == row.NodeName })
+	if len(namesakes) <= 1 {
+		return r
+	}
+	r.Generation = new(row.Generation)
+	sameGeneration := filter(namesakes, func(c *api.Volume) bool { return c.Generation == row.Generation })
+	if len(sameGeneration) > 1 { // a removed node has had the same name, so only the id tells them apart
+		r.Node = row.NodeId
+	}
+	return r
 }
 
 // flagsOf returns the flags that tell a row from the other copies.
-func flagsOf(row *api.Volume, copies []*api.Volume) string {
-	namesakes := filter(copies, func(c *api.Volume) bool { return c.NodeName == row.NodeName })
-	if len(namesakes) <= 1 {
-		return "--node " + row.NodeName
-	}
-	sameGeneration := filter(namesakes, func(c *api.Volume) bool { return c.Generation == row.Generation })
-	if len(sameGeneration) > 1 { // a removed node has had the same name, so only the id tells them apart
-		return fmt.Sprintf("--node %s --generation %d", row.NodeId, row.Generation)
-	}
-	return fmt.Sprintf("--node %s --generation %d", row.NodeName, row.Generation)
-}
+func flagsOf(row *api.Volume, copies []*api.Volume) string { return Flags(RequestFor(row, copies)) }
 
 // listFlags lists the flags of some copies.
 func listFlags(copies []*api.Volume) string {

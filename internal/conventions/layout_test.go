@@ -116,6 +116,11 @@ var may = map[string][]string{
 
 	"engine/backup": {"engine/api", "engine/spec", "engine/state", "engine/volume/operation", "internal/spelling"},
 
+	"engine/advice": {
+		"engine/api", "engine/state", "engine/backup", "engine/volume", "engine/volume/drain",
+		"engine/volume/operation", "engine/volume/place", "internal/shellwords",
+	},
+
 	"engine/volume": {
 		"engine/api", "engine/spec", "engine/state", "engine/volume/place", "internal/spelling", "internal/span",
 	},
@@ -163,6 +168,7 @@ var may = map[string][]string{
 	"engine/membership/datadir":    {"engine/api", "engine/security/ca", "engine/state"},
 	"engine/membership/enginepool": {"engine/security/ca"},
 	"engine/membership/enroll": {
+		"engine/volume",
 		"engine/api", "engine/state", "engine/security/ca", "engine/security/seal", "engine/security/audit",
 	},
 	"engine/membership/fitness": {"engine/api", "engine/control/loop", "engine/state"},
@@ -212,7 +218,7 @@ var may = map[string][]string{
 		"engine/state", "engine/volume/drain", "engine/monitor/event",
 	},
 	"engine/monitor/problem": {
-		"engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
+		"engine/advice", "engine/api", "engine/api/apiconnect", "engine/api/volumeop", "engine/control/status",
 		"engine/security/access", "engine/spec", "engine/state", "engine/volume/drain", "engine/verdict",
 	},
 	"engine/volume/drain": {"engine/api"},

@@ -12,6 +12,7 @@ import (
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/doctor"
 	"orch/cmd/internal/term"
+	"orch/engine/api"
 	"orch/engine/monitor/problem"
 	"orch/engine/security/grants"
 	"orch/internal/shellwords"
@@ -114,6 +115,7 @@ type findingJSON struct {
 	Stack        string        `json:"stack,omitempty"`
 	Message      string        `json:"message"`
 	Fix          string        `json:"fix"`
+	Steps        []stepJSON    `json:"steps,omitempty"`
 	Consequences []findingJSON `json:"consequences,omitempty"`
 
 	Acknowledgement *acknowledgementJSON `json:"acknowledgement,omitempty"`
@@ -124,8 +126,26 @@ func findingsJSON(all []problem.Finding) []findingJSON {
 	for _, f := range all {
 		out = append(out, findingJSON{
 			Code: f.Code, Severity: f.Severity.String(), Kind: f.Subject.Kind, Subject: f.Subject.ID,
-			Stack: f.Subject.Stack, Message: f.Title() + ": " + f.Problem, Fix: f.Advice,
+			Stack: f.Subject.Stack, Message: f.Title() + ": " + f.Problem, Fix: f.Advice, Steps: stepsJSON(f.Steps),
 			Consequences: findingsJSON(f.Consequences), Acknowledgement: acknowledgementJSONOf(f.Acknowledgement),
+		})
+	}
+	return out
+}
+
+type stepJSON struct {
+	Command       string `json:"command,omitempty"`
+	Effect        string `json:"effect,omitempty"`
+	Condition     string `json:"condition,omitempty"`
+	AfterPrevious bool   `json:"after_previous,omitempty"`
+	DiscardsData  bool   `json:"discards_data,omitempty"`
+}
+
+func stepsJSON(all []*api.AdviceStep) (out []stepJSON) {
+	for _, s := range all {
+		out = append(out, stepJSON{
+			Command: s.Command, Effect: s.Effect, Condition: s.Condition,
+			AfterPrevious: s.AfterPrevious, DiscardsData: s.DiscardsData,
 		})
 	}
 	return out

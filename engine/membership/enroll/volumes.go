@@ -2,11 +2,11 @@ package enroll
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // CheckNoVolumes returns an error that lists the data on a node and the slots that use it, or nil if there is none.
@@ -36,25 +36,10 @@ type nodeData struct {
 
 func dataOn(v state.View, node string) nodeData {
 	var data nodeData
-	isDown := v.Node(node).GetStatus() != api.NodeUp
-	// VolumesAt includes the rows that a move is only bringing to the node. Their data is still elsewhere.
-	for _, row := range v.VolumesAt(node) {
-		if row.NodeId != node || !v.IsLostWithNode(row) {
-			continue
-		}
-		if isDown && row.PerNode && hasOwnBackup(v, row) {
-			// Only a new node of the same name can recover this copy, so it must not block the removal. Its row stays.
-			continue
-		}
+	for _, row := range volume.BlockingRemoval(v, node) {
 		data.add(v, row)
 	}
 	return data
-}
-
-// hasOwnBackup reports whether a volume that exists once per node has an unexpired backup of this node's copy.
-func hasOwnBackup(v state.View, row *api.Volume) bool {
-	isOwn := func(b *api.Backup) bool { return b.Copy == row.NodeName && b.ExpiredAt == nil }
-	return slices.ContainsFunc(v.BackupsOf(row.Id), isOwn)
 }
 
 func (d *nodeData) add(v state.View, row *api.Volume) {

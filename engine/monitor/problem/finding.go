@@ -1,9 +1,11 @@
 package problem
 
 import (
+	"slices"
 	"strings"
 	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 )
 
@@ -52,6 +54,8 @@ func (f Finding) Title() string { return strings.TrimSuffix(f.About+": "+f.Summa
 // Fix is the next step for an operator.
 type Fix struct {
 	Advice string // with its commands in backticks
+	// Steps has the part of Advice that an engine has tried on its state, as data. See package advice.
+	Steps []*api.AdviceStep
 	// Remedy is what one call of the API can do about the problem, if anything.
 	Remedy Remedy
 	// See is set if Advice only names a command that shows more about something, so that a link to that can replace it.
@@ -155,6 +159,16 @@ func (f Finding) called(about string) Finding {
 
 func (f Finding) withRemedy(r Remedy) Finding {
 	f.Remedy = r
+	return f
+}
+
+// withSteps appends steps to the advice.
+func (f Finding) withSteps(steps ...*api.AdviceStep) Finding {
+	if f.Advice != "" && len(steps) > 0 {
+		f.Advice += "; "
+	}
+	f.Advice += advice.Text(steps...)
+	f.Steps = slices.Concat(f.Steps, steps)
 	return f
 }
 
