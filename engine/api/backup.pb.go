@@ -360,12 +360,14 @@ type Backup struct {
 	Root       *FolderMode            `protobuf:"bytes,19,opt,name=root,proto3" json:"root,omitempty"`
 	Check      *BackupCheck           `protobuf:"bytes,20,opt,name=check,proto3" json:"check,omitempty"` // the newest; unset: it was never verified
 	// When retention or an admin gave it up. It can't be restored any more, and the row goes once restic has removed it.
-	ExpiredAt     *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=expired_at,json=expiredAt,proto3" json:"expired_at,omitempty"`
-	Allocated     uint64                 `protobuf:"varint,22,opt,name=allocated,proto3" json:"allocated,omitempty"`                    // as in BackupWork
-	Corrupt       []string               `protobuf:"bytes,23,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                         // as in RepositoryDamage
-	Disposable    bool                   `protobuf:"varint,24,opt,name=disposable,proto3" json:"disposable,omitempty"`                  // as in BackupRun
-	OrphanedAt    *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=orphaned_at,json=orphanedAt,proto3" json:"orphaned_at,omitempty"` // if it is disposable: since when its stack has been gone
-	Set           *BackupSet             `protobuf:"bytes,26,opt,name=set,proto3" json:"set,omitempty"`                                 // as in BackupRun
+	ExpiredAt  *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=expired_at,json=expiredAt,proto3" json:"expired_at,omitempty"`
+	Allocated  uint64                 `protobuf:"varint,22,opt,name=allocated,proto3" json:"allocated,omitempty"`                    // as in BackupWork
+	Corrupt    []string               `protobuf:"bytes,23,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                         // as in RepositoryDamage
+	Disposable bool                   `protobuf:"varint,24,opt,name=disposable,proto3" json:"disposable,omitempty"`                  // as in BackupRun
+	OrphanedAt *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=orphaned_at,json=orphanedAt,proto3" json:"orphaned_at,omitempty"` // if it is disposable: since when its stack has been gone
+	Set        *BackupSet             `protobuf:"bytes,26,opt,name=set,proto3" json:"set,omitempty"`                                 // as in BackupRun
+	// A copy from the trash has since replaced its data. It isn't stored, and only set in ListBackupsResponse.backups.
+	Discarded     bool `protobuf:"varint,27,opt,name=discarded,proto3" json:"discarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +582,13 @@ func (x *Backup) GetSet() *BackupSet {
 		return x.Set
 	}
 	return nil
+}
+
+func (x *Backup) GetDiscarded() bool {
+	if x != nil {
+		return x.Discarded
+	}
+	return false
 }
 
 // BackupSet is the place of a backup among those of its stack that have the same target and period.
@@ -2441,8 +2450,7 @@ func (x *ListBackupsRequest) GetSubject() string {
 type ListBackupsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Statuses      []*BackupStatus        `protobuf:"bytes,1,rep,name=statuses,proto3" json:"statuses,omitempty"`
-	Backups       []*Backup              `protobuf:"bytes,2,rep,name=backups,proto3" json:"backups,omitempty"`     // newest first, without those that have expired
-	Discarded     []string               `protobuf:"bytes,3,rep,name=discarded,proto3" json:"discarded,omitempty"` // ids of those whose data an operator has since replaced
+	Backups       []*Backup              `protobuf:"bytes,2,rep,name=backups,proto3" json:"backups,omitempty"` // newest first, without those that have expired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2487,13 +2495,6 @@ func (x *ListBackupsResponse) GetStatuses() []*BackupStatus {
 func (x *ListBackupsResponse) GetBackups() []*Backup {
 	if x != nil {
 		return x.Backups
-	}
-	return nil
-}
-
-func (x *ListBackupsResponse) GetDiscarded() []string {
-	if x != nil {
-		return x.Discarded
 	}
 	return nil
 }
@@ -2996,7 +2997,7 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\x06access\x18\x03 \x01(\v2\x15.orch.v1.BackupAccessB\x04\x88\xb5\x18\vR\x06access\x12!\n" +
 	"\tread_only\x18\x04 \x01(\bB\x04\x88\xb5\x18\fR\breadOnly\x12%\n" +
 	"\vhas_backups\x18( \x01(\bB\x04\x88\xb5\x18\rR\n" +
-	"hasBackups\"\x80\b\n" +
+	"hasBackups\"\xa4\b\n" +
 	"\x06Backup\x12\x1e\n" +
 	"\asubject\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\asubject\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1a\n" +
@@ -3030,7 +3031,8 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"disposable\x12A\n" +
 	"\vorphaned_at\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x88\xb5\x18\fR\n" +
 	"orphanedAt\x12.\n" +
-	"\x03set\x18\x1a \x01(\v2\x12.orch.v1.BackupSetB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x03set\"/\n" +
+	"\x03set\x18\x1a \x01(\v2\x12.orch.v1.BackupSetB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x03set\x12\"\n" +
+	"\tdiscarded\x18\x1b \x01(\bB\x04\x88\xb5\x18\x0eR\tdiscarded\"/\n" +
 	"\tBackupSet\x12\"\n" +
 	"\afollows\x18\x01 \x03(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\afollows\"\x94\x01\n" +
 	"\n" +
@@ -3196,11 +3198,10 @@ const file_engine_api_backup_proto_rawDesc = "" +
 	"\asecrets\x18\x02 \x01(\v2\x16.orch.v1.BackupSecretsR\asecrets\"D\n" +
 	"\x12ListBackupsRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
-	"\asubject\x18\x02 \x01(\tR\asubject\"\x91\x01\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\"s\n" +
 	"\x13ListBackupsResponse\x121\n" +
 	"\bstatuses\x18\x01 \x03(\v2\x15.orch.v1.BackupStatusR\bstatuses\x12)\n" +
-	"\abackups\x18\x02 \x03(\v2\x0f.orch.v1.BackupR\abackups\x12\x1c\n" +
-	"\tdiscarded\x18\x03 \x03(\tR\tdiscarded\"\xa5\x01\n" +
+	"\abackups\x18\x02 \x03(\v2\x0f.orch.v1.BackupR\abackups\"\xa5\x01\n" +
 	"\x10RunBackupRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +

@@ -68,8 +68,10 @@ type Volume struct {
 	Trash       *VolumeTrash     `protobuf:"bytes,19,opt,name=trash,proto3" json:"trash,omitempty"`                                // unset: it is not in the trash
 	Operation   *VolumeOperation `protobuf:"bytes,20,opt,name=operation,proto3" json:"operation,omitempty"`                        // the newest one, in progress or ended
 	// Unset: no operation has replaced its data, or the last one did so before command set 14.
-	Origin        *VolumeOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
-	Pause         *VolumePause  `protobuf:"bytes,29,opt,name=pause,proto3" json:"pause,omitempty"` // it means nothing in the trash
+	Origin *VolumeOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
+	Pause  *VolumePause  `protobuf:"bytes,29,opt,name=pause,proto3" json:"pause,omitempty"` // it means nothing in the trash
+	// The last times that its data was in the trash, oldest first. Apply adds one when the row leaves the trash.
+	TrashStays    []*TrashStay `protobuf:"bytes,30,rep,name=trash_stays,json=trashStays,proto3" json:"trash_stays,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +309,74 @@ func (x *Volume) GetPause() *VolumePause {
 	return nil
 }
 
+func (x *Volume) GetTrashStays() []*TrashStay {
+	if x != nil {
+		return x.TrashStays
+	}
+	return nil
+}
+
+// TrashStay is a period that a volume's data has spent in the trash. What other copies got meanwhile is discarded.
+type TrashStay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"` // that the data had then
+	From          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashStay) Reset() {
+	*x = TrashStay{}
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashStay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashStay) ProtoMessage() {}
+
+func (x *TrashStay) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_volume_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashStay.ProtoReflect.Descriptor instead.
+func (*TrashStay) Descriptor() ([]byte, []int) {
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TrashStay) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *TrashStay) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *TrashStay) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // VolumePause keeps a stack's services and jobs from starting until a database is ready on the data that a commit or an
 // undelete has given it. The leader then removes it.
 type VolumePause struct {
@@ -321,7 +391,7 @@ type VolumePause struct {
 
 func (x *VolumePause) Reset() {
 	*x = VolumePause{}
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +403,7 @@ func (x *VolumePause) String() string {
 func (*VolumePause) ProtoMessage() {}
 
 func (x *VolumePause) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[1]
+	mi := &file_engine_api_volume_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +416,7 @@ func (x *VolumePause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumePause.ProtoReflect.Descriptor instead.
 func (*VolumePause) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{1}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *VolumePause) GetServices() []string {
@@ -383,7 +453,7 @@ type VolumeOrigin struct {
 
 func (x *VolumeOrigin) Reset() {
 	*x = VolumeOrigin{}
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +465,7 @@ func (x *VolumeOrigin) String() string {
 func (*VolumeOrigin) ProtoMessage() {}
 
 func (x *VolumeOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[2]
+	mi := &file_engine_api_volume_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +478,7 @@ func (x *VolumeOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOrigin.ProtoReflect.Descriptor instead.
 func (*VolumeOrigin) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{2}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *VolumeOrigin) GetGeneration() uint64 {
@@ -444,7 +514,7 @@ type HistorySpan struct {
 
 func (x *HistorySpan) Reset() {
 	*x = HistorySpan{}
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +526,7 @@ func (x *HistorySpan) String() string {
 func (*HistorySpan) ProtoMessage() {}
 
 func (x *HistorySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[3]
+	mi := &file_engine_api_volume_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +539,7 @@ func (x *HistorySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistorySpan.ProtoReflect.Descriptor instead.
 func (*HistorySpan) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{3}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *HistorySpan) GetId() string {
@@ -503,15 +573,16 @@ type Replay struct {
 	// The plan has said that the data will have everything up to this time. A replay that falls short fails.
 	Promised *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=promised,proto3" json:"promised,omitempty"`
 	// No backup of the history reaches far enough, so a new one is made first.
-	Captures      bool                   `protobuf:"varint,5,opt,name=captures,proto3" json:"captures,omitempty"`
-	Reached       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=reached,proto3" json:"reached,omitempty"` // unset until the replay has succeeded
+	Captures bool `protobuf:"varint,5,opt,name=captures,proto3" json:"captures,omitempty"`
+	// How far the replay has got. It is set once the replay has succeeded, or has failed by falling short of `promised`.
+	Reached       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=reached,proto3" json:"reached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Replay) Reset() {
 	*x = Replay{}
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +594,7 @@ func (x *Replay) String() string {
 func (*Replay) ProtoMessage() {}
 
 func (x *Replay) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[4]
+	mi := &file_engine_api_volume_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +607,7 @@ func (x *Replay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replay.ProtoReflect.Descriptor instead.
 func (*Replay) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{4}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Replay) GetHistory() string {
@@ -594,7 +665,7 @@ type VolumeNames struct {
 
 func (x *VolumeNames) Reset() {
 	*x = VolumeNames{}
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +677,7 @@ func (x *VolumeNames) String() string {
 func (*VolumeNames) ProtoMessage() {}
 
 func (x *VolumeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[5]
+	mi := &file_engine_api_volume_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +690,7 @@ func (x *VolumeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
 func (*VolumeNames) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{5}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeNames) GetStack() string {
@@ -664,7 +735,7 @@ type VolumeTrash struct {
 
 func (x *VolumeTrash) Reset() {
 	*x = VolumeTrash{}
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +747,7 @@ func (x *VolumeTrash) String() string {
 func (*VolumeTrash) ProtoMessage() {}
 
 func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[6]
+	mi := &file_engine_api_volume_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +760,7 @@ func (x *VolumeTrash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTrash.ProtoReflect.Descriptor instead.
 func (*VolumeTrash) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{6}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeTrash) GetAt() *timestamppb.Timestamp {
@@ -781,7 +852,7 @@ type ReleaseSnapshot struct {
 
 func (x *ReleaseSnapshot) Reset() {
 	*x = ReleaseSnapshot{}
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +864,7 @@ func (x *ReleaseSnapshot) String() string {
 func (*ReleaseSnapshot) ProtoMessage() {}
 
 func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[7]
+	mi := &file_engine_api_volume_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +877,7 @@ func (x *ReleaseSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSnapshot.ProtoReflect.Descriptor instead.
 func (*ReleaseSnapshot) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{7}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReleaseSnapshot) GetRelease() uint64 {
@@ -919,7 +990,7 @@ type VolumeOperation struct {
 
 func (x *VolumeOperation) Reset() {
 	*x = VolumeOperation{}
-	mi := &file_engine_api_volume_proto_msgTypes[8]
+	mi := &file_engine_api_volume_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1002,7 @@ func (x *VolumeOperation) String() string {
 func (*VolumeOperation) ProtoMessage() {}
 
 func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[8]
+	mi := &file_engine_api_volume_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1015,7 @@ func (x *VolumeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOperation.ProtoReflect.Descriptor instead.
 func (*VolumeOperation) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{8}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeOperation) GetId() string {
@@ -1199,7 +1270,7 @@ type VolumeWork struct {
 
 func (x *VolumeWork) Reset() {
 	*x = VolumeWork{}
-	mi := &file_engine_api_volume_proto_msgTypes[9]
+	mi := &file_engine_api_volume_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1282,7 @@ func (x *VolumeWork) String() string {
 func (*VolumeWork) ProtoMessage() {}
 
 func (x *VolumeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[9]
+	mi := &file_engine_api_volume_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1295,7 @@ func (x *VolumeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeWork.ProtoReflect.Descriptor instead.
 func (*VolumeWork) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{9}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeWork) GetKey() string {
@@ -1325,7 +1396,7 @@ type ChangeVolumes struct {
 
 func (x *ChangeVolumes) Reset() {
 	*x = ChangeVolumes{}
-	mi := &file_engine_api_volume_proto_msgTypes[10]
+	mi := &file_engine_api_volume_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1408,7 @@ func (x *ChangeVolumes) String() string {
 func (*ChangeVolumes) ProtoMessage() {}
 
 func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[10]
+	mi := &file_engine_api_volume_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1421,7 @@ func (x *ChangeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumes.ProtoReflect.Descriptor instead.
 func (*ChangeVolumes) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{10}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeVolumes) GetPut() []*Volume {
@@ -1392,7 +1463,7 @@ type FirstReport struct {
 
 func (x *FirstReport) Reset() {
 	*x = FirstReport{}
-	mi := &file_engine_api_volume_proto_msgTypes[11]
+	mi := &file_engine_api_volume_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1475,7 @@ func (x *FirstReport) String() string {
 func (*FirstReport) ProtoMessage() {}
 
 func (x *FirstReport) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_volume_proto_msgTypes[11]
+	mi := &file_engine_api_volume_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1488,7 @@ func (x *FirstReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstReport.ProtoReflect.Descriptor instead.
 func (*FirstReport) Descriptor() ([]byte, []int) {
-	return file_engine_api_volume_proto_rawDescGZIP(), []int{11}
+	return file_engine_api_volume_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FirstReport) GetNodeId() string {
@@ -1438,7 +1509,7 @@ var File_engine_api_volume_proto protoreflect.FileDescriptor
 
 const file_engine_api_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\xc6\b\n" +
+	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\x85\t\n" +
 	"\x06Volume\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12\x1a\n" +
@@ -1472,7 +1543,15 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\x05trash\x18\x13 \x01(\v2\x14.orch.v1.VolumeTrashB\x04\x88\xb5\x18\vR\x05trash\x12<\n" +
 	"\toperation\x18\x14 \x01(\v2\x18.orch.v1.VolumeOperationB\x04\x88\xb5\x18\vR\toperation\x127\n" +
 	"\x06origin\x18\x1c \x01(\v2\x15.orch.v1.VolumeOriginB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06origin\x124\n" +
-	"\x05pause\x18\x1d \x01(\v2\x14.orch.v1.VolumePauseB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05pause\"\x9b\x01\n" +
+	"\x05pause\x18\x1d \x01(\v2\x14.orch.v1.VolumePauseB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05pause\x12=\n" +
+	"\vtrash_stays\x18\x1e \x03(\v2\x12.orch.v1.TrashStayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
+	"trashStays\"\xa5\x01\n" +
+	"\tTrashStay\x12(\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04B\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
+	"generation\x128\n" +
+	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04from\x124\n" +
+	"\x02to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02to\"\x9b\x01\n" +
 	"\vVolumePause\x12$\n" +
 	"\bservices\x18\x01 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bservices\x12$\n" +
 	"\bstopping\x18\x02 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bstopping\x12@\n" +
@@ -1603,72 +1682,76 @@ func file_engine_api_volume_proto_rawDescGZIP() []byte {
 	return file_engine_api_volume_proto_rawDescData
 }
 
-var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_engine_api_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_engine_api_volume_proto_goTypes = []any{
 	(*Volume)(nil),                // 0: orch.v1.Volume
-	(*VolumePause)(nil),           // 1: orch.v1.VolumePause
-	(*VolumeOrigin)(nil),          // 2: orch.v1.VolumeOrigin
-	(*HistorySpan)(nil),           // 3: orch.v1.HistorySpan
-	(*Replay)(nil),                // 4: orch.v1.Replay
-	(*VolumeNames)(nil),           // 5: orch.v1.VolumeNames
-	(*VolumeTrash)(nil),           // 6: orch.v1.VolumeTrash
-	(*ReleaseSnapshot)(nil),       // 7: orch.v1.ReleaseSnapshot
-	(*VolumeOperation)(nil),       // 8: orch.v1.VolumeOperation
-	(*VolumeWork)(nil),            // 9: orch.v1.VolumeWork
-	(*ChangeVolumes)(nil),         // 10: orch.v1.ChangeVolumes
-	(*FirstReport)(nil),           // 11: orch.v1.FirstReport
-	nil,                           // 12: orch.v1.VolumeNames.AliasesEntry
-	nil,                           // 13: orch.v1.VolumeNames.NewestEntry
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*Phrase)(nil),                // 15: orch.v1.Phrase
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
-	(*Wait)(nil),                  // 17: orch.v1.Wait
+	(*TrashStay)(nil),             // 1: orch.v1.TrashStay
+	(*VolumePause)(nil),           // 2: orch.v1.VolumePause
+	(*VolumeOrigin)(nil),          // 3: orch.v1.VolumeOrigin
+	(*HistorySpan)(nil),           // 4: orch.v1.HistorySpan
+	(*Replay)(nil),                // 5: orch.v1.Replay
+	(*VolumeNames)(nil),           // 6: orch.v1.VolumeNames
+	(*VolumeTrash)(nil),           // 7: orch.v1.VolumeTrash
+	(*ReleaseSnapshot)(nil),       // 8: orch.v1.ReleaseSnapshot
+	(*VolumeOperation)(nil),       // 9: orch.v1.VolumeOperation
+	(*VolumeWork)(nil),            // 10: orch.v1.VolumeWork
+	(*ChangeVolumes)(nil),         // 11: orch.v1.ChangeVolumes
+	(*FirstReport)(nil),           // 12: orch.v1.FirstReport
+	nil,                           // 13: orch.v1.VolumeNames.AliasesEntry
+	nil,                           // 14: orch.v1.VolumeNames.NewestEntry
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*Phrase)(nil),                // 16: orch.v1.Phrase
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*Wait)(nil),                  // 18: orch.v1.Wait
 }
 var file_engine_api_volume_proto_depIdxs = []int32{
-	14, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
-	14, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
-	6,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
-	8,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
-	2,  // 4: orch.v1.Volume.origin:type_name -> orch.v1.VolumeOrigin
-	1,  // 5: orch.v1.Volume.pause:type_name -> orch.v1.VolumePause
-	14, // 6: orch.v1.VolumePause.deadline:type_name -> google.protobuf.Timestamp
-	14, // 7: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
-	4,  // 8: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
-	14, // 9: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
-	14, // 10: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
-	14, // 11: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
-	14, // 12: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
-	14, // 13: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
-	12, // 14: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
-	13, // 15: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
-	14, // 16: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	14, // 17: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	15, // 18: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	7,  // 19: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	14, // 20: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	14, // 21: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	14, // 22: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	16, // 23: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	14, // 24: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	14, // 25: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	17, // 26: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	9,  // 27: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	9,  // 28: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	15, // 29: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	14, // 30: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	16, // 31: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	14, // 32: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	14, // 33: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	4,  // 34: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
-	16, // 35: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 36: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 37: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	11, // 38: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	15, // 0: orch.v1.Volume.created_at:type_name -> google.protobuf.Timestamp
+	15, // 1: orch.v1.Volume.chosen_at:type_name -> google.protobuf.Timestamp
+	7,  // 2: orch.v1.Volume.trash:type_name -> orch.v1.VolumeTrash
+	9,  // 3: orch.v1.Volume.operation:type_name -> orch.v1.VolumeOperation
+	3,  // 4: orch.v1.Volume.origin:type_name -> orch.v1.VolumeOrigin
+	2,  // 5: orch.v1.Volume.pause:type_name -> orch.v1.VolumePause
+	1,  // 6: orch.v1.Volume.trash_stays:type_name -> orch.v1.TrashStay
+	15, // 7: orch.v1.TrashStay.from:type_name -> google.protobuf.Timestamp
+	15, // 8: orch.v1.TrashStay.to:type_name -> google.protobuf.Timestamp
+	15, // 9: orch.v1.VolumePause.deadline:type_name -> google.protobuf.Timestamp
+	15, // 10: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
+	5,  // 11: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
+	15, // 12: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
+	15, // 13: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
+	15, // 14: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
+	15, // 15: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
+	15, // 16: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
+	13, // 17: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	14, // 18: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	15, // 19: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	15, // 20: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	16, // 21: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	8,  // 22: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	15, // 23: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	15, // 24: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	15, // 25: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	17, // 26: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	15, // 27: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	15, // 28: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	18, // 29: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	10, // 30: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	10, // 31: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	16, // 32: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	15, // 33: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	17, // 34: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	15, // 35: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	15, // 36: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	5,  // 37: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
+	17, // 38: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 39: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 40: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	12, // 41: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }
@@ -1684,7 +1767,7 @@ func file_engine_api_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_volume_proto_rawDesc), len(file_engine_api_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,52 +16,50 @@ import (
 // For example, a restore sends generation 1 of a volume to the trash, and fills generation 2, which is backed up. The
 // operator then undeletes generation 1. The newest backup now has discarded data, and a recovery must not choose it.
 //
-// No row has the history of its data, so it is inferred from generations. A move, a restore or an import gives a row a
-// generation above all that the volume has, and only a return from the trash lowers it. If an undelete is followed by
-// a move, and the old copies then leave the trash, the evidence is gone, and discarded data passes for older data.
-// That only matters until the row's next backup.
+// A row records its stays in the trash, and keeps them through moves and restores. A second undelete needs no special
+// case: generation 2 returns with a stay of its own, which covers the backups that generation 1 has got meanwhile.
 
 // isDiscarded reports whether a row has returned from the trash after a backup was taken of the data in its place.
 // backups are the row's.
 func isDiscarded(v state.View, b *api.Backup, row *api.Volume, backups []*api.Backup) bool {
-	if b.Generation == row.Generation || !isSinceCreation(b, row) {
-		return false
+	if isBeforeRecordedStays(b, row) {
+		return legacyIsDiscarded(v, b, row, backups)
 	}
-	if b.Generation > row.Generation || isSkippedByMove(v, b, row) {
-		return true
+	if lastStay := row.TrashStays[len(row.TrashStays)-1]; takenAt(b).After(lastStay.To.AsTime()) {
+		// An operator may also adopt an older copy that wasn't in the trash. Otherwise generations only rise.
+		return b.Generation > row.Generation
 	}
-	// b has a lower generation, which usually means that it is just older. But take backups of the generations 2 and
-	// then 1, and a row that has 2 again: a second undelete has reverted the first, and so discarded generation 1.
-	return slices.ContainsFunc(backups, func(own *api.Backup) bool {
-		return own.Generation == row.Generation && isSinceCreation(own, row) && takenAt(own).Before(takenAt(b))
+	return stayThatDiscarded(b, row) != nil
+}
+
+// isBeforeRecordedStays reports whether a row has recorded no stay in the trash that began before a backup.
+func isBeforeRecordedStays(b *api.Backup, row *api.Volume) bool {
+	return len(row.TrashStays) == 0 || !takenAt(b).After(row.TrashStays[0].From.AsTime())
+}
+
+// stayThatDiscarded returns the stay in the trash whose end has discarded the data in a backup, or nil.
+func stayThatDiscarded(b *api.Backup, row *api.Volume) *api.TrashStay {
+	stay := first(row.GetTrashStays(), func(s *api.TrashStay) bool {
+		return b.Generation != s.Generation && isDuringStay(takenAt(b), s)
 	})
+	if stay == nil {
+		return nil
+	}
+	restoredTo := row.Origin.GetTakenAt().AsTime()
+	if isDuringStay(restoredTo, stay) && !takenAt(b).After(restoredTo) {
+		return nil // an operator has restored that data after all
+	}
+	return stay
+}
+
+func isDuringStay(t time.Time, s *api.TrashStay) bool {
+	return t.After(s.From.AsTime()) && !t.After(s.To.AsTime())
 }
 
 // isSinceCreation reports whether a backup is newer than a row. Otherwise it is from a removed volume with the same
 // name, whose generations say nothing about this one.
 func isSinceCreation(b *api.Backup, row *api.Volume) bool {
 	return takenAt(b).After(row.CreatedAt.AsTime())
-}
-
-// isSkippedByMove reports whether moves have taken a row from a generation below a backup's to one above.
-// If an undelete of generation 1 discards 2, and a move then makes 1 into 3, the row has none of the data of 2.
-func isSkippedByMove(v state.View, b *api.Backup, row *api.Volume) bool {
-	if row.Operation.GetKind() != api.OperationMove || b.Generation >= row.Generation || !isSinceCreation(b, row) {
-		return false
-	}
-	// Only the last move is on record. After several, the copy that the undelete has replaced is the evidence, unless
-	// the row was filled since, perhaps from this very backup.
-	isReplaced := func(old *api.Volume) bool {
-		reason := old.GetTrash().GetReasonPhrase().GetCode()
-		return old.Generation == b.Generation && reason == phrase.TrashReplaced(0, "").Code
-	}
-	if row.Origin.GetGeneration() < b.Generation && slices.ContainsFunc(v.Copies(row.Id), isReplaced) {
-		return true
-	}
-	source := first(v.Copies(row.Id), func(old *api.Volume) bool {
-		return isLeftByMove(old) && old.Trash.Operation == row.Operation.Id
-	})
-	return source != nil && source.Generation < b.Generation
 }
 
 // isLeftByMove reports whether a copy is in the trash because it was the source of a move.
@@ -105,16 +103,18 @@ func withoutDiscarded(v state.View, backups []*api.Backup, row *api.Volume, r *a
 	return kept
 }
 
-// Discarded returns the ids of a subject's backups whose data an undelete has replaced.
-func Discarded(v state.View, subject string) (ids []string) {
-	for _, t := range loadSubject(v, subject).tracks {
-		for _, b := range t.unexpired {
-			if t.isDiscarded(v, b) {
-				ids = append(ids, b.Id)
-			}
+// Listed returns a subject's unexpired backups, newest first, with Discarded set.
+func Listed(v state.View, subject string) []*api.Backup {
+	s := loadSubject(v, subject)
+	backups := Unexpired(v, subject)
+	for i, b := range backups {
+		t := first(s.tracks, func(t *track) bool { return slices.Contains(t.unexpired, b) })
+		if t != nil && t.isDiscarded(v, b) {
+			backups[i] = proto.CloneOf(b)
+			backups[i].Discarded = true
 		}
 	}
-	return ids
+	return backups
 }
 
 func (t *track) isDiscarded(v state.View, b *api.Backup) bool {
@@ -129,6 +129,9 @@ func (t *track) newestKept(v state.View, meets func(*api.Backup) bool) *api.Back
 // undeletedAt returns when a track's copy came out of the trash in place of the data in b, or else the zero time.
 func (t *track) undeletedAt(b *api.Backup) time.Time {
 	row := t.row
+	if stay := stayThatDiscarded(b, row); stay != nil {
+		return stay.To.AsTime()
+	}
 	if row == nil || b.Generation == row.Generation {
 		return time.Time{}
 	}
@@ -153,7 +156,12 @@ func originOfData(v state.View, row *api.Volume, backups []*api.Backup) *api.Bac
 	if row == nil {
 		return nil
 	}
-	backups = filter(backups, func(b *api.Backup) bool { return !isSkippedByMove(v, b, row) })
+	backups = filter(backups, func(b *api.Backup) bool {
+		if isBeforeRecordedStays(b, row) {
+			return !isSkippedByMove(v, b, row)
+		}
+		return stayThatDiscarded(b, row) == nil
+	})
 	if row.Origin == nil {
 		return legacyOriginOfData(v, row, backups)
 	}

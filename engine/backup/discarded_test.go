@@ -71,7 +71,7 @@ func TestBackupsOfDataThatWasDiscarded(t *testing.T) {
 			require.Equal(t, good[data].Id, chosen[data].Id)
 		}
 		require.Equal(t, good[data].Id, w.status().Last.Id)
-		require.Equal(t, []string{discarded[data].Id}, backup.Discarded(w.view(), data))
+		require.Equal(t, []string{discarded[data].Id}, w.discardedIDs(data))
 		chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: timestamppb.New(w.Now)})
 		require.Equal(t, good[data].Id, chosen[data].Id)
 		chosen, warnings := w.plan(&api.RestoreVolumeRequest{Volume: "app", At: discarded[uploads].TakenAt})
@@ -146,14 +146,93 @@ func TestARestoreIsRememberedAfterAMove(t *testing.T) {
 	}
 }
 
-func TestAMoveDoesNotHideAnUndelete(t *testing.T) {
-	w, _, good := withOldData(t)
+func (w world) discardedIDs(subject string) (ids []string) {
+	for _, b := range backup.Listed(w.view(), subject) {
+		if b.Discarded {
+			ids = append(ids, b.Id)
+		}
+	}
+	return ids
+}
+
+func (w world) purgeTrashOf(id string) {
+	for _, row := range w.view().Copies(id) {
+		if row.InTrash() {
+			w.must(w.Act(volume.Purge, &api.VolumeRequest{Volume: id, Generation: &row.Generation}))
+		}
+	}
+	w.pass(time.Minute)
+	require.Len(w, w.view().Copies(id), 1)
+}
+
+// withUndelete returns a world in which a restore was just reversed, and the uploads' backups from before and after
+// that restore. Node c is free.
+func withUndelete(t *testing.T) (w world, good, discarded *api.Backup) {
+	w, _, newest := withOldData(t)
 	w.pass(time.Hour)
 	w.must(w.NodeUp(&api.Node{Id: "c"}))
+	discarded = backup.Unexpired(w.view(), uploads)[0]
 	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+	return w, newest[uploads], discarded
+}
+
+func (w world) moveUploads() {
 	w.must(w.Move(simulate.Move{Volume: uploads, To: "c"}))
 	w.pass(5 * time.Minute)
-	w.must(w.NodeDown("c"))
-	chosen, _ := w.plan(&api.RestoreVolumeRequest{Volume: uploads, Recover: true})
-	require.Equal(t, good[uploads].Id, chosen[uploads].Id)
+}
+
+// recoveredUploads loses the uploads' node, and returns the id of the backup that they would get.
+func (w world) recoveredUploads() string {
+	w.loseNodesOf(uploads)
+	chosen, _ := w.plan(recoveryOf(uploads))
+	return chosen[uploads].Id
+}
+
+func TestAMoveDoesNotHideAnUndelete(t *testing.T) {
+	t.Run("once the trash is empty", func(t *testing.T) {
+		w, good, discarded := withUndelete(t)
+		w.moveUploads()
+		w.purgeTrashOf(uploads)
+		fresh := backup.Unexpired(w.view(), uploads)[0]
+		require.NotEqual(t, discarded.Id, fresh.Id, "the undeleted data doesn't wait for the schedule")
+		w.must(w.ChangeBackups(backup.Delete(w.view(), uploads, []string{fresh.Id}, w.Now)))
+		require.Equal(t, good.Id, w.recoveredUploads())
+	})
+	t.Run("that reuses the discarded generation", func(t *testing.T) {
+		w, _, discarded := withUndelete(t)
+		w.purgeTrashOf(uploads)
+		fresh := backup.Unexpired(w.view(), uploads)[0]
+		w.moveUploads()
+		require.Equal(t, discarded.Generation, w.view().CopyOn(uploads, "c").Generation)
+		require.Equal(t, []string{discarded.Id}, w.discardedIDs(uploads))
+		require.Equal(t, fresh.Id, w.recoveredUploads())
+	})
+	t.Run("by a release that recorded none", func(t *testing.T) {
+		w, good, _ := withUndelete(t)
+		for _, row := range w.view().Volumes() {
+			row = proto.CloneOf(row)
+			row.TrashStays = nil
+			_, err := w.Propose(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{row}}))
+			w.must(err)
+		}
+		w.moveUploads()
+		require.Equal(t, good.Id, w.recoveredUploads())
+	})
+}
+
+func TestDiscardedDataCanBeChosenAgain(t *testing.T) {
+	t.Run("by a second undelete", func(t *testing.T) {
+		w, _, _ := withUndelete(t)
+		w.pass(time.Minute)
+		between := backup.Unexpired(w.view(), uploads)[0]
+		w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+		require.Equal(t, []string{between.Id}, w.discardedIDs(uploads))
+	})
+	t.Run("by a restore", func(t *testing.T) {
+		w, _, discarded := withUndelete(t)
+		w.pass(time.Minute)
+		w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: uploads, Backup: discarded.Id}))
+		w.pass(time.Minute)
+		require.Equal(t, discarded.Id, w.recoveredUploads())
+	})
 }

@@ -21,7 +21,10 @@ func replacedAt(v state.View, row *api.Volume) (at time.Time) {
 	if !wasChosenWithSameData(row) {
 		return row.ChosenAt.AsTime()
 	}
-	// The time is overwritten, but the data that was replaced stays in the trash for two days.
+	// The time is overwritten, but undeletes are on record, and data that was replaced stays in the trash for two days.
+	for _, stay := range row.TrashStays {
+		at = span.Later(at, stay.To.AsTime())
+	}
 	for _, old := range v.Copies(row.Id) {
 		if old.Trash.GetOperation() != "" && !isLeftByMove(old) {
 			at = span.Later(at, old.Trash.At.AsTime())

@@ -47,9 +47,8 @@ func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Back
 
 func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
 	text := fmt.Sprintf("backup %s of %s FAILED its check: %s", b.ShortID(), b.Subject, b.Check.Error)
-	discarded := Discarded(v, b.Subject)
-	verified := first(Unexpired(v, b.Subject), func(other *api.Backup) bool {
-		return other.Copy == b.Copy && isVerified(other) && !slices.Contains(discarded, other.Id)
+	verified := first(Listed(v, b.Subject), func(other *api.Backup) bool {
+		return other.Copy == b.Copy && isVerified(other) && !other.Discarded
 	})
 	if verified == nil {
 		r.warn(text + "; no backup of it is verified")

@@ -33,9 +33,7 @@ func (s *Server) ListBackups(
 		return nil, withRefusalCode(err)
 	}
 	s.addRetries(ctx, statuses)
-	out := &api.ListBackupsResponse{
-		Statuses: statuses, Backups: backup.Unexpired(v, r.Msg.Subject), Discarded: backup.Discarded(v, r.Msg.Subject),
-	}
+	out := &api.ListBackupsResponse{Statuses: statuses, Backups: backup.Listed(v, r.Msg.Subject)}
 	return connect.NewResponse(out), nil
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -158,6 +159,7 @@ func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
 		row.CreatedAt = w.now
 	}
 	w.noteChosen(old, row)
+	w.noteTrashStay(old, row)
 	w.put(volumeTable, row)
 	return old, nil
 }
@@ -183,6 +185,27 @@ func (w *writer) noteChosen(old, row *api.Volume) {
 	// even if the clock of an earlier leader was ahead.
 	if at := old.GetTrash().GetAt(); at != nil && !w.now.AsTime().After(at.AsTime()) {
 		row.ChosenAt = timestamppb.New(at.AsTime().Add(time.Nanosecond))
+	}
+}
+
+const (
+	// recordsTrashStays is the command set since which a row records its returns from the trash.
+	recordsTrashStays = 14
+	// maxTrashStays is how many of them a row keeps.
+	maxTrashStays = 20
+)
+
+// noteTrashStay records since when a row was in the trash, if it is about to leave it. old may be nil.
+func (w *writer) noteTrashStay(old, row *api.Volume) {
+	leavesTrash := old.GetTrash() != nil && !row.InTrash()
+	if w.set < recordsTrashStays || !leavesTrash {
+		return
+	}
+	// A snapshot's row is in the trash from the start, but it has all that was written until it was taken.
+	from := cmp.Or(old.Trash.Snapshot.GetTakenAt(), old.Trash.At)
+	row.TrashStays = append(row.TrashStays, &api.TrashStay{Generation: row.Generation, From: from, To: row.ChosenAt})
+	if len(row.TrashStays) > maxTrashStays {
+		row.TrashStays = row.TrashStays[1:]
 	}
 }
 

@@ -41,7 +41,7 @@ func backupsTable(cs *clusterState, listed *api.ListBackupsResponse, q url.Value
 			buttons = cs.offer(planButton("Restore…", "restore-volume", b.Subject, "restore", b.Id))
 		}
 		taken := cell{Text: dayAndSecond(b.TakenAt), Note: withOperator(ageOf(b.TakenAt), b.By)}
-		if slices.Contains(listed.Discarded, b.Id) {
+		if b.Discarded {
 			taken.State = badge{"discarded", idle}
 			taken.Note += "; this data has since been replaced"
 		}

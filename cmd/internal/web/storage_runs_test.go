@@ -148,6 +148,6 @@ func TestDiscardedBackupsAreMarked(t *testing.T) {
 	c, p := newStorageCluster(), newStackPage(t)
 	listed := &api.ListBackupsResponse{Backups: []*api.Backup{c.backup}}
 	p.has(backupsTable(p.cs, listed, nil).Render(), "!discarded")
-	listed.Discarded = []string{c.backup.Id}
+	c.backup.Discarded = true
 	p.has(backupsTable(p.cs, listed, nil).Render(), "discarded", dayAndSecond(c.backup.TakenAt))
 }

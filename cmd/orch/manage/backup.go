@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -85,7 +84,7 @@ also says "discarded" for a backup of data that you have since replaced.`,
 			if all := r.Backups; len(all) > 0 && all[0].Subject != request.Subject {
 				cmd.PrintErrf("Volume %s and these backups are stored as %s.\n", request.Subject, all[0].Subject)
 			}
-			return backupTable(r.Backups, r.Discarded).Print(cmd, output)
+			return backupTable(r.Backups).Print(cmd, output)
 		case output == "json":
 			return cli.PrintMessages(cmd, r.Statuses)
 		}
@@ -131,7 +130,7 @@ func backupWhy(s *api.BackupStatus) string {
 	return cmp.Or(why, s.Note)
 }
 
-func backupTable(all []*api.Backup, discarded []string) *cli.Table {
+func backupTable(all []*api.Backup) *cli.Table {
 	t := &cli.Table{Wide: 7, Header: []string{
 		"ID", "TAKEN", "TARGET", "NODE", "SIZE", "ADDED", "VERIFIED",
 		"COPY", "CONSISTENCY", "TOOK", "PAUSED", "RELEASE", "BY",
@@ -143,7 +142,7 @@ func backupTable(all []*api.Backup, discarded []string) *cli.Table {
 		} else if b.Check != nil {
 			verified, _, _ = strings.Cut("failed: "+b.Check.Error, "\n")
 		}
-		if slices.Contains(discarded, b.Id) {
+		if b.Discarded {
 			verified = strings.TrimSpace(verified + " (discarded)")
 		}
 		if b.Release > 0 {

@@ -62,6 +62,7 @@ func (l *loop) start(n need, row *api.Volume) {
 			Snapshot:     &api.ReleaseSnapshot{Release: r.Release, Rollout: r.Id, Run: run.Id, OfKey: row.Key()},
 		},
 	}
+	snap.TrashStays = row.TrashStays // what the row has discarded stays discarded after a rollback
 	snap.Number, snap.Generation = l.view.NextCopy(row.Id)
 	run.IntoKey = snap.Key()
 	// The unchanged row is stored too, so that an operation that starts now can't take the same generation.
