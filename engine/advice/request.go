@@ -9,6 +9,7 @@ import (
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
+	"orch/engine/volume/place"
 	"orch/internal/shellwords"
 )
 
@@ -71,8 +72,20 @@ func Move(v state.View, row *api.Volume, to *api.Node) Request {
 		if started.Change == nil {
 			return nil // it is in progress already
 		}
+		t.assumeEmptyTargets(started)
 		return t.apply(volume.Command(started.Change))
 	}}
+}
+
+// assumeEmptyTargets notes the folders and external volumes of a move. They keep their names, and the target's agent
+// overwrites nothing. The state doesn't know what it has there.
+func (t *Trial) assumeEmptyTargets(move *operation.Started) {
+	target := t.view.Node(move.Operation.Target)
+	for _, row := range move.Rows {
+		if row.Kind != api.VolumeManaged {
+			t.assumptions = append(t.assumptions, target.Name+" has no files in "+place.Described(row.Name()))
+		}
+	}
 }
 
 // Restore is `orch volume restore`, or `orch volume recover` if the request says so.

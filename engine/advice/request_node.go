@@ -28,6 +28,9 @@ func RemoveNode(n *api.Node) Request {
 func AbandonNode(n *api.Node) Request {
 	command := "orch node rm " + n.Name + " --abandon-volumes"
 	return Request{command: command, discardsData: true, run: func(t *Trial) error {
+		if err := t.finishLeaving(n); err != nil {
+			return err
+		}
 		if err := volume.CheckReplicasOn(t.view, n.Id, t.now); err != nil {
 			return err
 		}
@@ -39,7 +42,26 @@ func (t *Trial) removeNode(n *api.Node, r *api.RemoveNode) error {
 	if n.Status == api.NodeUp {
 		return fmt.Errorf("node %q is up", n.Name)
 	}
+	// Raft's quorum isn't in the state. But an engine that is down doesn't count towards it, as long as another leads.
+	isEngineUp := func(other *api.Node) bool { return other.Role == api.RoleEngine && other.Status == api.NodeUp }
+	if n.Role == api.RoleEngine && !slices.ContainsFunc(t.view.Nodes(), isEngineUp) {
+		return fmt.Errorf("node %q is an engine, and no other one is up", n.Name)
+	}
 	return t.apply(&api.Command{Kind: &api.Command_RemoveNode{RemoveNode: r}})
+}
+
+// finishLeaving takes the rows off a node that earlier steps will have moved or recovered.
+func (t *Trial) finishLeaving(n *api.Node) error {
+	change := &api.ChangeVolumes{}
+	for _, row := range t.view.VolumesAt(n.Id) {
+		if t.isLeaving(row) {
+			change.Delete = append(change.Delete, row)
+		}
+	}
+	if len(change.Delete) == 0 {
+		return nil
+	}
+	return t.apply(volume.Command(change))
 }
 
 // blockingRemoval returns the rows that keep a node from being removed once the earlier steps have finished.
@@ -124,7 +146,7 @@ func (t Trial) abandon(row *api.Volume) Request {
 	return Abandon(volume.RequestFor(row, liveCopies(t.view, row.Id)))
 }
 
-// lostOn returns the matching rows that are missing or out of reach on the node with a name.
+// lostOn returns the matching rows that are missing or out of reach on the node with a name or an id.
 func (t Trial) lostOn(node string, matches func(*api.Volume) bool) (rows []*api.Volume) {
 	for _, row := range t.view.Volumes() {
 		if volume.IsOn(row, node) && !row.InTrash() && operation.IsLost(t.view, row) && matches(row) {

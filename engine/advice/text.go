@@ -6,7 +6,7 @@ import (
 	"orch/engine/api"
 )
 
-// Manual returns a step that is only text. It must not name a command that the state can refuse.
+// Manual returns a step that is only text. A command in it that the state can refuse must have a placeholder.
 func Manual(text string) *api.AdviceStep { return &api.AdviceStep{Effect: text} }
 
 // obstacle returns the step that must come before a refused request. Refusals say what that is.
@@ -15,7 +15,7 @@ func obstacle(refusal error) *api.AdviceStep { return Manual("resolve this first
 // If gives steps a condition that only the operator can check, such as "if it is gone for good", and returns them.
 func If(condition string, steps ...*api.AdviceStep) []*api.AdviceStep {
 	for _, s := range steps {
-		s.Condition = condition
+		s.Condition = strings.TrimSuffix(condition+" and "+s.Condition, " and ")
 	}
 	return steps
 }

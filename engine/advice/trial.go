@@ -14,6 +14,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/prose"
 )
 
 // Request is a command that the state can refuse.
@@ -33,6 +34,8 @@ type Trial struct {
 	// leaving has the keys of the rows that earlier steps move or recover. A trial only starts those operations, so
 	// the rows are still on their old nodes.
 	leaving map[string]bool
+	// assumptions has what the last request needs besides, and only a node can check.
+	assumptions []string
 }
 
 // operator is the name under which requests are tried.
@@ -54,10 +57,15 @@ func (t Trial) After(r Request) (Trial, error) {
 
 // Try returns the step for a request, or its refusal. effect continues the command, as in "brings it back".
 func (t Trial) Try(r Request, effect string) (*api.AdviceStep, error) {
-	if _, err := t.After(r); err != nil {
+	next, err := t.After(r)
+	if err != nil {
 		return nil, err
 	}
-	return t.step(r, effect), nil
+	step := t.step(r, effect)
+	if len(next.assumptions) > 0 {
+		step.Condition = "if " + prose.List(next.assumptions)
+	}
+	return step, nil
 }
 
 // Offer returns the step for a request, or no step if it would be refused.

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/schedule"
 	"orch/engine/state"
@@ -76,12 +77,30 @@ func (s *Server) Rebalance(
 
 // ListNodes returns all nodes.
 func (s *Server) ListNodes(
-	ctx context.Context, _ *connect.Request[api.ListNodesRequest],
+	_ context.Context, r *connect.Request[api.ListNodesRequest],
 ) (*connect.Response[api.ListNodesResponse], error) {
+	v := s.Store.View()
 	leader, _ := s.Store.Leader()
-	nodes := slices.Clone(s.Store.View().Nodes())
+	nodes := slices.Clone(v.Nodes())
 	for i := range nodes {
 		nodes[i] = withJoiningStatus(nodes[i])
 	}
-	return connect.NewResponse(&api.ListNodesResponse{Nodes: nodes, Leader: leader, Unfit: s.Engines.Unfit()}), nil
+	out := &api.ListNodesResponse{Nodes: nodes, Leader: leader, Unfit: s.Engines.Unfit()}
+	// Without rows of volumes, nothing can be tried, and clients go on as with an older engine.
+	if r.Msg.Advice && v.Cluster().GetVolumesRecorded() {
+		out.Advice = adviceForNodes(v, nodes)
+	}
+	return connect.NewResponse(out), nil
+}
+
+// adviceForNodes returns an entry for each node that is down or drained, by id. It may have no steps.
+func adviceForNodes(v state.View, nodes []*api.Node) map[string]*api.Advice {
+	trial := advice.On(v, time.Now())
+	all := map[string]*api.Advice{}
+	for _, n := range nodes {
+		if n.Status == api.NodeDown || n.Availability == api.NodeDrain {
+			all[n.Id] = &api.Advice{Steps: trial.ForNode(n)}
+		}
+	}
+	return all
 }

@@ -9,11 +9,11 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/state"
 	"orch/engine/volume"
-	"orch/engine/volume/drain"
 )
 
 // ListVolumes returns the volumes of a stack, or all, with the nodes that have them.
@@ -145,8 +145,9 @@ func rowStatus(v state.View, row *api.Volume, onDisk *api.HostVolume) *api.Volum
 		Unused:   volume.IsUnused(v, row),
 		Replica:  v.IsReplicaVolume(row), // its service can fill it again from its peers
 	}
-	// Giving up the data is only suggested once its node has been down for longer than a reboot takes.
-	d.SetAdvice(v, status, drain.MayBeLost(v.Node(row.NodeId), time.Now()))
+	if d.Problem != "" {
+		advice.On(v, time.Now()).SetVolumeAdvice(status)
+	}
 	status.Asleep = slices.ContainsFunc(status.Slots, func(id string) bool {
 		svc := v.Service(v.Slot(id).GetServiceId())
 		return state.IsAsleep(svc) && !v.Idle(svc) // no request wakes an idle service, as in a stopped stack

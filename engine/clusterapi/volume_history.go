@@ -1,6 +1,9 @@
 package clusterapi
 
 import (
+	"time"
+
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
@@ -22,10 +25,21 @@ func markHistories(v state.View, all []*api.VolumeStatus) {
 		for _, h := range histories[stack] {
 			if h.Volume == row.Name() {
 				status.HistoryOf = api.VolumeID(stack, h.Of)
-				status.SaferNode = saferNode(v, row, status.HistoryOf).GetName()
+				adviseSaferNode(v, status)
 			}
 		}
 	}
+}
+
+// adviseSaferNode names a safer node in the status of a history, with the move there. A problem comes first.
+func adviseSaferNode(v state.View, status *api.VolumeStatus) {
+	target := saferNode(v, status.Row, status.HistoryOf)
+	if target == nil || status.Problem != "" {
+		return
+	}
+	status.SaferNode = target.Name
+	move := advice.Move(v, status.Row, target)
+	status.Steps = []*api.AdviceStep{advice.On(v, time.Now()).OfferOrExplain(move, "")}
 }
 
 // saferNode returns a node that can take a history away from the node of its volume. It returns nil if there is none,

@@ -2,7 +2,9 @@ package clusterapi
 
 import (
 	"fmt"
+	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
@@ -12,17 +14,21 @@ import (
 
 // volumeNotes has what operators should know about the volumes of tasks that are ready. Other tasks have it in their
 // waits.
-type volumeNotes map[slotOnNode]string
+type volumeNotes struct {
+	view   state.View
+	bySlot map[slotOnNode]string
+	drains map[string]error // by node id: why its volumes can't move, or nil; filled on demand
+}
 
 type slotOnNode struct{ slot, node string } // ids
 
 // volumeNotesOf returns the notes that some rows cause.
 func volumeNotesOf(v state.View, rows []*api.Volume) volumeNotes {
-	notes := volumeNotes{}
+	notes := volumeNotes{view: v, bySlot: map[slotOnNode]string{}, drains: map[string]error{}}
 	for _, row := range rows {
 		if note := volumeNote(v, row); note != "" {
 			for _, slot := range row.Slots {
-				notes[slotOnNode{slot, row.NodeId}] = note
+				notes.bySlot[slotOnNode{slot, row.NodeId}] = note
 			}
 		}
 	}
@@ -33,7 +39,7 @@ func volumeNotesOf(v state.View, rows []*api.Volume) volumeNotes {
 // committed operation can no longer be cancelled.
 func volumeNote(v state.View, row *api.Volume) string {
 	if d := volume.Diagnose(v, row); d.Problem != "" && !row.InTrash() {
-		return d.Problem + ": " + d.Advice
+		return d.Problem + ": " + advice.Text(advice.On(v, time.Now()).ForVolume(row)...)
 	}
 	op := row.Operation
 	if !row.Busy() || op.Committed() {
@@ -51,10 +57,28 @@ func (notes volumeNotes) of(t *api.Task) string {
 		return ""
 	}
 	// These waits say why a task keeps running on a node that is being drained.
-	if why := phrase.ReasonOf(t.Wait); why.GetCode() == heldByVolume || phrase.IsAboutStop(why) {
+	why := phrase.ReasonOf(t.Wait)
+	if n := notes.view.Node(t.NodeId); n != nil && why.GetCode() == heldByVolume {
+		return notes.explainHeldTask(t, n)
+	}
+	if phrase.IsAboutStop(why) {
 		return phrase.Reason(t.Wait)
 	}
-	return notes[slotOnNode{t.SlotId, t.NodeId}]
+	return notes.bySlot[slotOnNode{t.SlotId, t.NodeId}]
+}
+
+// explainHeldTask returns the wait of a task that its volume keeps on a drained node. The stored wait advises moving
+// the node's volumes, so it is replaced if that would be refused.
+func (notes volumeNotes) explainHeldTask(t *api.Task, n *api.Node) string {
+	refusal, isKnown := notes.drains[n.Id]
+	if !isKnown {
+		_, refusal = advice.On(notes.view, time.Now()).After(advice.DrainVolumes(n))
+		notes.drains[n.Id] = refusal
+	}
+	if refusal == nil {
+		return phrase.Reason(t.Wait)
+	}
+	return fmt.Sprintf("node %q is drained, but a volume keeps the task there; %v", n.Name, refusal)
 }
 
 // heldByVolume is the code of the wait of a task that its volume keeps on a drained node.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/schedule"
 	"orch/engine/spec"
@@ -14,7 +15,6 @@ import (
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
 	"orch/engine/volume/place"
-	"orch/internal/shellwords"
 )
 
 // Advice returns what an operator can do for a service whose task waits for a node or a dependency, or "". It only
@@ -30,11 +30,13 @@ func Advice(v state.View, svc *api.Service, now time.Time) string {
 			return next.Advice
 		}
 		r, home := t.requestOutsidePass(svc, task)
-		if whyAwaitData(home) != nil || t.try(v, r).Node != "" {
-			return "" // the task waits for its data, or a node would take it
+		if whyAwaitData(home) != nil {
+			continue // its wait says what to do
 		}
-		_, advice := t.advise(r, home)
-		return advice
+		if t.try(v, r).Node != "" {
+			return "" // a node would take it
+		}
+		return t.advise(r, home).Advice
 	}
 	return ""
 }
@@ -50,59 +52,107 @@ func (t *trial) withoutData(home *place.Home) *api.NextStart {
 	next.Advice = "see `orch volume ls`" // these waits name their own commands
 	if home.Row != nil {
 		if d := volume.Diagnose(t.view, home.Row); d.Problem != "" {
-			next.Problem, next.Advice = d.Problem, d.Advice
+			next = withSteps(next.Node, advice.On(t.view, t.now).ForVolume(home.Row)...)
+			next.Problem = d.Problem
 		}
 	}
 	return next
 }
 
-// advise returns what to do about a request that no node fits, and the name of the node that this is about. It tries
+// withSteps returns a start with advice that has been tried. node is the name of the node that this is about.
+func withSteps(node string, steps ...*api.AdviceStep) *api.NextStart {
+	return &api.NextStart{Node: node, Advice: advice.Text(steps...), Steps: steps}
+}
+
+// withRepair returns a start with the advice to repair the node with a name.
+func withRepair(node string, steps ...string) *api.NextStart {
+	return &api.NextStart{Node: node, Advice: strings.Join(steps, ", then ")}
+}
+
+// advise returns what to do about a request that no node fits, as a start that only lacks its Problem. It tries
 // each remedy on the scheduler, and returns the first that works. The task must not be waiting for its data.
-func (t *trial) advise(r schedule.Request, home *place.Home) (node, advice string) {
-	if node, advice := t.adviseMove(r, home); advice != "" {
-		return node, advice
+func (t *trial) advise(r schedule.Request, home *place.Home) *api.NextStart {
+	// Unlike a drain, a pause doesn't ask for the data to leave, so ending it is better than a move.
+	if n := t.view.Node(r.Pin); r.IsTied() && n.GetAvailability() == api.NodePause {
+		if steps := t.repair(n, r, onlyTheNode); steps != nil {
+			return withRepair(n.Name, steps...)
+		}
+	}
+	if next := t.adviseMove(r, home); next != nil {
+		return next
 	}
 	// Bringing a node back, activating it or labeling it is better than also scaling other services down.
 	for _, scope := range []repairScope{onlyTheNode, alsoOtherServices} {
 		if node, steps := t.shortestRepair(r, scope); steps != nil {
-			return node, strings.Join(steps, ", then ")
+			return withRepair(node, steps...)
 		}
+	}
+	if next := t.adviseOnUnusableCopy(r); next != nil {
+		return next
 	}
 	// A repair may be one half of the remedy, if the task would still be too large afterwards.
 	r.Spec = proto.CloneOf(r.Spec)
 	r.Spec.Resources = nil
 	if node, steps := t.shortestRepair(r, onlyTheNode); steps != nil {
 		steps = append(steps, "make room on "+node+" or lower the resources in its playbook")
-		return node, strings.Join(steps, ", then ")
+		return withRepair(node, steps...)
 	}
 	// No command helps if the task is tied to the node r.Pin, and its runtime there, such as Docker, is broken.
 	if n := t.view.Node(r.Pin); r.IsTied() && spec.RuntimeError(n, r.Spec.Runtime) != "" {
-		advice = "repair node " + n.Name
+		step := "repair node " + n.Name
 		if r.Service.Spec.Mode == api.ModeGlobal {
-			advice += ", or do without it: `orch node drain " + n.Name + "`"
+			step += ", or do without it: `orch node drain " + n.Name + "`"
 		}
-		return n.Name, advice
+		return withRepair(n.Name, step)
 	}
-	return "", "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook"
+	return &api.NextStart{
+		Advice: "repair or add a node that can run it (see `orch node ls`), or change what it needs in its playbook",
+	}
 }
 
-// adviseMove is like advise, if moving the volume that ties a request to its node would help. Otherwise it returns "".
-func (t *trial) adviseMove(r schedule.Request, home *place.Home) (node, advice string) {
+// adviseMove is like advise, if moving the volume that ties a request to its node would help. Otherwise it returns nil.
+func (t *trial) adviseMove(r schedule.Request, home *place.Home) *api.NextStart {
 	if !home.IsFixed() {
-		return "", "" // no data ties the task to a node
+		return nil // no data ties the task to a node
 	}
-	// This only plans the move, which also chooses its target. An error means that a move is no remedy.
+	// Planning the move chooses its target. An error means that a move is no remedy.
 	move, err := operation.Move(t.view, operation.MoveRequest{Volume: home.Row.Id, From: home.Node}, t.now)
 	if err != nil || !t.fitsOn(r, move.Operation.GetTarget()) {
-		return "", ""
+		return nil
 	}
 	source := t.view.Node(home.Node).GetName()
-	target := t.view.Node(move.Operation.GetTarget()).GetName()
-	command := "orch volume move " + shellwords.Quote(home.Row.Id) + " " + target
-	if len(t.view.Copies(home.Row.Id)) > 1 {
-		command += " --node " + source
+	target := t.view.Node(move.Operation.GetTarget())
+	effect := "moves the volume from " + source + " to " + target.GetName()
+	step, err := advice.On(t.view, t.now).Try(advice.Move(t.view, home.Row, target), effect)
+	if err != nil {
+		return nil
 	}
-	return source, "run `" + command + "` to move the volume from " + source + " to " + target
+	return withSteps(source, step)
+}
+
+// adviseOnUnusableCopy is like advise, if only a copy with a problem keeps a request from a node, such as the copy of
+// a removed node with the same name. Otherwise it returns nil.
+func (t *trial) adviseOnUnusableCopy(r schedule.Request) *api.NextStart {
+	if r.Unfit == nil {
+		return nil // the task has no volumes
+	}
+	ignoringCopies := r
+	ignoringCopies.Unfit = nil
+	for _, row := range t.view.VolumesOf(r.Service.Stack) {
+		n := t.view.NodeNamed(row.NodeName)
+		if n == nil || row.InTrash() || !phrase.Same(r.Unfit(n.Id), phrase.HasUnusableCopy(row.Id)) {
+			continue
+		}
+		if r.IsTied() && r.Pin != n.Id {
+			continue
+		}
+		if d := volume.Diagnose(t.view, row); d.Problem != "" && t.fitsOn(ignoringCopies, n.Id) {
+			next := withSteps("", advice.On(t.view, t.now).ForVolume(row)...)
+			next.Advice = d.Problem + ": " + next.Advice
+			return next
+		}
+	}
+	return nil
 }
 
 // fitsOn reports whether a request fits a node, regardless of where its data is. A move only checks that for the tasks

@@ -61,8 +61,9 @@ func (t *trial) start(svc *api.Service) *api.NextStart {
 		d = t.try(withoutLingering(loadedCluster{View: t.view}), r)
 	}
 	if d.Node == "" {
-		node, advice := t.advise(r, home)
-		return &api.NextStart{Node: node, Problem: phrase.Text(d.Reason), Advice: advice}
+		next := t.advise(r, home)
+		next.Problem = phrase.Text(d.Reason)
+		return next
 	}
 	t.placed = append(t.placed, r)
 	t.nodes[svc.Id] = d.Node

@@ -3,20 +3,17 @@ package volume
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
-	"orch/engine/volume/place"
 )
 
-// Diagnosis is the condition of a copy in words.
+// Diagnosis is the condition of a copy in words. Package advice says what to do about it.
 type Diagnosis struct {
 	Condition string // as in api.VolumeStatus
 	Problem   string // why tasks can't use it, or that it is orphaned, naming the volume and its node; may be empty
-	Advice    string // the commands that resolve the problem
-	// LastResort continues Advice with the commands that discard data, for a node that has been down for long.
-	LastResort string
+	// ApartFrom is a row on another node that its tasks need too, if that is the problem.
+	ApartFrom *api.Volume
 }
 
 // Diagnose returns the condition of a row, whether or not a slot uses it.
@@ -28,12 +25,11 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 	case node == nil:
 		return diagnoseRemovedNode(v, row)
 	case node.Status != api.NodeUp:
-		return diagnoseDownNode(v, row, node)
+		return diagnoseDownNode(row, node)
 	case row.Missing:
 		return Diagnosis{
 			Condition: api.VolumeMissing,
 			Problem:   fmt.Sprintf("volume %q is gone from node %q", row.Id, row.NodeName),
-			Advice:    "put it back there or mount its disk" + trashHint(v, row) + "; " + adviceIfLost(v, row),
 		}
 	case row.Unowned:
 		return diagnoseUnowned(row)
@@ -42,8 +38,6 @@ func Diagnose(v state.View, row *api.Volume) Diagnosis {
 			Condition: api.VolumeOutdated,
 			Problem: fmt.Sprintf("volume %q on node %q was replaced after the backup that the cluster was "+
 				"restored from", row.Id, row.NodeName),
-			Advice: fmt.Sprintf("%s; `orch volume adopt %s %s` keeps the older data",
-				newerHint(v, row), row.Id, flagsOf(row, v.Copies(row.Id))),
 		}
 	case !row.Exists:
 		return Diagnosis{Condition: api.VolumeNew}
@@ -60,10 +54,6 @@ func diagnoseTrashed(v state.View, row *api.Volume) Diagnosis {
 	if state.IsOrphaned(row) && isPresent && !isBeingPurged(row) {
 		d.Problem = fmt.Sprintf("node %q is back with an orphaned copy of volume %q, which may have data that its "+
 			"backup lacked", row.NodeName, row.Id)
-		exportFlags := fmt.Sprintf("--node %s --generation %d", row.NodeName, row.Generation)
-		d.Advice = fmt.Sprintf("first save its files with `orch volume export %[1]s old.tar %[3]s`; "+
-			"`orch volume undelete %[1]s %[2]s` returns to that copy, without what was written since; "+
-			"`orch volume purge %[1]s %[2]s` deletes it", row.Id, flagsOf(row, v.Copies(row.Id)), exportFlags)
 	}
 	return d
 }
@@ -74,18 +64,15 @@ func diagnoseRemovedNode(v state.View, row *api.Volume) Diagnosis {
 			Condition: api.VolumeStranded,
 			Problem: fmt.Sprintf("volume %q was on an earlier node %q, and the new one hasn't reported that data",
 				row.Id, row.NodeName),
-			Advice: fmt.Sprintf("join the host that has the data, or put it on a node and run "+
-				"`orch volume adopt %s --node NODE`; %s", row.Id, adviceIfLost(v, row)),
 		}
 	}
 	return Diagnosis{
 		Condition: api.VolumeStranded,
 		Problem:   fmt.Sprintf("volume %q is on node %q, which was removed", row.Id, row.NodeName),
-		Advice:    "orch finds the data once you join that host again; " + adviceIfLost(v, row),
 	}
 }
 
-func diagnoseDownNode(v state.View, row *api.Volume, node *api.Node) Diagnosis {
+func diagnoseDownNode(row *api.Volume, node *api.Node) Diagnosis {
 	problem := fmt.Sprintf("volume %q is on node %q, which is down", row.Id, row.NodeName)
 	if node.Availability == api.NodeDrain {
 		problem += " and drained"
@@ -93,9 +80,6 @@ func diagnoseDownNode(v state.View, row *api.Volume, node *api.Node) Diagnosis {
 	return Diagnosis{
 		Condition: api.VolumeUnreachable,
 		Problem:   problem,
-		Advice: fmt.Sprintf("bring node %s back; if its host has left the cluster, orch finds the data once you "+
-			"join it again under another name, as a worker with the same labels", row.NodeName),
-		LastResort: "; " + adviceIfLost(v, row),
 	}
 }
 
@@ -108,8 +92,6 @@ func diagnoseUnowned(row *api.Volume) Diagnosis {
 	return Diagnosis{
 		Condition: api.VolumeUnowned,
 		Problem:   problem,
-		Advice: fmt.Sprintf("`orch volume adopt %[1]s --node %[2]s` uses it; `orch volume abandon %[1]s --node %[2]s` "+
-			"leaves it as it is, and lets tasks start on an empty volume", row.Id, row.NodeName),
 	}
 }
 
@@ -119,8 +101,6 @@ func diagnoseUse(v state.View, row *api.Volume) Diagnosis {
 		return Diagnosis{
 			Condition: api.VolumeMismatched,
 			Problem:   fmt.Sprintf("volume %q on node %q has data, but %s", row.Id, row.NodeName, how),
-			Advice: fmt.Sprintf("declare it as before; or `orch volume abandon %s --node %s` lets its tasks start "+
-				"without that data", row.Id, row.NodeName),
 		}
 	}
 	if other := apartFrom(v, row); other != nil {
@@ -128,8 +108,7 @@ func diagnoseUse(v state.View, row *api.Volume) Diagnosis {
 			Condition: api.VolumeSplit,
 			Problem: fmt.Sprintf("volume %q is on node %q, but its tasks also need %q, which is on node %q",
 				row.Id, row.NodeName, other.Id, other.NodeName),
-			Advice: fmt.Sprintf("`orch volume move %s %s --node %s` brings them together",
-				row.Id, other.NodeName, row.NodeName),
+			ApartFrom: other,
 		}
 	}
 	if other := secondCopyInUse(v, row); other != nil {
@@ -137,48 +116,9 @@ func diagnoseUse(v state.View, row *api.Volume) Diagnosis {
 			Condition: api.VolumeSplit,
 			Problem: fmt.Sprintf("the services that share volume %q use one copy on node %q and another on %q",
 				row.Id, row.NodeName, other.NodeName),
-			Advice: splitAdvice(v, row),
 		}
 	}
 	return Diagnosis{Condition: api.VolumeOK}
-}
-
-// adviceIfLost says how to go on without a row's data. Peers come before a backup, as their data is newer.
-func adviceIfLost(v state.View, row *api.Volume) string {
-	if v.CanRefill(row) {
-		return fmt.Sprintf("if the data is lost, `orch volume abandon --replicas --node %s` lets the other replicas "+
-			"fill an empty volume", row.NodeName)
-	}
-	abandon := fmt.Sprintf("`orch volume abandon %s --node %s` lets its tasks start on an empty volume",
-		row.Id, row.NodeName)
-	if history := v.HistoryCopy(row.Id); history != nil && v.HasBackup(row.Id) {
-		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back with the changes in %s, "+
-			"and %s", row.Id, describeHistory(v, history), abandon)
-	}
-	if v.HasBackup(row.Id) {
-		return fmt.Sprintf("if the data is lost, `orch volume recover %s` brings it back from its backup, and %s",
-			row.Id, abandon)
-	}
-	return "if the data is lost, " + abandon
-}
-
-// describeHistory names what is left of a history.
-func describeHistory(v state.View, history *api.Volume) string {
-	if v.IsWithinReach(history) {
-		return fmt.Sprintf("its history on node %q", history.NodeName)
-	}
-	return "the last backup of its history"
-}
-
-// splitAdvice returns what to do about a row whose services use several copies. It only names an adoption that works.
-func splitAdvice(v state.View, row *api.Volume) string {
-	const keep = `to keep separate copies, set copies = "per_node" in its playbook (Compose: x-orch-copies)`
-	// With --only, this copy replaces the other replicas' copies too.
-	request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeId, Generation: &row.Generation, Only: true}
-	if _, err := Adopt(v, request, "", time.Time{}); err != nil { // a dry run: the change is dropped
-		return keep
-	}
-	return keep + "; otherwise, " + place.MergeAdvice(row)
 }
 
 // mismatch returns how a service declares a row's volume so that its tasks would get another one, or "". The agent
@@ -227,27 +167,20 @@ func isAdoptable(v state.View, row *api.Volume) bool {
 	return !isBeingPurged(row) && checkPresent(v, row) == nil
 }
 
-// trashHint names the newest copy in the trash that could replace a row, or returns "". That copy has to share the
+// EarlierCopies returns the copies in the trash that could replace a row, the newest first. They have to share the
 // row's node or one of its slots, as any other is another replica's data.
-func trashHint(v state.View, row *api.Volume) string {
-	copies := v.Copies(row.Id)
-	for _, c := range slices.Backward(copies) {
+func EarlierCopies(v state.View, row *api.Volume) (earlier []*api.Volume) {
+	for _, c := range slices.Backward(v.Copies(row.Id)) {
 		if c.InTrash() && isAdoptable(v, c) && sharesNodeOrSlot(c, row) {
-			return fmt.Sprintf(", or take the copy in the trash with `orch volume adopt %s %s`",
-				c.Id, flagsOf(c, copies))
+			earlier = append(earlier, c)
 		}
 	}
-	return ""
+	return earlier
 }
 
-// newerHint says how to get to the copy that has replaced an outdated row.
-func newerHint(v state.View, row *api.Volume) string {
-	if row.Kind != api.VolumeManaged {
-		return fmt.Sprintf("`orch volume adopt %s --node NODE` uses the copy on the node that it was moved to", row.Id)
-	}
-	copies := v.Copies(row.Id)
-	var newest *api.Volume
-	for _, c := range copies {
+// NewestOtherCopy returns the copy that has probably replaced an outdated row, or nil.
+func NewestOtherCopy(v state.View, row *api.Volume) (newest *api.Volume) {
+	for _, c := range v.Copies(row.Id) {
 		isFree := c.InTrash() || len(c.Slots) == 0 // otherwise it is another slot's data
 		if c == row || !isFree || !isAdoptable(v, c) {
 			continue
@@ -256,10 +189,7 @@ func newerHint(v state.View, row *api.Volume) string {
 			newest = c
 		}
 	}
-	if newest == nil {
-		return "join the host that has the newer data, and adopt its copy"
-	}
-	return fmt.Sprintf("`orch volume adopt %s %s` uses the newest other copy", row.Id, flagsOf(newest, copies))
+	return newest
 }
 
 // apartFrom returns a row on another node that a slot needs together with this one, or nil. It goes by the slot's

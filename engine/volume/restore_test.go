@@ -39,8 +39,7 @@ func TestRestoreOfABackupFromBeforeAMove(t *testing.T) {
 		}
 		r.report("b", held(1, "new"))
 		r.has("data@0 a outdated", "data@1 b ok")
-		require.Contains(t, volume.Diagnose(r.view(), r.view().CopyOn(data, "a")).Advice,
-			"`orch volume adopt app/data --node b` uses the newest")
+		require.Contains(t, r.adviceOn("a"), "`orch volume adopt app/data --node b` uses the newest")
 
 		chosen, err := volume.Adopt(r.view(), &api.VolumeRequest{Volume: data, Node: first}, "ann", r.Now)
 		r.must(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/simulate"
 	"orch/engine/state"
@@ -141,10 +142,10 @@ func (r rig) has(want ...string) {
 	var got []string
 	for _, row := range r.view().Volumes() {
 		d := volume.Diagnose(r.view(), row)
-		require.NotContains(r, d.Problem+d.Advice, "%!")
-		require.Equal(r, d.Problem == "", d.Advice == "")
-		status := &api.VolumeStatus{Row: row}
-		d.SetAdvice(r.view(), status, true)
+		status := &api.VolumeStatus{Row: row, Condition: d.Condition}
+		advice.On(r.view(), r.Now.Add(time.Hour)).SetVolumeAdvice(status)
+		require.NotContains(r, d.Problem+status.Advice, "%!")
+		require.Equal(r, d.Problem == "", status.Advice == "")
 		namesRecovery := strings.Contains(status.Advice, "`orch volume recover ")
 		require.Equal(r, namesRecovery, status.AdviceCode == api.AdviceRecoverVolume, status.Advice)
 		got = append(got, fmt.Sprintf("%s@%d %s %s", row.Name(), row.Generation, row.NodeId, d.Condition))
@@ -211,4 +212,9 @@ func (r rig) put(node string, change ...func(*api.Volume)) {
 		f(row)
 	}
 	r.commit(volume.Command(&api.ChangeVolumes{Put: []*api.Volume{row}}))
+}
+
+// adviceOn returns the advice about the copy of the volume on a node.
+func (r rig) adviceOn(node string) string {
+	return advice.Text(advice.On(r.view(), r.Now).ForVolume(r.view().CopyOn(data, node))...)
 }

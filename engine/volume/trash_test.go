@@ -131,8 +131,7 @@ func TestTheLastCopyDoesNotExpire(t *testing.T) {
 	r.Erase("b", "")
 	r.pass(2 * state.TrashFor)
 	r.has("data@0 a trash", "data@1 b missing")
-	require.Contains(t, volume.Diagnose(r.view(), r.view().CopyOn(data, "b")).Advice,
-		"orch volume adopt app/data --node a")
+	require.Contains(t, r.adviceOn("b"), "orch volume adopt app/data --node a")
 	r.do(volume.Adopt, data, "a")
 	r.serves("a")
 	r.refuses("is gone from node", volume.Undelete, data)

@@ -83,6 +83,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 		"engine/control/release", "engine/schedule", "engine/control/loop", "engine/volume/operation",
 		"engine/volume/place", "engine/volume", "internal/shellwords",
+		"engine/advice",
 	},
 	"engine/volume/volumesnapshot": {"engine/api", "engine/spec", "engine/state"},
 	"engine/control/loop":          {"engine/api", "engine/state"},
@@ -212,6 +213,7 @@ var may = map[string][]string{
 	"engine/monitor/event": {
 		"engine/api", "engine/certs", "engine/control/rollout", "engine/spec", "engine/state", "engine/volume",
 		"engine/backup", "engine/verdict", "engine/volume/drain",
+		"engine/advice",
 	},
 	"engine/monitor/examiner": {
 		"engine/api", "engine/control/loop", "engine/monitor/problem",
@@ -261,6 +263,7 @@ var may = map[string][]string{
 		"engine/control", "engine/security/access", "engine/security/login", "engine/security/sops",
 		"engine/monitor/event", "engine/api/logcursor", "engine/clusterapi/draft", "engine/security/audit",
 		"engine/security/cilogin", "engine/monitor/examiner", "engine/monitor/problem", "engine/monitor/review",
+		"engine/advice",
 	},
 	"engine/clusterapi/draft": {
 		"engine/control", "engine/schedule", // whether sleeping services can still wake
@@ -271,6 +274,7 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/rollout", "engine/simulate",
 		"engine/security/seal", "engine/security/sops", "engine/volume/place", "internal/spelling",
 		"engine/volume/rename",
+		"engine/advice",
 	},
 	"engine/control/console": {"engine/api", "engine/api/volumeop", "engine/spec", "engine/state", "engine/schedule"},
 	"engine/control/rotate": {
@@ -460,6 +464,7 @@ var banned = []struct {
 
 // pure lists packages, or files, whose functions only depend on their arguments.
 var pure = map[string][]string{ // package or file -> allowed exceptions
+	"engine/advice":                nil,
 	"engine/api/volumeorders":      nil,
 	"engine/api/volumeop":          nil,
 	"engine/spec":                  nil,

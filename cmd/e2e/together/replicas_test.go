@@ -24,7 +24,7 @@ func TestALostReplica(t *testing.T) {
 		},
 		"in a stopped stack": {
 			"deploy team-app members", "wait 2m", "orch stack stop shop", "down n2", "wait 6m",
-			"orch volume inspect shop/member-1 => `" + abandon + "`",
+			"orch volume inspect shop/member-1 => `orch stack start shop`",
 			abandon + " => (?s)team-app/member-. on n2 is abandoned.*`orch stack start shop`",
 			"orch stack start shop &", "wait 2m", abandon, "wait 2m", refilled,
 		},

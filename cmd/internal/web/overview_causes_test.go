@@ -66,6 +66,7 @@ func TestNodesThatAreDownAreOneBox(t *testing.T) {
 	for _, n := range cs.nodes.Nodes {
 		n.Status, n.StatusReason = api.NodeDown, "it is silent"
 		f := problem.NodeDown(n, time.Now())
+		f.Advice = "run `orch node rm " + n.Name + "`"
 		f.Consequences = onNodes(problem.CodeEngineUnreachable, "it can't be reached", "unlock it", n.Name)
 		f.Consequences[0].About = "engine " + n.Name
 		findings = append(findings, f)

@@ -99,7 +99,7 @@ func hopelessRollout(p *api.Plan) (problem, advice string) {
 			// Reason says why a task has found no node, and HoldWhy why it has to wait for the room of the task that it
 			// replaces.
 			if why := cmp.Or(t.HoldWhy, t.Reason); why != "" && strings.HasPrefix(t.Slot, r.Service+".") {
-				lacks := "has no room"
+				lacks := "can't be placed"
 				if t.AwaitsData {
 					lacks = "can't get to its data"
 				}

@@ -66,7 +66,7 @@ func (c *dataCheck) reportSeveralCopies(group *place.Group) (found bool) {
 			// If the stack has copies = "one" already, this is only a warning, so that it stays deployable.
 			existsAlready := !c.addsCopiesOne(group)
 			c.refuseUnless(existsAlready, slot.Service.Origin, "%s, but the nodes %s each have a copy of %s: %s",
-				describeSharing(group), prose.List(nodes), place.Described(d.Name), place.MergeAdvice(keep))
+				describeSharing(group), prose.List(nodes), place.Described(d.Name), c.mergeAdvice(keep))
 		}
 	}
 	return found

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/schedule"
 	"orch/engine/simulate"
@@ -198,7 +199,7 @@ func TestCopiesThatCantBecomeOne(t *testing.T) {
 			_, err := check(w, withCopies("one", services...))
 			require.ErrorContains(t, err, `copies = "per_node"`)
 			for _, row := range v.Copies("app/data") {
-				require.NotContains(t, volume.Diagnose(v, row).Advice, "orch volume adopt")
+				require.NotContains(t, advice.Text(advice.On(v, w.Now).ForVolume(row)...), "orch volume adopt")
 				request := &api.VolumeRequest{Volume: row.Id, Node: row.NodeName}
 				require.Error(t, w.Act(volume.Adopt, request))
 				request.Only = true
@@ -238,4 +239,16 @@ func TestCopiesDontMergeOnADrainedNode(t *testing.T) {
 	require.ErrorContains(t, err, "--node b --only")
 	err = w.Act(volume.Adopt, &api.VolumeRequest{Volume: "app/data", Node: "a", Only: true})
 	require.ErrorContains(t, err, "without a node")
+}
+
+func TestTheCopiesOfAGlobalServiceAreOnlyMergedOnceItIsReplicated(t *testing.T) {
+	w := clusterOf(t)
+	runChecked(t, w, withCopies("", "web global data"))
+	_, err := check(w, withCopies("one", "web x2 data"))
+	require.ErrorContains(t, err, "no global service mounts the volume")
+	require.NotContains(t, err.Error(), "--only")
+
+	runChecked(t, w, withCopies("per_node", "web x2 data"))
+	_, err = check(w, withCopies("one", "web x2 data"))
+	require.ErrorContains(t, err, "`orch volume adopt app/data --node a --only`")
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/volume"
@@ -36,14 +37,19 @@ const (
 
 // Next returns the risks that are new since the last call, or have lasted for a day.
 func (w *Warnings) Next(v state.View, now time.Time) []*api.Event {
+	unusable, rows := unusableVolumes(v)
 	risks := slices.Concat(
-		QuorumAtRisk(v, now), unrenewedCertificates(v, now), w.ownCertificates(v, now), unusableVolumes(v),
+		QuorumAtRisk(v, now), unrenewedCertificates(v, now), w.ownCertificates(v, now), unusable,
 	)
 	all := slices.Concat(
 		w.risksToReport(risks, now), w.lateBackups(v, now), w.targetsWithOtherWriters(v, now), w.failedWakes(v, now),
 	)
 	for _, e := range all {
 		e.Time = timestamppb.New(now)
+		// Advice is added last, because it changes with the state, and that must not make a risk count as new.
+		if row := rows[e]; row != nil {
+			e.Message += "; " + advice.Text(advice.On(v, now).ForVolume(row)...)
+		}
 	}
 	return all
 }
@@ -169,14 +175,18 @@ func expiring(name string, end time.Time, advice string) *api.Event {
 	}
 }
 
-// unusableVolumes reports data that tasks can't use, and that no change of its row has announced.
-func unusableVolumes(v state.View) (all []*api.Event) {
+// unusableVolumes reports data that tasks can't use, and that no change of its row has announced. It also returns the
+// row of each event.
+func unusableVolumes(v state.View) (all []*api.Event, rows map[*api.Event]*api.Volume) {
+	rows = map[*api.Event]*api.Volume{}
 	for _, row := range v.Volumes() {
 		switch d := volume.Diagnose(v, row); d.Condition {
 		case api.VolumeStranded, api.VolumeSplit, api.VolumeOutdated, api.VolumeMismatched:
-			all = append(all, volumeEvent(row, d.Condition, d.Problem+"; "+d.Advice))
+			e := volumeEvent(row, d.Condition, d.Problem)
+			all = append(all, e)
+			rows[e] = row
 		default: // the row or its node has had an event
 		}
 	}
-	return all
+	return all, rows
 }

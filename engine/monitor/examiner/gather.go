@@ -71,8 +71,9 @@ func Gather(ctx context.Context, c Cluster) (*problem.Evidence, error) {
 	// so that these waits don't add up. Each sets other fields of ev.
 	var calls errgroup.Group
 	calls.Go(func() error {
-		r, err := call(ctx, c.ListNodes, &api.ListNodesRequest{})
+		r, err := call(ctx, c.ListNodes, &api.ListNodesRequest{Advice: true})
 		ev.Nodes, ev.Unfit = r.Nodes, r.Unfit
+		ev.NodeAdvice = r.Advice
 		return err
 	})
 	calls.Go(func() error { return gatherStacks(ctx, c, ev) })

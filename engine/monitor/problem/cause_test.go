@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/backup"
 	"orch/engine/simulate"
@@ -57,7 +58,7 @@ func withDeadNode(t *testing.T, fault func(*simulate.World)) *Evidence {
 	p.Volumes = []*api.VolumeStatus{
 		{Id: row.Id, Node: row.NodeName, Row: row, Condition: d.Condition, Problem: d.Problem},
 	}
-	d.SetAdvice(v, p.Volumes[0], true)
+	advice.On(v, w.Now).SetVolumeAdvice(p.Volumes[0])
 	return p
 }
 
@@ -79,7 +80,7 @@ func TestADeadNodeIsOneFinding(t *testing.T) {
 		"service shop/db", "volume shop/data", "service shop/log", "service shop/web", "backup of shop/data",
 		"engine c",
 	}, abouts(of))
-	require.Equal(t, RemedyRecoverVolume, of[1].Remedy)
+	require.Empty(t, of[1].Remedy, "its constraint rules out a recovery on another node")
 	require.Contains(t, of[5].Advice, "orch cluster unlock")
 }
 

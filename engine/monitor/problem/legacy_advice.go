@@ -1,4 +1,4 @@
-// Legacy: engines up to 0.2.0 send their advice about volumes and backups only as text.
+// Legacy: engines up to 0.2.0 send their advice about volumes and backups only as text, and none about nodes.
 
 package problem
 
@@ -46,4 +46,39 @@ func safeAdvice(v *api.VolumeStatus) string {
 	}
 	text, _, _ := strings.Cut(v.Advice, "; if the data is lost")
 	return text
+}
+
+// untriedRemovalSteps returns how to do without a node that is down. The step that discards the most comes last.
+func untriedRemovalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
+	var hasReplicas bool
+	var recoverable []string
+	var lost []string // the volumes that nothing brings back
+	for _, v := range volumes {
+		if v.Row.NodeId != n.Id || v.Problem == "" {
+			continue
+		}
+		switch {
+		case adviceCode(v, subject(KindVolume, v.Id)) == api.AdviceRecoverVolume:
+			recoverable = append(recoverable, v.Id)
+		case v.Replica: // its service can fill a new copy from its peers
+			hasReplicas = true
+		default:
+			lost = append(lost, v.Id)
+		}
+	}
+	preparation := ""
+	if hasReplicas {
+		preparation = "add a node unless one is spare, and "
+	}
+	if len(recoverable) > 0 { // this command also has the replicas filled
+		recovery := "run `orch volume recover --from " + n.Name + "`"
+		steps = append(steps, preparation+recovery)
+	} else if hasReplicas {
+		steps = append(steps, preparation+"run `orch volume abandon --replicas --node "+n.Name+"`")
+	}
+	removal := "run `orch node rm " + n.Name + "`"
+	if len(lost) > 0 {
+		removal += "; as a last resort, `orch node rm " + n.Name + " --abandon-volumes` gives up " + volumeList(lost)
+	}
+	return append(steps, removal)
 }

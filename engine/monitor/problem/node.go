@@ -20,10 +20,17 @@ const certificateLeft = 24 * time.Hour
 const restartAdvice = "check its host (with systemd: `systemctl status orch`), " +
 	"or start orch there with `orch bootstrap HOSTS`"
 
-// NodeDown returns the finding about a node that is down, without its consequences. No other finding says how to give
-// up the node's volumes, and this one only does once the node has been down for longer than a reboot takes. volumes may
-// include other nodes' volumes.
-func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding {
+// NodeDown returns the finding about a node that is down, for a caller that knows nothing else about the cluster.
+func NodeDown(n *api.Node, now time.Time) Finding {
+	f := outageOfNode(n, now)
+	if drain.MayBeLost(n, now) {
+		f.Advice += "; if it is gone for good, `orch doctor` says how to do without it"
+	}
+	return f
+}
+
+// outageOfNode returns the finding about a node that is down, with the advice that brings it back.
+func outageOfNode(n *api.Node, now time.Time) Finding {
 	problem := "it has been down for " + span.Coarse(now.Sub(n.StatusSince.AsTime())) +
 		", because it stopped sending heartbeats"
 	advice := restartAdvice
@@ -31,19 +38,35 @@ func NodeDown(n *api.Node, now time.Time, volumes ...*api.VolumeStatus) Finding 
 		problem += "; it is drained"
 		advice = "if it is rebooting, run `orch node activate " + n.Name + "` once it is up; otherwise " + advice
 	}
-	if drain.MayBeLost(n, now) {
-		advice += "; if it is gone for good, " + strings.Join(removalSteps(n, volumes), "; then ")
-	} else if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id }) {
-		advice += "; once it has been down for 5 minutes, `orch doctor` also says how to do without it and its volumes"
-	}
 	return subject(KindNode, n.Name).finding(CodeNodeDown, problem, advice).groupedByCode().critical().asCause().
 		plannedIf(drain.IsPlannedStop(n, n.LastOutage))
+}
+
+// nodeDown returns the finding about a node that is down, without its consequences. No other finding says how to give
+// up the node's volumes, and this one only does once the node has been down for longer than a reboot takes.
+func (ev *Evidence) nodeDown(n *api.Node) Finding {
+	f := outageOfNode(n, ev.Now)
+	if ev.Info.GetLeader() == "" {
+		return f // the cluster accepts no command
+	}
+	tried := ev.NodeAdvice[n.Id]
+	f = f.withSteps(tried.GetSteps()...)
+	mayBeLost := drain.MayBeLost(n, ev.Now)
+	hasVolumes := slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id })
+	switch {
+	case mayBeLost && tried == nil:
+		f.Advice += "; if it is gone for good, " + strings.Join(untriedRemovalSteps(n, ev.Volumes), "; then ")
+	case !mayBeLost && hasVolumes:
+		f.Advice += "; once it has been down for 5 minutes, " +
+			"`orch doctor` also says how to do without it and its volumes"
+	}
+	return f
 }
 
 func (ev *Evidence) examineNode(n *api.Node, add func(Finding)) {
 	node := subject(KindNode, n.Name)
 	if n.Status == api.NodeDown {
-		add(NodeDown(n, ev.Now, ev.Volumes...))
+		add(ev.nodeDown(n))
 		return // what it said about itself is old
 	}
 	if why := LostNodeAddress(n); why != "" {

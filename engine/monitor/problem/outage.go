@@ -22,6 +22,7 @@ func (ev *Evidence) examineOutage(s *api.StackStatus, svc *api.ServiceStatus, ad
 	case isProblem && svc.NextStart.GetProblem() != "": // a sleeping service or a scheduled job lacks no task yet
 		service := subject(KindService, spec.ServiceID(s.Stack, svc.Name))
 		f := service.finding(CodeServiceUnready, svc.NextStart.Problem, svc.NextStart.Advice).asCause()
+		f.Steps = svc.NextStart.Steps
 		add(ev.blame(f.criticalIf(v.Health.State == api.HealthDown), v.Health.Cause))
 	case status.WarnsOfScheduledRun(svc), verdict.OnlyLacksRoomToGrow(svc) && status.OtherWarning(svc) != "":
 		return // the finding about its warning says the same

@@ -60,11 +60,3 @@ func TestARestoreWhoseTasksAreNotReadyNamesTheWayBack(t *testing.T) {
 	ev.Volumes[0].Row.Generation = 0
 	require.Empty(t, volumeFindings(ev))
 }
-
-func TestTheAdviceForADeadNodeNamesTheHistory(t *testing.T) {
-	ev := withDeadNode(t, nil)
-	ev.Volumes = append(ev.Volumes, &api.VolumeStatus{
-		Id: "shop/log", Node: "a", Row: &api.Volume{}, Condition: api.VolumeOK, HistoryOf: ev.Volumes[0].Id,
-	})
-	require.Contains(t, ev.Examine()[0].Advice, "that its history on a has received")
-}

@@ -28,7 +28,9 @@ func (ev *Evidence) examineVolumes(add func(Finding)) {
 		}
 	}
 	for _, v := range ev.Orphans {
-		add(subject(KindVolume, v.Id).finding(CodeVolumeOrphaned, v.Problem, v.Advice))
+		f := subject(KindVolume, v.Id).finding(CodeVolumeOrphaned, v.Problem, v.Advice)
+		f.Steps = v.Steps
+		add(f)
 	}
 	for _, n := range ev.Nodes {
 		if n.Status == api.NodeUp {
@@ -41,12 +43,14 @@ func (ev *Evidence) examineVolumes(add func(Finding)) {
 // unusableVolume returns the finding about a volume whose status has a problem.
 func unusableVolume(v *api.VolumeStatus) Finding {
 	f := subject(KindVolume, v.Id).finding(CodeVolumeUnusable, v.Problem, v.Advice).withEngineAdvice(v)
+	f.Steps = v.Steps
 	// A node that is down is only the cause if the volume will be usable once that node is back.
 	outlastsOutage := v.Row.Missing || v.Row.Unowned || v.Row.Outdated
 	if v.Condition == api.VolumeUnreachable && !outlastsOutage {
 		f.cause = subject(KindNode, v.Node)
 		f.usedBy = firstUser(v)
 		f.Advice = safeAdvice(v) // the node's finding has the other steps, once for all volumes
+		f.Steps = nil
 	}
 	return f.criticalIf(v.Condition != api.VolumeUnowned) // its data is there, and only has to be adopted
 }
@@ -71,8 +75,12 @@ func (ev *Evidence) examineDrain(n *api.Node, volumes []*api.VolumeStatus, add f
 		f = node.finding(CodeDrainBlocked, "it is draining, but tasks can't stop yet",
 			"`orch stack stop` stops a whole stack without waiting, and "+activate).withDetail(ev.stopWait(n))
 	case n.Availability == api.NodeDrain:
-		f = node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(blocking),
-			"`orch node drain "+n.Name+" --volumes` moves them, and --stop stops them; "+activate)
+		f = node.finding(CodeDrainBlocked, "it is draining, but tasks stay there for "+volumeList(blocking), "").
+			withSteps(ev.NodeAdvice[n.Id].GetSteps()...)
+		if len(f.Steps) == 0 { // an older engine hasn't tried it
+			f.Advice = "`orch node drain " + n.Name + " --volumes` moves them"
+		}
+		f.Advice += "; `orch node drain " + n.Name + " --stop` stops the tasks; " + activate
 	default:
 		return // the node isn't being drained
 	}
@@ -124,41 +132,6 @@ func (ev *Evidence) stopWait(n *api.Node) string {
 		}
 	}
 	return "`orch node ps " + n.Name + "` lists them"
-}
-
-// removalSteps returns how to do without a node that is down. The step that discards the most data comes last.
-func removalSteps(n *api.Node, volumes []*api.VolumeStatus) (steps []string) {
-	var hasReplicas bool
-	var recoverable []string
-	var lost []string // the volumes that nothing brings back
-	for _, v := range volumes {
-		if v.Row.NodeId != n.Id || v.Problem == "" {
-			continue
-		}
-		switch {
-		case adviceCode(v, subject(KindVolume, v.Id)) == api.AdviceRecoverVolume:
-			recoverable = append(recoverable, v.Id)
-		case v.Replica: // its service can fill a new copy from its peers
-			hasReplicas = true
-		default:
-			lost = append(lost, v.Id)
-		}
-	}
-	preparation := ""
-	if hasReplicas {
-		preparation = "add a node unless one is spare, and "
-	}
-	if len(recoverable) > 0 { // this command also has the replicas filled
-		recovery := "run `orch volume recover --from " + n.Name + "`" + describeReplays(recoverable, volumes)
-		steps = append(steps, preparation+recovery)
-	} else if hasReplicas {
-		steps = append(steps, preparation+"run `orch volume abandon --replicas --node "+n.Name+"`")
-	}
-	removal := "run `orch node rm " + n.Name + "`"
-	if len(lost) > 0 {
-		removal += "; as a last resort, `orch node rm " + n.Name + " --abandon-volumes` gives up " + volumeList(lost)
-	}
-	return append(steps, removal)
 }
 
 // volumeList returns ids as "volume shop/data" or "volumes shop/data, shop/files".

@@ -37,6 +37,7 @@ func TestADrainThatCannotEndIsNotAwaited(t *testing.T) {
 func TestAdviceThatDiscardsDataComesLateAndOnce(t *testing.T) {
 	p := withDeadNode(t, nil)
 	n, backedUp := p.Nodes[2], p.Volumes[0]
+	backedUp.AdviceCode = api.AdviceRecoverVolume // as from an older engine, which tries nothing
 	for _, id := range []string{"shop/cache", "shop/etcd-1", "shop/etcd-2", "shop/files"} {
 		p.Volumes = append(p.Volumes, &api.VolumeStatus{
 			Id: id, Node: "c", Row: backedUp.Row, Condition: backedUp.Condition, Problem: "it is down",

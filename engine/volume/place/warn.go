@@ -157,18 +157,3 @@ func Described(name string) string {
 	}
 	return fmt.Sprintf("volume %q", name)
 }
-
-// MergeAdvice returns how to make a row the only copy of its volume, and how to save the files in the others. A merge
-// keeps one file of each name, so it destroys a database, whose copies all have the same names.
-func MergeAdvice(row *api.Volume) string {
-	adopt := fmt.Sprintf("`orch volume ls` shows which copies are in use, and `orch volume adopt %s --node %s --only` "+
-		"gives the one on %[2]s to all tasks", row.Id, row.NodeName)
-	const merge = "if you need files from the others, such as uploads, merge them first, unless it is a database"
-	if row.Kind != api.VolumeManaged {
-		return fmt.Sprintf("%s; %s: get them with `orch volume export %s --node NODE`, and add them to the copy on %s",
-			adopt, merge, row.Id, row.NodeName)
-	}
-	return fmt.Sprintf("%s and puts the others into the trash; %s: as root, unpack each copy into one folder with "+
-		"`orch volume export %s --node NODE | tar -x -C FOLDER`, the one on %s last so that its files win, and run "+
-		"`tar -C FOLDER -c . | orch volume import %[3]s --node %s --yes`", adopt, merge, row.Id, row.NodeName)
-}
