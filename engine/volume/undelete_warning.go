@@ -57,7 +57,8 @@ func postgresWarnings(v state.View, row *api.Volume, archive string) (warnings [
 			"`pitr restore`, `pitr undo` or choose.sh, or if etcd was lost: in that case, take it back with "+
 			"`orch volume restore %s --at TIME`", row.Stack()))
 	}
-	// An archive with the scripts of 0.2.0 takes the undelete for an accident, and advises to reverse it.
+	// An archive takes the undelete for an accident if it can't find the data's last commit, or has the scripts of
+	// 0.2.0. It then advises to reverse it.
 	return append(warnings, fmt.Sprintf("if `orch doctor` reports afterward that the database has other data, run "+
 		"`orch exec %s/%s pitr dismiss`, because the `pitr restore` that it advises would reverse this undelete",
 		row.Stack(), archive))

@@ -86,12 +86,27 @@ func TestReplayAndUndelete(t *testing.T) {
 	}
 }
 
-func TestAnOlderCopyIsNotTakenForAnUndelete(t *testing.T) {
-	s := newHistorySandbox(t)
-	s.must(`create_server; copy_server; archive_as 1 'fill_segments 2'
-		stop_server; printf 7 >$PGDATA/orch_restore; start_server; archive_as 2 ''
-		revert_server; start_server; set +e;` + resume)
-	require.Equal(t, "1:closed 2:closed,replaced 3:open", s.must("list_histories"))
+func TestOnlyDataWithAllCommitsIsTakenForAnUndelete(t *testing.T) {
+	const warned, accepted = "1:closed 2:closed,replaced 3:open", "1:closed 2:closed 3:open"
+	for name, c := range map[string]struct{ beforeRestore, start, want string }{
+		"a copy from an earlier segment": {"copy_server; archive_as 1 'fill_segments 2'", "start_server", warned},
+		"a copy from the last segment, which has since passed it": {
+			"archive_as 1 ''; copy_server; archive_as 1 ''", "start_server; fill_segments 1", warned,
+		},
+		"a standby that only lacks a checkpoint": {
+			`archive_as 1 ''; copy_server; query CHECKPOINT
+			segment=$(query 'SELECT pg_walfile_name(pg_current_wal_lsn())')
+			cp $PGDATA/pg_wal/$segment volume/1/wal/$segment.partial`, "promote_server", accepted,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newHistorySandbox(t)
+			s.must("create_server;" + c.beforeRestore)
+			s.must("stop_server; printf 7 >$PGDATA/orch_restore; start_server; archive_as 2 ''")
+			s.must("revert_server;" + c.start + "; set +e;" + resume)
+			require.Equal(t, c.want, s.must("list_histories"))
+		})
+	}
 }
 
 // The base backups of three instances have Patroni's settings, and their WAL changes its timeline at each failover.

@@ -28,7 +28,7 @@ compare() (
 		conclude intended
 	fi
 	# `orch volume undelete` reverses a restore with the earlier data as it was, so with that data's token.
-	if [ "$token" -lt "$old_token" ] && is_data_set_aside "$system" "$token" "$current" "$size"; then
+	if [ "$token" -lt "$old_token" ] && is_data_set_aside "$system" "$token" "$size"; then
 		conclude intended
 	fi
 	[ "$old_system" = "$system" ] || conclude replaced # as after the restore of a dump
@@ -57,20 +57,38 @@ compare() (
 	conclude "$verdict"
 )
 
-# is_data_set_aside SYSTEM TOKEN CURRENT SIZE reports whether the primary has the data of an earlier history, and has
-# reached that history's last segment. An older copy of that data, as from a disk snapshot, still needs a warning.
-# After an error it says no, which only causes that warning.
+# is_data_set_aside SYSTEM TOKEN SIZE reports whether the primary has the data with which an earlier history has ended.
+# An older copy of that data, as from a disk snapshot, still needs a warning. After an error it says no, which only
+# causes that warning.
 is_data_set_aside() (
-	system=$1 token=$2 current=$3 size=$4
+	system=$1 token=$2 size=$3
 	numbers=$(histories -r) || exit
 	for number in $numbers; do
 		read -r its_system its_token _ <"$ARCHIVE/$number/source" || exit
 		[ "$its_system $its_token" = "$system $token" ] || continue
-		found=$(find_tail "$ARCHIVE/$number/wal" "$size") || exit
-		[ -n "$found" ] && ! is_before "$current" "${found%% *}" "$size"
+		has_last_commit "$ARCHIVE/$number/wal" "$size"
 		exit
 	done
 	exit 1
+)
+
+# has_last_commit FOLDER SIZE reports whether the primary has the same WAL as a folder, up to its last commit. The
+# primary's position would prove nothing, as an older copy soon writes other WAL beyond that commit.
+has_last_commit() (
+	folder=$1 size=$2
+	found=$(find_tail "$folder" "$size") || exit
+	[ -n "$found" ] || exit 1
+	read -r tail length _ <<-END || exit
+		$found
+	END
+	# A standby that has stopped before its primary lacks the final checkpoint. If no commit is found, all must match.
+	commit=$(last_record "$folder" "$tail" --rmgr=Transaction 2>/dev/null) || commit=''
+	if is_partial "$tail" && [ -n "$commit" ]; then
+		length=$(offset_after_header "$commit" "$size") || exit
+	fi
+	their_hash=$(hash_on_primary "$tail" "$length") || exit
+	our_hash=$(hash_in_archive "$folder/$tail" "$length") || exit
+	[ "$our_hash" = "$their_hash" ]
 )
 
 # compare_on_timeline HISTORY TAIL LENGTH CURRENT SIZE is for a primary on the archive's timeline. It may still have

@@ -87,14 +87,16 @@ find_tail() (
 	done
 )
 
-# last_record FOLDER SEGMENT prints the position of the last record in a partial segment, or nothing if it has none.
+# last_record FOLDER SEGMENT FILTERS... prints the position of the last record in a partial segment, or nothing if it
+# has none. FILTERS are options of pg_waldump, and it fails if they leave no record.
 # Deletes: only its own link in $RUN.
 last_record() (
 	folder=$1 segment=$2
+	shift 2
 	link=$RUN/${segment%.partial} # pg_waldump only reads files that are named like complete segments
 	ln -sf "$folder/$segment" "$link" || exit
 	line=$({
-		pg_waldump "$link" 2>"$RUN/waldump"
+		pg_waldump "$@" "$link" 2>"$RUN/waldump"
 		echo "status $?" >>"$RUN/waldump"
 	} | tail -n 1) || exit
 	rm "$link" || exit
