@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -52,4 +53,12 @@ func TestSnapshotWaitsForAnOperation(t *testing.T) {
 	row := v.Copies("s/data")[0]
 	snap := &api.Volume{Id: row.Id, NodeId: row.NodeId, Trash: &api.VolumeTrash{Snapshot: &api.ReleaseSnapshot{}}}
 	require.ErrorContains(t, checkSnapshot(v, snap), `the import of volume "s/data" is in progress`)
+}
+
+func TestARollbackExpectsNoSnapshotOfAHistory(t *testing.T) {
+	s := stackOf("s", "db data", "archive log")
+	spec.Find(s.Volumes, "log").History = &api.HistorySpec{Of: "data"}
+	spec.Find(s.Services, "db").Update = &api.RolloutPolicy{Snapshot: []string{"data", "log"}}
+	r := &api.Release{Spec: s, Steps: []*api.ReleaseStep{{Service: "db", Action: api.ActionRollout}}}
+	require.Equal(t, []string{"data"}, snapshottedVolumes(r, r))
 }
