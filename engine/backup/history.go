@@ -74,6 +74,15 @@ func (h *history) readableUntil() time.Time {
 	return takenAt(h.newestGood())
 }
 
+// latestPossibleEnd returns the time after which a replay can read nothing. A live backup also has some of what the
+// history recorded while it was being read.
+func (h *history) latestPossibleEnd() time.Time {
+	if h.canCapture() {
+		return h.now
+	}
+	return readUntil(h.newestGood())
+}
+
 // fromNewest returns the content for a replay of the history as it is now, or else of its newest backup.
 func (h *history) fromNewest(replay *api.Replay) operation.Content {
 	newest := h.newestGood()
@@ -81,7 +90,8 @@ func (h *history) fromNewest(replay *api.Replay) operation.Content {
 		return operation.Content{Backup: newest, Replay: replay}
 	}
 	isOfPresentData := newest != nil && newest.Generation == h.row.Generation
-	hasKnownEnd := h.hasResponded || replay.Until != nil
+	isOfListedSpan := h.hasResponded && replay.Span != ""
+	hasKnownEnd := isOfListedSpan || replay.Until != nil
 	isCovered := isOfPresentData && hasKnownEnd && takenAt(newest).After(replay.Promised.AsTime().Add(coverMargin))
 	replay.Captures = !isCovered
 	standIn := &api.Backup{
@@ -131,7 +141,7 @@ func (h *history) spanOfPresentData() *api.HistorySpan {
 	return h.spanFromBeforeTrash()
 }
 
-// spanFromBeforeTrash returns a span that recorded an undeleted database before it went to the trash, or nil.
+// spanFromBeforeTrash returns the last span that recorded an undeleted database before it went to the trash, or nil.
 func (h *history) spanFromBeforeTrash() *api.HistorySpan {
 	row := h.db.row
 	rival := rivalOfUndelete(h.v, row)
@@ -145,9 +155,20 @@ func (h *history) spanFromBeforeTrash() *api.HistorySpan {
 	if own == nil && row.Origin != nil {
 		return nil
 	}
-	return first(h.spans, func(s *api.HistorySpan) bool {
+	spans := filter(h.spans, func(s *api.HistorySpan) bool {
 		return s.To.AsTime().After(takenAt(own)) && s.From.AsTime().Before(rival.ChosenAt.AsTime())
 	})
+	if len(row.TrashStays) == 0 {
+		return firstOrNil(spans) // nothing shows whose data the later ones have
+	}
+	// A gap also begins a span, so the data may have several.
+	for _, s := range slices.Backward(spans) {
+		beganDuring := func(stay *api.TrashStay) bool { return isDuringStay(s.From.AsTime(), stay) }
+		if !slices.ContainsFunc(row.TrashStays, beganDuring) {
+			return s
+		}
+	}
+	return nil
 }
 
 // isGrowing reports whether the database is still writing to a span.

@@ -23,6 +23,9 @@ type replayChoice struct {
 	refusal    error
 }
 
+// hasUnknownEnd reports whether a replay goes to the end of a history that may reach further than it promises.
+func (c replayChoice) hasUnknownEnd() bool { return c.isEstimate && c.Replay.Until == nil }
+
 func useDump(format string, args ...any) replayChoice {
 	return replayChoice{whyDump: fmt.Sprintf(format, args...)}
 }
@@ -48,15 +51,17 @@ func (h *history) chooseReplay(r *api.RestoreVolumeRequest) (replayChoice, *api.
 	if c.Replay == nil {
 		return c, nil
 	}
-	// An estimate is low on purpose, so it would lose against a dump that the history has passed.
-	reach := c.Replay.Promised.AsTime()
-	if c.isEstimate && c.Replay.Until == nil {
-		reach = h.readableUntil()
+	promised := c.Replay.Promised.AsTime()
+	if !takenAt(dump).After(promised) {
+		return c, nil
 	}
-	if takenAt(dump).After(reach) {
-		return useDump("%s is only known to reach %s, and the backup is newer", h.id, formatTime(reach)), dump
+	// An estimate is low on purpose, so the history may well have passed the dump. Only a replay can tell. It has to
+	// reach the dump, or it could succeed with fewer commits than that has.
+	if c.hasUnknownEnd() && !takenAt(dump).After(h.latestPossibleEnd()) {
+		c.Replay.Promised = dump.TakenAt
+		return c, nil
 	}
-	return c, nil
+	return useDump("%s is only known to reach %s, and the backup is newer", h.id, formatTime(promised)), dump
 }
 
 // newestDump returns the database's newest good backup that a request allows, without any discarded data, or nil.
@@ -92,10 +97,22 @@ func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 	if earlier := h.replayThatFoundEnd(); earlier != nil && !s.To.AsTime().After(earlier.Reached.AsTime()) {
 		return h.toEstimatedEnd()
 	}
-	if !h.canCapture() && h.readableUntil().Before(s.To.AsTime().Add(historyLag)) {
+	mayBackupLackEnd := h.readableUntil().Before(s.To.AsTime().Add(historyLag))
+	if !h.canCapture() && mayBackupLackEnd {
+		return h.toEstimatedEnd()
+	}
+	if r.Recover && h.mayHavePassed(s, h.newestDump(r)) {
 		return h.toEstimatedEnd()
 	}
 	return replayChoice{Content: h.fromNewest(&api.Replay{History: h.id, Span: s.Id, Promised: s.To})}
+}
+
+// mayHavePassed reports whether a dump is so little after the end of the newest span that the span may still have later
+// commits, as it reaches a little further than it says. dump may be nil.
+func (h *history) mayHavePassed(s *api.HistorySpan, dump *api.Backup) bool {
+	isNewest := s == h.spans[len(h.spans)-1]
+	lead := takenAt(dump).Sub(s.To.AsTime())
+	return isNewest && 0 < lead && lead < historyLag
 }
 
 // toEstimatedEnd replays the newest span without knowing it. The promise lies after the end of any discarded data, so
@@ -188,7 +205,7 @@ func (h *history) toForgottenTime(at time.Time) replayChoice {
 // toTimeInBackups replays to a request's time without knowing the spans.
 func (h *history) toTimeInBackups(r *api.RestoreVolumeRequest) replayChoice {
 	at := r.At.AsTime()
-	latestEnd := span.Earlier(h.readableUntil(), lastWriteAt(h.v, h.db.row, h.now))
+	latestEnd := span.Earlier(h.latestPossibleEnd(), lastWriteAt(h.v, h.db.row, h.now))
 	if at.After(latestEnd) {
 		return h.toEstimatedEnd()
 	}

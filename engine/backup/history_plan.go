@@ -42,7 +42,7 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 	default:
 		// The history may have responded for the plan, but not now. The replay is still held to that plan.
 		confirmed, _ := confirmedPromise(r, p.id)
-		if c.isEstimate && c.Replay.Until == nil && confirmed.After(c.Replay.Promised.AsTime()) {
+		if c.hasUnknownEnd() && confirmed.After(c.Replay.Promised.AsTime()) {
 			c.Replay.Promised = timestamppb.New(confirmed)
 		}
 		p.setReplay(c.Content)

@@ -193,7 +193,8 @@ func TestDiscardedSpansAreNotRecovered(t *testing.T) {
 		w, _ := restored(t)
 		w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
 		w.loseNodesOf(data)
-		plan := w.accepted(w.planWithSpans(recoveryOf(data), w.spanAgo("kept", 90, 10), w.spanAgo("undone", 8, 0)))
+		plan := w.accepted(w.planWithSpans(recoveryOf(data),
+			w.spanAgo("before-a-gap", 90, 20), w.spanAgo("kept", 18, 10), w.spanAgo("undone", 8, 0)))
 		require.Equal(t, "kept", plan.Volumes[0].Replay.GetSpan())
 	})
 }
@@ -244,4 +245,62 @@ func TestARecoveryLearnsWhereALostHistoryEnds(t *testing.T) {
 		w.pass(5 * time.Minute)
 		require.NotNil(t, w.view().Copies(data)[0].Origin)
 	}
+}
+
+// editNewest changes a volume's newest backup, and returns it.
+func (w world) editNewest(id string, edit func(*api.Backup)) *api.Backup {
+	b := proto.CloneOf(backup.Unexpired(w.view(), id)[0])
+	edit(b)
+	w.must(w.ChangeBackups(&api.ChangeBackups{Put: []*api.Backup{b}}, nil))
+	return b
+}
+
+func (w world) redateNewest(id string, at time.Time) *api.Backup {
+	return w.editNewest(id, func(b *api.Backup) { b.TakenAt = timestamppb.New(at) })
+}
+
+// withSlowBackupOfLostHistory returns a world without the history's node, and when its last backup began. That backup
+// was read for 20 seconds.
+func withSlowBackupOfLostHistory(t *testing.T) (world, time.Time) {
+	w := journaledBlog(t)
+	w.loseNodesOf(journal)
+	w.pass(time.Minute)
+	b := w.editNewest(journal, func(b *api.Backup) {
+		b.Spec.Consistency = api.ConsistencyLive
+		b.Took = simulate.Duration(20 * time.Second)
+	})
+	return w, b.TakenAt.AsTime()
+}
+
+func TestADumpOnlyBeatsTheBackupOfAHistoryIfItIsSureToBeNewer(t *testing.T) {
+	w, began := withSlowBackupOfLostHistory(t)
+	w.loseNodesOf(data)
+	for lead, isReplayed := range map[time.Duration]bool{
+		-time.Second: true, 10 * time.Second: true, 21 * time.Second: false,
+	} {
+		dump := w.redateNewest(data, began.Add(lead))
+		planned := w.accepted(backup.Restore(w.view(), recoveryOf(data), "op", "ann", w.Now)).Volumes[0]
+		require.Equal(t, isReplayed, planned.Replay != nil, lead)
+		require.Equal(t, dump.TakenAt.AsTime(), planned.Backup.TakenAt.AsTime(), "no plan has less than the dump")
+	}
+}
+
+func TestAReplayStopsAtATimeDuringTheBackupOfItsHistory(t *testing.T) {
+	w, began := withSlowBackupOfLostHistory(t)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: timestamppb.New(began.Add(10 * time.Second))}
+	plan := w.accepted(backup.Restore(w.view(), r, "op", "ann", w.Now))
+	require.NotNil(t, plan.Volumes[0].Replay.GetUntil())
+}
+
+func TestADumpJustAfterASpanOnlyWinsOnceTheReplayHasFallenShort(t *testing.T) {
+	w := journaledBlog(t)
+	stalledAt := w.Now
+	w.StallHistories()
+	w.pass(5 * time.Second)
+	w.loseNodesOf(data)
+	dump := w.redateNewest(data, stalledAt.Add(2*time.Second))
+	w.pass(10 * time.Minute)
+	require.NotNil(t, w.accepted(w.Restore(recoveryOf(data))).Volumes[0].Replay)
+	w.pass(2 * time.Minute)
+	require.Equal(t, dump.Id, w.accepted(w.Restore(recoveryOf(data))).Volumes[0].Backup.Id)
 }
