@@ -102,20 +102,18 @@ func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time
 	p.candidates = nil
 	p.isExplained = true
 
-	// Fewer files show that deletions have outnumbered uploads, as when the mistake has deleted files, too.
-	hasLostFiles := before != nil && after != nil && isGood(before) && after.Files < before.Files
-	isBeforeConfirmed := before != nil && hasConfirmedPlan(r) && fitsConfirmedPlan(before, r)
-	canKeepData := p.isContinuedSince(v, at) && !p.row.Missing
 	switch {
-	case after != nil && !hasLostFiles:
+	case after != nil && !hasLostFiles(before, after):
 		p.chosen = after
 		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
 			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))
-		if replacedAt(v, p.row).After(at) && replacedCopyAt(v, p.row, at) == nil {
+		wasReplaced := replacedAt(v, p.row).After(at)
+		isOldCopyKnown := replacedCopyAt(v, p.row, at) != nil
+		if wasReplaced && !isOldCopyKnown {
 			p.note("the data of %s was replaced after %s, so that backup may be of other data than was in use then, "+
 				"and lack more files; `orch volume ls --trash` lists the other copies", p.id, formatTime(at))
 		}
-	case after == nil && canKeepData && !isBeforeConfirmed:
+	case after == nil && p.canKeepDataFor(v, at) && !isInConfirmedPlan(before, r):
 		p.note("%s keeps its present data, as no backup has all that was written until %s, so the database may refer "+
 			"to files that are missing: any that were deleted since then%s", p.id, formatTime(at),
 			p.adviseAdding(v, before))
@@ -129,15 +127,43 @@ func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time
 	}
 }
 
+// hasLostFiles reports whether deletions have outnumbered uploads between two backups, as when the mistake has deleted
+// files, too. before may be nil.
+func hasLostFiles(before, after *api.Backup) bool {
+	if before == nil || !isGood(before) {
+		return false // there is nothing better to go back to
+	}
+	return after.Files < before.Files
+}
+
+// canKeepDataFor reports whether a part's present data can stand for its data at a time.
+func (p *part) canKeepDataFor(v state.View, at time.Time) bool {
+	return p.isContinuedSince(v, at) && !p.row.Missing
+}
+
+// isInConfirmedPlan reports whether an operator has confirmed a plan with a backup, which may be nil.
+func isInConfirmedPlan(b *api.Backup, r *api.RestoreVolumeRequest) bool {
+	return b != nil && hasConfirmedPlan(r) && fitsConfirmedPlan(b, r)
+}
+
 // adviseAdding returns the end of a warning: how to add the files of a backup, which may be nil.
 func (p *part) adviseAdding(v state.View, b *api.Backup) string {
 	if b == nil {
 		return ""
 	}
-	other := p.id + "-" + b.ShortID()
+	other := unusedVolumeID(v, p.id+"-"+b.ShortID())
 	return fmt.Sprintf("; to add those that existed at %s, run `orch volume restore %s --backup %s --as %s` soon, as "+
 		"that backup may expire with the next one, and then %s",
 		formatTime(takenAt(b)), p.id, b.ShortID(), other, p.commandToAdd(v, other))
+}
+
+// unusedVolumeID returns an id, with a number if a volume has it already. A restore would replace that volume's data.
+func unusedVolumeID(v state.View, wanted string) string {
+	id := wanted
+	for n := 2; len(v.Copies(id)) > 0; n++ {
+		id = fmt.Sprintf("%s-%d", wanted, n)
+	}
+	return id
 }
 
 // adviseAddingWrittenUntil returns the end of a warning: how to add the files of the data that was in use at a time.

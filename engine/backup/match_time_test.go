@@ -50,3 +50,28 @@ func (w world) deleteBackupsOfGeneration(id string, generation uint64) {
 		}
 	}
 }
+
+func TestTheAdvisedNameForOlderFilesIsFree(t *testing.T) {
+	w := journaledBlog(t)
+	b := backup.Unexpired(w.view(), uploads)[0]
+	taken := uploads + "-" + b.ShortID()
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: uploads, Backup: b.Id, As: taken}))
+	w.pass(time.Minute)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(5)}
+	require.Regexp(t, "--as "+taken+"-2`", w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 0))).Warnings)
+}
+
+func TestASmallMismatchIsNotWorthManyCommits(t *testing.T) {
+	w := newWorld(t)
+	w.run(blog(time.Hour))
+	w.pass(10 * time.Minute)
+	for _, id := range []string{uploads, data} {
+		w.must(w.RunBackup(&api.RunBackupRequest{Subject: id, Kind: api.RunBackup}))
+		w.pass(14 * time.Second)
+	}
+	w.must(w.NodeUp(&api.Node{Id: "c"}))
+	w.loseNodesOf(data, uploads)
+	_, warnings := w.plan(recoveryOf(data))
+	require.Regexp(t, "14s older than the database.*comes back", warnings)
+	require.NotRegexp(t, "--backup", warnings)
+}

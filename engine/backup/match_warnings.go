@@ -79,7 +79,7 @@ func mismatchWarning(v state.View, r *api.RestoreVolumeRequest, db, files *part,
 		}
 		return missingFilesWarning(v, db.id+" is replayed from its history", files, until)
 	}
-	return olderFilesWarning(r, db, files)
+	return olderFilesWarning(v, r, db, files)
 }
 
 // hasServedWith reports whether a part was recovered before another one was lost, so that both have been in use since.
@@ -103,22 +103,30 @@ func missingFilesWarning(v state.View, cause string, files *part, until time.Tim
 		cause, files.id, formatPeriod(takenAt(files.chosen), until), files.adviseAddingReplaced(v))
 }
 
+// maxLossForMatch is the longest period of writes that a warning offers to give up, as a multiple of the period whose
+// files are missing. Beyond that, most of the dropped rows would have had their files.
+const maxLossForMatch = 2
+
 // olderFilesWarning is mismatchWarning for two parts that both get a backup.
-func olderFilesWarning(r *api.RestoreVolumeRequest, db, files *part) string {
+func olderFilesWarning(v state.View, r *api.RestoreVolumeRequest, db, files *part) string {
 	// Even outside a set, the two match if the files were backed up after the database had been read.
 	filesAt := takenAt(files.chosen)
 	isMatch := func(b *api.Backup) bool { return follows(files.chosen, b) || !filesAt.Before(readUntil(b)) }
 	if isMatch(db.chosen) {
 		return ""
 	}
-	advice := fmt.Sprintf("`orch backup ls %s` lists its older backups", db.id)
+	dbAt := takenAt(db.chosen)
+	text := fmt.Sprintf("the files in %s are %s older than the database in %s, so it may refer to files that are "+
+		"missing", files.id, formatGap(filesAt, dbAt), db.id)
 	match := first(filter(db.candidates, isGood), isMatch)
-	if r.Recover && match != nil && !db.row.Busy() {
-		advice = fmt.Sprintf("`orch volume recover %s --backup %s` matches the files instead, but loses %s more of "+
-			"its writes", db.id, match.ShortID(), formatGap(takenAt(match), takenAt(db.chosen)))
+	if match != nil && dbAt.Sub(takenAt(match)) > maxLossForMatch*dbAt.Sub(filesAt) {
+		return text + files.adviseAddingReplaced(v)
 	}
-	return fmt.Sprintf("the files in %s are %s older than the database in %s, so it may refer to files that are "+
-		"missing; %s", files.id, formatGap(filesAt, takenAt(db.chosen)), db.id, advice)
+	if r.Recover && match != nil && !db.row.Busy() {
+		return fmt.Sprintf("%s; `orch volume recover %s --backup %s` matches the files instead, but loses %s more of "+
+			"its writes", text, db.id, match.ShortID(), formatGap(takenAt(match), dbAt))
+	}
+	return fmt.Sprintf("%s; `orch backup ls %s` lists its older backups", text, db.id)
 }
 
 func formatGap(from, to time.Time) string {
