@@ -21,7 +21,8 @@ var historyFunc = &Func{
 		{Name: "spans", Kind: argvKind,
 			Doc: `Command that prints a line "ID FROM TO" for each period in which any moment can be restored, ` +
 				"oldest first. It runs in the service's task. A gap ends a span, and so does any replacement of the " +
-				"other volume's data. An ID is one word, and is never used for another span."},
+				"other volume's data. An ID is one word that no other line has. Once its span is gone, it may only " +
+				"be used again for a later period of the same data."},
 		{Name: "replay", Kind: argvKind,
 			Doc: "Command that turns a restored backup of the history into the other volume's data, in place. It " +
 				"runs without networks, and finds the backup where the service mounts the history. It replays the " +
