@@ -60,8 +60,11 @@ func RestoreWith(
 	started := sameOperationInProgress(v, r, c, content)
 	if started != nil {
 		matched.follow(started)
-	} else if started, err = startRestore(v, r, c, content, matched, id, by, now); err != nil {
-		return nil, err
+	} else {
+		started, err = startRestore(v, r, c, content, matched, id, by, now)
+		if err != nil {
+			return nil, err
+		}
 	}
 	warnings := slices.Concat(
 		shortenedHistoryWarnings(v, forVolume(v, r, r.Volume), c),

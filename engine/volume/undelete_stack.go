@@ -71,9 +71,9 @@ func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
 	others := slices.DeleteFunc(slices.Clone(rows), isShorter)
 	for _, history := range filter(rows, isShorter) {
 		// Volumes only change their node in one operation if they are tied together, so the others can't return alone.
-		isTied := v.CopyOn(history.Id, history.NodeId) == nil && slices.ContainsFunc(others, func(c *api.Volume) bool {
-			return c.Trash.Operation == history.Trash.Operation
-		})
+		hasChangedNode := v.CopyOn(history.Id, history.NodeId) == nil
+		isOfSameOperation := func(c *api.Volume) bool { return c.Trash.Operation == history.Trash.Operation }
+		isTied := hasChangedNode && slices.ContainsFunc(others, isOfSameOperation)
 		// Going on to an earlier operation would take data back that the operator may not have in mind.
 		if len(others) == 0 || isTied {
 			return nil, refuse(state.InUse, "the last operation on stack %q has replaced volume %q, which is a "+
