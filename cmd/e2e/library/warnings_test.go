@@ -51,6 +51,17 @@ func TestArchiveWarnings(t *testing.T) {
 		}
 	})
 
+	t.Run("a switch", func(t *testing.T) {
+		s := newSandbox(t)
+		during, _, _ := s.run(`load switch
+			find_servers() { :; }
+			on_server() { echo ok; }
+			sleep() { ` + check + `; kill -KILL $$; }
+			switch db old 7`)
+		require.Contains(t, during, "orch-warning: a restore is in progress")
+		require.Empty(t, s.must(check), "the command was killed")
+	})
+
 	t.Run("a slow backup", func(t *testing.T) {
 		s := newSandbox(t)
 		require.Empty(t, s.must("load; touch volume/.usable; sh $scripts/archive/settle.sh;"+check))

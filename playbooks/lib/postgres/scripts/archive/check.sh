@@ -43,6 +43,19 @@ warn_of_gap() {
 
 has_receiver_started() { [ -e "$RUN/well" ]; }
 
+# is_switching reports whether a command holds the lock of announce_switch.
+is_switching() {
+	local held=75
+	[ -e "$RUN/switching" ] || return 1
+	flock --shared --nonblock --conflict-exit-code $held "$RUN/switching" true
+	[ $? = $held ]
+}
+
+# A switch looks like an outage, and the advice for that could replace the data once more.
+if is_switching; then
+	warn "a restore is in progress: pitr is restarting $DATABASE_ID on other data" \
+		"wait until that command has ended before you follow any other advice about the database"
+fi
 if has_receiver_started && ! is_newer "$RUN/well" 1; then # a failover takes less than a minute
 	warn_from "$RUN/problem"
 	warn "the archive is more than a minute behind the database" "see \`$LOGS\`"

@@ -58,6 +58,7 @@ switch() {
 		refuse "Nothing was changed, because $host cannot switch to that data${response:+: $response}." \
 			"\`$PITR ls\` shows the times that can be restored from the archive."
 
+	announce_switch
 	# The record is stored before the order is given, because the server goes on if this command is killed.
 	switched_at=$(now) || exit
 	switched_at=$(truncate_to_second "$switched_at") || exit
@@ -79,6 +80,12 @@ switch() {
 		record_undo "$record"
 		;;
 	esac
+}
+
+# announce_switch has check.sh report the switch until this command exits. A lock also ends if the command is killed.
+announce_switch() {
+	exec 6>"$RUN/switching"
+	flock -w 5 6 || echo "\`orch doctor\` won't mention this switch." >&2
 }
 
 report_interruption() {
