@@ -199,7 +199,7 @@ func (s service) openOperation() *api.ChangeVerdict {
 func (s service) changeOfOperation(row *api.Volume) *api.ChangeVerdict {
 	op := row.Operation
 	health := s.status.Health
-	cause := operationCause(row)
+	cause := s.operationCause(row, s.tasksAffectedBy(op))
 	switch {
 	case hasFault(health) && op.Step == api.VolumeStart:
 		return newChange(api.ChangeBlocked, fact{health.Cause, later(op.StepAt, health.Since)})
@@ -208,6 +208,17 @@ func (s service) changeOfOperation(row *api.Volume) *api.ChangeVerdict {
 		return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, health.Since)})
 	}
 	return newChange(api.ChangeProgressing, fact{cause, op.StartedAt})
+}
+
+// tasksAffectedBy returns the tasks of the slots that an operation stops, and of the services that it pauses.
+func (s service) tasksAffectedBy(op *api.VolumeOperation) (all []*api.Task) {
+	for _, id := range op.Pauses {
+		all = append(all, s.view.TasksOf(id)...)
+	}
+	for _, slot := range op.Slots {
+		all = append(all, s.view.TasksIn(slot)...)
+	}
+	return all
 }
 
 // failure returns the change of a service that has failed in the stack's newest release, or nil. After a later release,

@@ -23,6 +23,9 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 	if node.GetStatus() == api.NodeDown {
 		return fact{onNode(api.CauseNodeDown, node.Name, s.describeLoss(t, node)), node.StatusSince}
 	}
+	if s.returnedNode(t) != nil {
+		return fact{} // its wait and its status are both out of date
+	}
 	text := status.Reason(status.TaskAsShown(t, node))
 	hasBeenReady := t.Status.GetReadySince() != nil
 	switch obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase()); {
@@ -46,6 +49,19 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 		return s.blameWait(text, t.Wait.Since)
 	}
 	return fact{}
+}
+
+// returnedNode returns the node that a task's wait calls down although it is up again, or nil. The control loop only
+// updates the wait in its next pass.
+func (s service) returnedNode(t *api.Task) *api.Node {
+	obstacle := phrase.ObstacleOf(t.Wait.GetReasonPhrase())
+	if obstacle.Cause != api.CauseNodeDown || !state.Live(t) {
+		return nil
+	}
+	if node := s.view.NodeNamed(obstacle.Node); node.GetStatus() == api.NodeUp {
+		return node
+	}
+	return nil
 }
 
 // describeLoss returns that the node of a task is down.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -77,7 +78,7 @@ func isOwnFault(cause *api.VerdictCause) bool {
 func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 	pausing := s.pausingRow()
 	if pausing.GetOperation().Halts() {
-		return stoppedFor(pausing) // its tasks may have been failing, but now they aren't meant to run
+		return s.stoppedFor(pausing, tasks) // its tasks may have been failing, but now they aren't meant to run
 	}
 	if why := s.faultOf(state.Latest(tasks), tasks); isOwnFault(why.cause) {
 		return why
@@ -93,10 +94,15 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 		}
 	}
 	if row := s.view.LastOperationRow(slot.Id); row.Busy() {
-		return stoppedFor(row)
+		return s.stoppedFor(row, tasks)
 	}
 	if pausing.GetOperation().Committed() {
-		return stoppedFor(pausing)
+		return s.stoppedFor(pausing, tasks)
+	}
+	for _, t := range tasks {
+		if node := s.returnedNode(t); node != nil {
+			return s.starting(fmt.Sprintf("node %q has just come back", node.Name), t.Wait.Since)
+		}
 	}
 	latest := state.Latest(tasks)
 	switch {
@@ -194,13 +200,20 @@ func (s service) pausingRow() *api.Volume {
 	return nil
 }
 
-// stoppedFor returns that a slot doesn't serve because of a row's operation.
-func stoppedFor(row *api.Volume) fact {
-	return fact{operationCause(row), cmp.Or(row.Operation.StoppedAt, row.Operation.StartedAt)}
+// stoppedFor returns that a slot with some tasks doesn't serve because of a row's operation.
+func (s service) stoppedFor(row *api.Volume, tasks []*api.Task) fact {
+	return fact{s.operationCause(row, tasks), cmp.Or(row.Operation.StoppedAt, row.Operation.StartedAt)}
 }
 
-func operationCause(row *api.Volume) *api.VerdictCause {
-	return because(api.CauseOperation, phrase.Text(phrase.AwaitsCommit(row.Operation.Kind, row.Id)))
+// operationCause says who waits for whom: a row's operation for one of the tasks that it stops, or else the reverse.
+func (s service) operationCause(row *api.Volume, affected []*api.Task) *api.VerdictCause {
+	op := row.Operation
+	isStopping := func(t *api.Task) bool { return !state.Wanted(t) && s.view.IsStoppable(t) }
+	if i := slices.IndexFunc(affected, isStopping); i >= 0 && op.Step == api.VolumeStop {
+		return because(api.CauseOperation, fmt.Sprintf("the %s of volume %q is waiting for %s to stop",
+			volumeop.Of(op).Noun, row.Id, affected[i].SlotId))
+	}
+	return because(api.CauseOperation, phrase.Text(phrase.AwaitsCommit(op.Kind, row.Id)))
 }
 
 func earlier(a, b *timestamppb.Timestamp) *timestamppb.Timestamp {

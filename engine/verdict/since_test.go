@@ -49,3 +49,19 @@ func TestFailuresFromBeforeADependencyRecoveredAdviseNoRollback(t *testing.T) {
 	s.then(s.Advance(5 * time.Minute))
 	require.Contains(t, s.status().Services[1].Problems[0].Advice, "rollback")
 }
+
+func TestANodeThatHasJustReturnedIsNotCalledDown(t *testing.T) {
+	s := newSite(t)
+	s.db.Task.Mounts = []*api.Mount{{Type: api.MountVolume, Source: "data", Target: "/data"}}
+	_, err := s.Apply(&api.StackSpec{
+		Name: "shop", Services: []*api.ServiceSpec{s.db}, Volumes: []*api.VolumeSpec{{Name: "data"}},
+	}, "run")
+	s.then(err)
+	s.then(s.NodeDown("b"))
+	require.Contains(t, s.status().Health.Cause.Text, "is down")
+
+	require.NoError(t, s.NodeUp(&api.Node{Id: "b"}))
+	require.Contains(t, s.status().Health.Cause.Text, `node "b" has just come back`)
+	s.then(nil)
+	require.Equal(t, api.HealthOK, s.status().Health.State)
+}

@@ -242,3 +242,12 @@ func TestAPausedServiceHasNoFault(t *testing.T) {
 	c.obey()
 	expectPaused(api.CauseStarting)
 }
+
+func TestTheVerdictNamesTheTaskThatARestoreWaitsFor(t *testing.T) {
+	c := newShop(t, 1)
+	c.replayShop()
+	c.until(api.VolumeStop)
+	c.lead()
+	change := verdict.NewJudge(c.view(), c.Now).Stack("shop").Change
+	require.Contains(t, change.Cause.Text, "is waiting for shop/web.1 to stop")
+}
