@@ -74,7 +74,20 @@ func (t *track) refutedProblem(b *api.Backup) problem {
 // lastBackupFailed reports whether the last attempt at a backup has failed. That doesn't count for a dump whose tasks
 // an operator has stopped, because it can't be retried.
 func (t *track) lastBackupFailed(v state.View) bool {
-	return t.lastRun(api.RunBackup).GetOutcome() == api.OutcomeFailed && !t.isDumpSuspended(v)
+	last := t.lastRun(api.RunBackup)
+	return hasFailed(last) && !t.wasOnlyInterrupted(last) && !t.isDumpSuspended(v)
+}
+
+// wasOnlyInterrupted reports whether a run has only failed because its volume got other data, as by an undelete. It is
+// retried, and there is nothing to fix.
+func (t *track) wasOnlyInterrupted(run *api.BackupRun) bool {
+	if phrase.ReasonOf(run).GetCode() != phrase.RowChanged("").Code {
+		return false
+	}
+	if attemptOf(run) > 1 {
+		return false // whatever made the earlier attempts fail may still be there
+	}
+	return t.row != nil && !t.dataObstacle().isLasting() // otherwise the data was lost, not replaced
 }
 
 // whyNoNewBackup returns what keeps a track from getting a backup, if anything. What needs an operator comes first.
