@@ -3,6 +3,7 @@ package operation
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -16,18 +17,25 @@ import (
 
 // checkCanFill returns why a node can't fill rows with some contents, or nil.
 func checkCanFill(n *api.Node, contents ...Content) error {
-	for _, c := range contents {
-		if c.Replay != nil {
-			return firstError(checkRestic(n), state.CheckCanReplay(n))
-		}
+	if err := checkRestic(n); err != nil {
+		return err
 	}
-	return checkRestic(n)
+	hasReplay := slices.ContainsFunc(contents, func(c Content) bool { return c.Replay != nil })
+	if err := state.CheckCanReplay(n); hasReplay && err != nil {
+		return withAlternative{err, withoutReplay}
+	}
+	return nil
 }
+
+// withoutReplay is the way out if an upgrade isn't possible, as while an engine is down.
+const withoutReplay = "as a last resort, name the database's volume and one of its own backups with --backup, " +
+	"which loses the later writes"
 
 // checkReplayable returns why no node can fill a row from a backup of its history, or nil.
 func checkReplayable(v state.View, row *api.Volume, b *api.Backup) error {
 	if v.Cluster().GetVersion() < state.ReplaysHistories {
-		return errors.New("an engine runs an older orch, which can't replay a history: `orch upgrade` upgrades it")
+		why := errors.New("an engine runs an older orch, which can't replay a history: `orch upgrade` upgrades it")
+		return withAlternative{why, withoutReplay}
 	}
 	if b.Spec.GetConsistency() == api.ConsistencyDump {
 		return fmt.Errorf("a replay needs the files of %q, but its backup is a dump: name a backup of %q with --backup",

@@ -80,10 +80,17 @@ func TestOlderAgentsGetNoReplay(t *testing.T) {
 	}
 	_, err := c.askReplay(content)
 	expectError(t, err, `node "n1" runs an older orch`)
+	expectError(t, err, "--backup")
 
 	c.must(c.NodeDown("n1"))
-	c.start(operation.Recover(c.view(), operation.RecoverRequest{
+	request := operation.RecoverRequest{
 		ID: "op", Row: c.row("data"), ContentOf: func(*api.Volume) operation.Content { return content },
-	}, c.Now))
+	}
+	c.setNode(&api.SetNode{Id: "n3", Availability: api.NodePause})
+	_, err = operation.Recover(c.view(), request, c.Now)
+	require.Regexp(t, `"n2" runs an older orch.*"n3" is paused.*--backup`, err)
+
+	c.setNode(&api.SetNode{Id: "n3", Availability: api.NodeActive})
+	c.start(operation.Recover(c.view(), request, c.Now))
 	require.Equal(t, "n3", c.op().Target)
 }

@@ -34,6 +34,14 @@ func chooseTarget(v state.View, g group, id string) (*api.Node, error) {
 // errSource rules out a node without a reason that is worth listing.
 var errSource = errors.New("it is the source")
 
+// withAlternative is an obstacle, and how to do without removing it. A list of several nodes only says that once.
+type withAlternative struct {
+	why         error
+	alternative string
+}
+
+func (e withAlternative) Error() string { return e.why.Error() + "; " + e.alternative }
+
 // nodeRequest has the ids of the nodes that a request or its data ask for. All are optional.
 type nodeRequest struct {
 	required  string   // no other node is tried
@@ -54,6 +62,7 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		return n, nil
 	}
 	var reasons []string
+	var alternative string
 	var lastChoice *api.Node
 	for id := range v.NodesByLoad() {
 		n := v.Node(id)
@@ -61,6 +70,10 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 			continue
 		}
 		err := check(n)
+		if obstacle, ok := errors.AsType[withAlternative](err); ok {
+			err = obstacle.why
+			alternative = obstacle.alternative
+		}
 		switch {
 		case err == nil && slices.Contains(want.avoided, id):
 			lastChoice = cmp.Or(lastChoice, n)
@@ -79,6 +92,9 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 	slices.Sort(reasons)
 	if more := len(reasons) - maxListed; more > 0 {
 		reasons = append(reasons[:maxListed], fmt.Sprintf("and %d more", more))
+	}
+	if alternative != "" {
+		reasons = append(reasons, alternative)
 	}
 	return nil, fmt.Errorf("no node can take it: %s", strings.Join(reasons, "; "))
 }
