@@ -18,7 +18,10 @@ func onlyCopies(v state.View, stack string) (found []*api.Volume) {
 		rows = v.Volumes()
 	}
 	for _, row := range rows {
-		if v.Node(row.NodeId) != nil && v.IsLostWithNode(row) && !hasReplicaElsewhere(v, row) {
+		if v.Node(row.NodeId) == nil || row.Missing {
+			continue // it is lost already
+		}
+		if v.IsLostWithNode(row) && !hasReplicaElsewhere(v, row) {
 			found = append(found, row)
 		}
 	}
@@ -33,11 +36,11 @@ func hasReplicaElsewhere(v state.View, row *api.Volume) bool {
 }
 
 // riskOfVolume says what would be left of a row's data without its node.
-func riskOfVolume(v state.View, row *api.Volume, now time.Time) *api.VolumeRisk {
+func riskOfVolume(v state.View, row *api.Volume, backups backupIndex, now time.Time) *api.VolumeRisk {
 	r := &api.VolumeRisk{Id: row.Id}
-	own := backupStatus(v, row, now)
+	own := backups.statusOf(row)
 	history := v.HistoryCopy(row.Id)
-	lastOfHistory := backupStatus(v, history, now).GetLast()
+	lastOfHistory := backups.statusOf(history).GetLast()
 	age := func(b *api.Backup) string { return span.Coarse(max(0, now.Sub(b.TakenAt.AsTime()))) }
 	switch {
 	case history != nil && history.NodeId != row.NodeId && v.IsWithinReach(history):
@@ -56,12 +59,25 @@ func riskOfVolume(v state.View, row *api.Volume, now time.Time) *api.VolumeRisk 
 	return r
 }
 
-// backupStatus returns the status of a row's backups, or nil if it has none. row may be nil.
-func backupStatus(v state.View, row *api.Volume, now time.Time) *api.BackupStatus {
+// backupIndex has the statuses of backups by the id of their volume. Asking for one volume costs as much as asking for
+// its whole stack, which may have a copy on every node.
+type backupIndex map[string][]*api.BackupStatus
+
+// indexBackups returns the statuses of a stack, or of all stacks for "".
+func indexBackups(v state.View, stack string, now time.Time) backupIndex {
+	index := backupIndex{}
+	for _, status := range backup.Statuses(v, now, stack) {
+		index[status.Subject] = append(index[status.Subject], status)
+	}
+	return index
+}
+
+// statusOf returns the status of a row's backups, or nil if it has none. row may be nil.
+func (index backupIndex) statusOf(row *api.Volume) *api.BackupStatus {
 	if row == nil {
 		return nil
 	}
-	all, _ := backup.StatusesOf(v, now, row.Id) // it only refuses a volume without backups
+	all := index[row.Id]
 	for _, status := range all {
 		isOfOnlyCopy := len(all) == 1 && status.Node == "" // backups that are no longer declared name no node
 		if status.Node == row.NodeName || isOfOnlyCopy {

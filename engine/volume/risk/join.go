@@ -27,6 +27,9 @@ func Advice(v state.View, stack string) []string {
 		return nil
 	}
 	advice := []string{fmt.Sprintf("%s needs %s: it is down if any one of them is.", worst.name, prose.List(nodes))}
+	if worst.hasDataOnDownNode(v) {
+		return advice // its replicas may be apart on purpose, and will protect it again once they are back
+	}
 	anchor := worst.anchor()
 	moves := worst.movesTo(v, stack, anchor.node)
 	if moves == nil {
@@ -46,6 +49,13 @@ func Advice(v state.View, stack string) []string {
 			valueOf(anchor.svc), prose.List(followers)))
 	}
 	return advice
+}
+
+func (s site) hasDataOnDownNode(v state.View) bool {
+	isOnDownNode := func(row *api.Volume) bool { return v.Node(row.NodeId).GetStatus() != api.NodeUp }
+	return slices.ContainsFunc(s.pins, func(p *pin) bool {
+		return slices.ContainsFunc(rowsUsedBy(v, p.svc), isOnDownNode)
+	})
 }
 
 // anchor returns the pin that the others should join. That is a database from the library, which has no argument
@@ -94,16 +104,29 @@ func moveCommand(v state.View, row *api.Volume, to *api.Node) string {
 
 // canRunNear reports whether a playbook can give a service the argument `near`, without any other change.
 func canRunNear(v state.View, p, anchor *pin) bool {
-	own, other := p.svc.Spec, anchor.svc.Spec
-	if p == anchor || p.svc.Stack != anchor.svc.Stack {
-		return false
+	own := p.svc.Spec
+	switch {
+	case p == anchor, p.svc.Stack != anchor.svc.Stack:
+		return false // `near` names another service of the same stack
+	case isFromLibrary(p.svc), spec.HasComposeSemantics(own):
+		return false // neither has that argument
+	case hasOwnPlacement(own):
+		return false // `near` would contradict it
+	case !hasOneReplica(anchor.svc.Spec):
+		return false // unless it sets `replicas`, the service would take over the anchor's count
+	case len(anchor.rows) == 0:
+		return false // the anchor has no data to stay with
 	}
-	hasArgument := !isFromLibrary(p.svc) && !spec.HasComposeSemantics(own)
-	isFree := own.Mode == api.ModeReplicated && own.Placement.GetNear() == "" && len(own.Placement.GetSpread()) == 0
-	// Unless it sets `replicas`, the service would take over the anchor's count.
-	isSingleAnchor := other.Mode == api.ModeReplicated && other.Replicas == 1 && other.Autoscale == nil
 	makesCycle := slices.Contains(v.AllNeeds(anchor.svc), p.svc)
-	return hasArgument && isFree && isSingleAnchor && len(anchor.rows) > 0 && !makesCycle
+	return !makesCycle
+}
+
+func hasOwnPlacement(s *api.ServiceSpec) bool {
+	return s.Mode != api.ModeReplicated || s.Placement.GetNear() != "" || len(s.Placement.GetSpread()) > 0
+}
+
+func hasOneReplica(s *api.ServiceSpec) bool {
+	return s.Mode == api.ModeReplicated && s.Replicas == 1 && s.Autoscale == nil
 }
 
 // valueOf returns how a playbook refers to a service, if it has named the variable after it.

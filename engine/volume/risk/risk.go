@@ -26,9 +26,10 @@ func ByNode(v state.View, stack string, now time.Time) (all []*api.NodeRisk) {
 			r.Sites = append(r.Sites, s.name)
 		}
 	}
+	backups := indexBackups(v, stack, now)
 	for _, row := range onlyCopies(v, stack) {
 		r := riskOf(v.Node(row.NodeId).Name)
-		r.Volumes = append(r.Volumes, riskOfVolume(v, row, now))
+		r.Volumes = append(r.Volumes, riskOfVolume(v, row, backups, now))
 	}
 	for _, node := range slices.Sorted(maps.Keys(risks)) {
 		r := risks[node]

@@ -101,3 +101,37 @@ func TestASiteSurvivesTheLossOfOneReplica(t *testing.T) {
 	require.Empty(t, risk.Advice(w.State.View(), "shop"))
 	require.NotContains(t, fmt.Sprint(describe(w)), "shop/data")
 }
+
+func TestASiteDependsOnItsLastReplica(t *testing.T) {
+	s := newShop()
+	s.db.Replicas = 2
+	s.Volumes[0].Replica = true
+	s.web.Placement.Constraints = []string{"node.hostname != a", "node.hostname != b"}
+	w := s.deploy(t)
+	require.NoError(t, w.NodeDown("b"))
+	require.Contains(t, fmt.Sprint(describe(w)), "a [shop.test] shop/data")
+	require.Len(t, risk.Advice(w.State.View(), "shop"), 1, "nothing should move because of an outage")
+}
+
+// Each of 1,000 nodes has its own copy of a volume with backups.
+func BenchmarkByNode(b *testing.B) {
+	w := simtest.New()
+	w.Committed = nil // its checks take too long at this size
+	for i := range 1000 {
+		require.NoError(b, w.NodeUp(&api.Node{Id: fmt.Sprint("n", i)}))
+	}
+	s := newShop()
+	s.web.Mode = api.ModeGlobal
+	s.web.Replicas = 0
+	hour := simulate.Duration(time.Hour)
+	s.Volumes[2].Backup = &api.BackupSpec{
+		Target: "offsite", Service: "web", Consistency: api.ConsistencyLive, Keep: &api.BackupKeep{Daily: 1},
+		Every: hour, MaxPause: hour, Timeout: hour,
+	}
+	_, err := w.Apply(s.StackSpec, "run")
+	require.NoError(b, err)
+	require.NoError(b, w.Advance(time.Minute))
+	for b.Loop() {
+		require.Len(b, risk.ByNode(w.State.View(), "", w.Now), 1000)
+	}
+}

@@ -38,7 +38,7 @@ func sitesOf(v state.View, stack string) (all []site) {
 	if stack == "" {
 		services = v.Services()
 	}
-	finder := pinFinder{view: v, known: map[string]*pin{}}
+	finder := pinFinder{view: v, nodes: v.Nodes(), known: map[string]*pin{}}
 	for _, svc := range services {
 		if v.Idle(svc) {
 			continue
@@ -75,6 +75,7 @@ func isServedByRival(v state.View, svc *api.Service, route *api.RouteSpec) bool 
 // pinFinder examines each service once, although many sites may need it.
 type pinFinder struct {
 	view  state.View
+	nodes []*api.Node
 	known map[string]*pin // by the id of the service; nil if it has a choice of nodes
 }
 
@@ -86,7 +87,7 @@ func (f pinFinder) pinsBehind(entries ...*api.Service) (all []*pin) {
 	}
 	for _, svc := range services {
 		if _, isKnown := f.known[svc.Id]; !isKnown {
-			f.known[svc.Id] = pinOf(f.view, svc)
+			f.known[svc.Id] = f.pinOf(svc)
 		}
 		if p := f.known[svc.Id]; p != nil && !slices.Contains(all, p) {
 			all = append(all, p)
@@ -96,16 +97,17 @@ func (f pinFinder) pinsBehind(entries ...*api.Service) (all []*pin) {
 }
 
 // pinOf returns the pin of a service, or nil if it can do without any one node.
-func pinOf(v state.View, svc *api.Service) *pin {
+func (f pinFinder) pinOf(svc *api.Service) *pin {
+	v := f.view
 	// A site needs the database behind its migration, but not the node on which that job has run.
 	if svc.Spec.Mode == api.ModeJob || v.Idle(svc) {
 		return nil
 	}
-	p := &pin{svc: svc, rows: rowsUsedBy(v, svc)}
+	p := &pin{svc: svc, rows: preferNodesUp(v, rowsUsedBy(v, svc))}
 	if len(p.rows) > 0 {
 		p.node = onlyNodeWith(v, p.rows)
 	} else {
-		p.node = onlyNodeFitting(v, svc)
+		p.node = onlyNodeFitting(f.nodes, svc)
 	}
 	if p.node == nil {
 		return nil
@@ -123,6 +125,20 @@ func rowsUsedBy(v state.View, svc *api.Service) (rows []*api.Volume) {
 	return rows
 }
 
+// preferNodesUp leaves out the rows on nodes that are down, unless those are all. A service whose other replicas are
+// down depends on its last one.
+func preferNodesUp(v state.View, rows []*api.Volume) (up []*api.Volume) {
+	for _, row := range rows {
+		if v.Node(row.NodeId).GetStatus() == api.NodeUp {
+			up = append(up, row)
+		}
+	}
+	if len(up) == 0 {
+		return rows
+	}
+	return up
+}
+
 // onlyNodeWith returns the node that has all of some rows, or nil.
 func onlyNodeWith(v state.View, rows []*api.Volume) *api.Node {
 	for _, row := range rows {
@@ -134,9 +150,18 @@ func onlyNodeWith(v state.View, rows []*api.Volume) *api.Node {
 }
 
 // onlyNodeFitting returns the node that meets a service's constraints if no other one does, or else nil.
-func onlyNodeFitting(v state.View, svc *api.Service) (only *api.Node) {
-	for _, n := range v.Nodes() {
-		if !spec.Fits(svc.Spec, n) {
+func onlyNodeFitting(nodes []*api.Node, svc *api.Service) (only *api.Node) {
+	var constraints []spec.Constraint // spec.Fits would parse them again for each node
+	for _, text := range svc.Spec.GetPlacement().GetConstraints() {
+		c, err := spec.ParseConstraint(text)
+		if err != nil {
+			return nil // no node meets it
+		}
+		constraints = append(constraints, c)
+	}
+	for _, n := range nodes {
+		excludesNode := func(c spec.Constraint) bool { return !c.Holds(n) }
+		if slices.ContainsFunc(constraints, excludesNode) {
 			continue
 		}
 		if only != nil {
