@@ -17,8 +17,20 @@ func (p *placer) setPreferences(c *candidate, r Request) {
 		return
 	}
 	c.failed = p.hasFailed(r, c.Id)
-	hasOtherVolume := c.Id == cmp.Or(p.apartNode[r.Apart.From], r.Apart.Node)
-	c.avoided = c.Id == r.AvoidNode || hasOtherVolume || (c.failed && r.AvoidsFailedNodes)
+	c.avoided = p.isLastChoice(c, r)
+}
+
+// isLastChoice reports whether a task should only go to a node if no other one fits.
+func (p *placer) isLastChoice(c *candidate, r Request) bool {
+	if c.Id == r.AvoidNode {
+		return true
+	}
+	// A volume and its history should not be lost together. The other one may have been placed just now.
+	nodeOfOtherVolume := cmp.Or(p.apartNode[r.Apart.From], r.Apart.Node)
+	if c.Id == nodeOfOtherVolume {
+		return true
+	}
+	return c.failed && r.AvoidsFailedNodes
 }
 
 // orderByScore returns a queue of the nodes that fit a request.

@@ -19,9 +19,15 @@ func (s *service) hasFailedOnDiscardedData(t *api.Task) bool {
 	failedAt := t.Status.StateSince.AsTime()
 	return slices.ContainsFunc(s.replaced.get(s.findReplacedCopies), func(row *api.Volume) bool {
 		discardedAt := row.Trash.At.AsTime()
-		wasInUse := !failedAt.Before(row.ChosenAt.AsTime()) && failedAt.Before(discardedAt.Add(stableAfter))
-		isFreshStart := !t.CreatedAt.AsTime().Before(discardedAt) // each slot only gets one
-		return wasInUse && !isFreshStart && s.hasDiscardedRestore(row) && s.reliesOn(row)
+		switch {
+		case failedAt.Before(row.ChosenAt.AsTime()):
+			return false // it failed before that data was restored
+		case failedAt.Sub(discardedAt) >= stableAfter:
+			return false // it has outlived that data for so long that its failure has another cause
+		case !t.CreatedAt.AsTime().Before(discardedAt):
+			return false // this task was the fresh start, and each slot only gets one
+		}
+		return s.hasDiscardedRestore(row) && s.reliesOn(row)
 	})
 }
 

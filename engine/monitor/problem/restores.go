@@ -85,8 +85,12 @@ func (ev *Evidence) isBeingRestored(service string) bool {
 	isOwn := func(slot string) bool { return strings.HasPrefix(slot, service+".") }
 	return slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool {
 		op := v.Row.Operation
-		hasStoppedTasks := v.Row.Busy() && volumeop.Of(op).Restores && (op.Halts() || op.Committed())
-		return hasStoppedTasks && (slices.Contains(op.Pauses, service) || slices.ContainsFunc(op.Slots, isOwn))
+		if !v.Row.Busy() || !volumeop.Of(op).Restores {
+			return false
+		}
+		hasBegunToStop := op.Halts() || op.Committed()
+		affectsService := slices.Contains(op.Pauses, service) || slices.ContainsFunc(op.Slots, isOwn)
+		return hasBegunToStop && affectsService
 	})
 }
 
