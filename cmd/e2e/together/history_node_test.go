@@ -27,3 +27,13 @@ func TestAHistoryIsKeptAwayFromItsDatabase(t *testing.T) {
 	})
 	require.NoError(t, c.fault)
 }
+
+func TestDoctorNotesARestoreInProgress(t *testing.T) {
+	c := play(t, func(c *cluster) {
+		c.succeed("deploy shop db backup history", "wait 30m", "orch volume restore shop --at 10m --detach &")
+		during, _ := c.run("orch doctor -o json")
+		assert.Contains(t, during, "restore_running")
+		assert.NotContains(t, c.succeed("wait 10m", "orch doctor -o json"), "restore_running")
+	})
+	require.NoError(t, c.fault)
+}
