@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -64,14 +65,28 @@ func ReplayResult(row *api.Volume) []string {
 	if r.GetReached() == nil {
 		return nil
 	}
+	if row.Generation != row.Operation.Generation {
+		return nil // an undelete has brought back the earlier data
+	}
 	return []string{
 		fmt.Sprintf("Volume %s has every commit up to %s, from its archive.", row.Id, zonedTime(r.Reached)),
-		NewBaseNote(r),
+		newBaseNote(r),
 	}
 }
 
-// NewBaseNote returns the sentence about the time after a replay or its reversal.
-func NewBaseNote(r *api.Replay) string {
+// UndeleteNotes returns a sentence for each archive whose replay an undelete of some rows reverses or applies again.
+func UndeleteNotes(rows []*api.Volume) (notes []string) {
+	for _, row := range rows {
+		if r := row.Origin.GetReplay(); r != nil {
+			notes = append(notes, newBaseNote(r))
+		}
+	}
+	slices.Sort(notes)
+	return slices.Compact(notes) // both copies of a volume may come from replays
+}
+
+// newBaseNote returns the sentence about the time after a replay or its reversal.
+func newBaseNote(r *api.Replay) string {
 	return fmt.Sprintf("New commits are only protected once %s has a new base backup.", r.History)
 }
 

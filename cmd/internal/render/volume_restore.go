@@ -97,7 +97,8 @@ func PausesText(services []string) string {
 		return ""
 	}
 	return fmt.Sprintf("These services stop for the switch, and then start again: %s.\n"+
-		"Clients outside the stack aren't stopped.\n", strings.Join(services, ", "))
+		"Clients outside the stack aren't stopped, nor are consoles that mount none of these volumes.\n",
+		strings.Join(services, ", "))
 }
 
 // UndeletePauses returns the ids of the services that an undelete pauses, given the rows as it leaves them.

@@ -76,7 +76,8 @@ func (c *storageCluster) ListVolumes(
 ) (*connect.Response[api.ListVolumesResponse], error) {
 	v, _ := c.now()
 	if r.Msg.Trash {
-		v = &api.VolumeStatus{Id: v.Id, Node: "n1", Row: &api.Volume{Id: v.Id, Trash: &api.VolumeTrash{Reason: evil}}}
+		trash := &api.VolumeTrash{Reason: evil, At: timestamppb.Now()}
+		v = &api.VolumeStatus{Id: v.Id, Node: "n1", Row: &api.Volume{Id: v.Id, Trash: trash}}
 	}
 	return connect.NewResponse(&api.ListVolumesResponse{Volumes: []*api.VolumeStatus{v}}), c.listErr
 }

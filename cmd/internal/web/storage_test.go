@@ -217,11 +217,15 @@ func TestPolledDoesNotWaitForSlowNodes(t *testing.T) {
 func TestThePlanOfAnUndeleteHasItsWarning(t *testing.T) {
 	var sizes volumeSizes
 	r := &api.VolumeResponse{Volumes: []*api.Volume{{Id: "shop/data"}}, Warning: "it will wait"}
-	p := describeUndelete(url.Values{}, r, sizes)
+	p := describeUndelete(url.Values{}, &plannedUndelete{result: r}, sizes)
 	const want = "It will wait."
 	if !slices.Contains(p.Warnings, want) || !slices.Contains(p.Buttons[0].Dialog.Text, want) {
 		t.Errorf("the plan has %q, and its question %q", p.Warnings, p.Buttons[0].Dialog.Text)
 	}
+}
+
+func TestThePlanOfAnUndeleteSaysHowOldTheCopyIs(t *testing.T) {
+	storagePageHas(newStorageCluster().browser(t), "/volume/shop/data?undelete=0&node=n1", "In the trash since")
 }
 
 func TestThePlanOfAMoveHasItsWarning(t *testing.T) {

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
@@ -45,15 +48,15 @@ func volumeTrashTable(cs *clusterState, all []*api.VolumeStatus, sizes volumeSiz
 
 // undeletePlan returns the page for ?undelete=GENERATION&node=NODE.
 func (s *session) undeletePlan(id string, q url.Values) content {
-	var planned polled[api.VolumeResponse]
+	var planned polled[plannedUndelete]
 	fields := url.Values{"volume": {id}, "node": {q.Get("node")}, "generation": {q.Get("undelete")}}
 	return func(ctx context.Context, cs *clusterState) (*tree.Element, error) {
 		head, back := planHeading("Undelete "+id), pathOf("volume", id)
 		if !cs.may("undelete-volume", api.StackOfSubject(id)) { // the cluster would refuse even the dry run
 			return pageOf(head, noPlan(back, errNotAllowed)), nil
 		}
-		r, err := planned.get(ctx, time.Hour, firstWait, func(ctx context.Context) (*api.VolumeResponse, error) {
-			return requestUndelete(ctx, s.client, fields, true)
+		r, err := planned.get(ctx, time.Hour, firstWait, func(ctx context.Context) (*plannedUndelete, error) {
+			return planUndelete(ctx, s.client, fields)
 		})
 		if r == nil {
 			return pageOf(head, noPlan(back, err)), nil
@@ -62,7 +65,31 @@ func (s *session) undeletePlan(id string, q url.Values) content {
 	}
 }
 
-func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) storagePlan {
+// plannedUndelete is the dry run of an undelete. Its rows no longer say since when they have been in the trash.
+type plannedUndelete struct {
+	result    *api.VolumeResponse
+	trashedAt map[string]*timestamppb.Timestamp // by the key of a row
+}
+
+func planUndelete(ctx context.Context, c clients.Cluster, f url.Values) (*plannedUndelete, error) {
+	result, err := requestUndelete(ctx, c, f, true)
+	if err != nil {
+		return nil, err
+	}
+	request := &api.ListVolumesRequest{Stack: api.StackOfSubject(f.Get("volume")), Trash: true}
+	trash, err := clients.Call(ctx, c.ListVolumes, request)
+	if err != nil && connect.CodeOf(err) != connect.CodeNotFound { // the stack may have been removed
+		return nil, err
+	}
+	planned := &plannedUndelete{result: result, trashedAt: map[string]*timestamppb.Timestamp{}}
+	for _, v := range trash.GetVolumes() {
+		planned.trashedAt[v.Row.Key()] = v.Row.GetTrash().GetAt()
+	}
+	return planned, nil
+}
+
+func describeUndelete(f url.Values, planned *plannedUndelete, sizes volumeSizes) storagePlan {
+	r := planned.result
 	rows := slices.Concat(r.Volumes, r.Forgotten)
 	if len(rows) == 0 {
 		return storagePlan{Title: "There is nothing to undelete"}
@@ -75,11 +102,15 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 		} else if row.InTrash() {
 			fate = "goes to the trash"
 		}
-		p.Entries = append(p.Entries, planEntry{row.Id + " on " + row.NodeName, []fact{
+		facts := []fact{
 			{"Generation", cell{Text: fmt.Sprint(row.Generation)}},
 			{"Size", cell{Text: sizes.text(&api.VolumeStatus{Id: row.Id, Node: row.NodeName, Row: row})}},
 			{"This copy", cell{Text: fate}},
-		}})
+		}
+		if at := planned.trashedAt[row.Key()]; at != nil {
+			facts = append(facts, fact{"In the trash since", cell{Text: dayAndSecond(at)}})
+		}
+		p.Entries = append(p.Entries, planEntry{row.Id + " on " + row.NodeName, facts})
 	}
 	p.Text = []string{"Tasks that use the volume restart on the copy from the trash. Their images do not change."}
 	style := primary
@@ -91,6 +122,7 @@ func describeUndelete(f url.Values, r *api.VolumeResponse, sizes volumeSizes) st
 	if pauses := render.PausesText(render.UndeletePauses(rows)); pauses != "" {
 		p.Text = append(p.Text, strings.Join(strings.Fields(pauses), " "))
 	}
+	p.Text = append(p.Text, render.UndeleteNotes(rows)...)
 	if r.Warning != "" {
 		p.Warnings = []string{asSentence(r.Warning)}
 	}

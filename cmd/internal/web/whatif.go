@@ -105,16 +105,18 @@ func (s *session) loss(ctx context.Context, node string) (*tree.Element, error) 
 				"changes, and failed tasks would not be replaced.",
 		}}
 	case len(r.Risk.GetSites()) > 0:
-		verdict = notice{Tone: bad, Title: link{Text: prose.FirstFew(r.Risk.Sites) + " would go down"}}
+		verdict = notice{Tone: bad, Title: link{Text: prose.FirstFew(r.Risk.Sites) + " would go down"}, Text: []string{
+			"That would last until the node returns, or until you recover or redeploy what is tied to it.",
+		}}
 	case unplaced > 0:
 		verdict = notice{Tone: bad, Title: link{Text: cli.Counted(unplaced, "task") + " could not be replaced"}}
 	case len(r.Risk.GetVolumes()) > 0:
 		verdict = notice{Tone: warn, Title: link{Text: "Some data is only on " + node}}
 	}
 	if unplaced < len(rows) && !r.NoQuorum {
-		verdict.Text = []string{fmt.Sprintf(
+		verdict.Text = append(verdict.Text, fmt.Sprintf(
 			"The replacements would be ready %s after the node is marked as down, plus their own startup time.",
-			r.Takes.AsDuration().Round(100*time.Millisecond))}
+			r.Takes.AsDuration().Round(100*time.Millisecond)))
 	}
 	return group("result", "column", verdict.element("verdict"), riskTable(r.Risk), table{
 		card: card{Title: "Without " + node}, Columns: []string{"Task", "New node"},

@@ -30,6 +30,8 @@ type copyChange struct {
 	question func(rows []*api.Volume, describe func(*api.Volume) string) string
 	// result returns what to print about a row that was changed, or "".
 	result func(row *api.Volume) string
+	// notes, if set, returns the lines that follow the results of all changed rows.
+	notes func(rows []*api.Volume) []string
 	// hasOnly adds the flag --only.
 	hasOnly bool
 	// hasForce adds the flag --force.
@@ -62,6 +64,11 @@ func (c copyChange) command(cmd *cobra.Command) *cobra.Command {
 		}
 		for _, row := range r.Msg.Volumes {
 			if line := c.result(row); line != "" {
+				fmt.Fprintln(cmd.OutOrStdout(), line)
+			}
+		}
+		if c.notes != nil {
+			for _, line := range c.notes(r.Msg.Volumes) {
 				fmt.Fprintln(cmd.OutOrStdout(), line)
 			}
 		}

@@ -91,6 +91,7 @@ func volumeUndelete() *cobra.Command {
 				describe(rows[0]), replacedText(rows[1:], describe), render.PausesText(render.UndeletePauses(rows)))
 		},
 		result: undeletedResult,
+		notes:  render.UndeleteNotes,
 	}.command(&cobra.Command{
 		Use: "undelete STACK | STACK/VOLUME", Short: "Restore a volume from the trash",
 		Long: `Restore a copy that ` + "`orch volume ls --trash`" + ` lists: a volume that was removed,
@@ -113,14 +114,10 @@ tasks, and warns if they aren't ready.`,
 
 // undeletedResult returns what an undelete has done with a copy.
 func undeletedResult(row *api.Volume) string {
-	text := fmt.Sprintf("Restored volume %s on %s.", row.Id, row.NodeName)
 	if row.InTrash() {
-		text = replacedResult(row)
+		return replacedResult(row)
 	}
-	if replay := row.Origin.GetReplay(); replay != nil {
-		text += "\n" + render.NewBaseNote(replay)
-	}
-	return text
+	return fmt.Sprintf("Restored volume %s on %s.", row.Id, row.NodeName)
 }
 
 func volumePurge() *cobra.Command {
