@@ -39,7 +39,11 @@ func (s *Server) PutRegistryLogin(
 	if err := s.removeLogins(ctx, aliases); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&api.PutRegistryLoginResponse{Replaced: replaced || len(aliases) > 0}), nil
+	out := &api.PutRegistryLoginResponse{Replaced: replaced || len(aliases) > 0}
+	if r.Msg.Check {
+		out.Check = s.checkRegistryLogin(ctx, login, r.Msg.Credential)
+	}
+	return connect.NewResponse(out), nil
 }
 
 // ListRegistryLogins returns all logins without their passwords.

@@ -82,6 +82,10 @@ type passwords struct {
 }
 
 func (p passwords) Ask(ctx context.Context, node string, ask *api.Ask) (*api.Answer, error) {
+	if q := ask.GetRegistryLogin(); q != nil {
+		p.byNode[node] = q.Credential.Password
+		return &api.Answer{RegistryLogin: &api.RegistryLoginCheck{Problem: "403 Forbidden", Refused: true}}, nil
+	}
 	p.mu.Lock()
 	if c := ask.GetImage().GetCredential(); c != nil {
 		p.byNode[node] = c.Password
@@ -116,4 +120,24 @@ func TestAPlanBringsALoginOnlyWhereItsOperatorCouldDeployIt(t *testing.T) {
 		require.Equal(t, c.want, nodes.byNode, c.operator.Name)
 		require.Contains(t, c.want, d.asked[0], "the node that asks the registry has the login")
 	}
+}
+
+func TestALoginIsOnlyTriedByANodeThatCouldGetIt(t *testing.T) {
+	d := newDesk(t)
+	with, _ := d.withTask()
+	nodes := passwords{d, map[string]string{}}
+	d.Nodes = nodes
+	try := func(stacks string) *api.RegistryLoginCheck {
+		r, err := d.PutRegistryLogin(t.Context(), connect.NewRequest(&api.PutRegistryLoginRequest{
+			Host: "r.test", Stacks: stacks, Check: true,
+			Credential: &api.RegistryCredential{Username: "ann", Password: "for " + stacks},
+		}))
+		require.NoError(t, err)
+		require.NotNil(t, d.View().RegistryLogin("r.test", stacks), "it is stored whatever the result")
+		return r.Msg.Check
+	}
+	require.True(t, try("s").Refused)
+	require.Contains(t, try("other").Problem, "Docker isn't available")
+	require.Contains(t, try("s*").Problem, "Docker isn't available", "the stack uses its more specific login")
+	require.Equal(t, map[string]string{with: "for s"}, nodes.byNode)
 }

@@ -16,6 +16,9 @@ const (
 	Open  Auth = iota
 	Basic      // every request needs the password
 	Token      // every request needs a bearer token; anonymous clients get none for repositories under private/
+	// GHCR is like Token, but refuses a wrong or expired password with 403 and "denied", as ghcr.io does
+	// (github.com/akuity/kargo/pull/778, github.com/stefanprodan/timoni/issues/289).
+	GHCR
 )
 
 // The credentials that a registry accepts.
@@ -40,7 +43,7 @@ func (r *Registry) authorize(w http.ResponseWriter, req *http.Request, repositor
 		if user, password, _ := req.BasicAuth(); user == User && password == Password {
 			return true
 		}
-	case Token:
+	case Token, GHCR:
 		scope := "repository:" + repository + ":pull"
 		token, hasToken := strings.CutPrefix(req.Header.Get("Authorization"), "Bearer ")
 		if hasToken && (repository == "" || slices.Contains(strings.Split(token, "+"), scope)) {
@@ -61,7 +64,7 @@ func (r *Registry) authorize(w http.ResponseWriter, req *http.Request, repositor
 
 // issueToken responds with a token that lists those of the requested scopes that the client may use. Wrong credentials
 // are an error; a scope that is not granted is only left out.
-func issueToken(w http.ResponseWriter, req *http.Request) {
+func (r *Registry) issueToken(w http.ResponseWriter, req *http.Request) {
 	user, password, hasLogin := req.BasicAuth()
 	isValid := user == User && password == Password
 	field := "token"
@@ -71,6 +74,10 @@ func issueToken(w http.ResponseWriter, req *http.Request) {
 		isValid = hasValidGrant(req)
 	}
 	hasWrongLogin := hasLogin && !isValid
+	if hasWrongLogin && r.auth == GHCR {
+		fail(w, http.StatusForbidden, "DENIED", "denied")
+		return
+	}
 	if req.FormValue("service") != service || hasWrongLogin {
 		fail(w, http.StatusUnauthorized, "UNAUTHORIZED", "incorrect username or password")
 		return

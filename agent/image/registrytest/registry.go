@@ -116,7 +116,7 @@ func (r *Registry) serve(w http.ResponseWriter, req *http.Request) {
 	case mode == Throttled:
 		http.Error(w, "Too Many Requests", http.StatusTooManyRequests)
 	case req.URL.Path == tokenPath:
-		issueToken(w, req)
+		r.issueToken(w, req)
 	case !r.authorize(w, req, repository):
 		return // authorize has responded
 	case path == "":

@@ -112,11 +112,12 @@ func (l login) header() (string, error) {
 	return registry.EncodeAuthConfig(l.auth)
 }
 
-// explain adds to the error of a pull or a lookup why the cluster's login wasn't used and, if the registry has refused
-// access, what to do.
-func (l login) explain(err error, isRefused bool) error {
+// explain adds to the error of a pull or a lookup what to do, if its cause is known, and why the cluster's login wasn't
+// used.
+func (l login) explain(err error) error {
+	err = explainPlainHTTP(err, l.host)
 	// With mirrors, logging the cluster in wouldn't help, and errMirrored says what does.
-	if isRefused && l.fallbackReason != errMirrored {
+	if isRefusal(err) && l.fallbackReason != errMirrored {
 		err = l.suggestLogin(err)
 	}
 	if l.fallbackReason != nil {
@@ -129,8 +130,9 @@ func (l login) explain(err error, isRefused bool) error {
 func (l login) suggestLogin(err error) error {
 	command := "`orch registry login " + l.host + "`"
 	if l.isFromCluster {
-		return fmt.Errorf("%w; the registry refused the cluster's login for stack %s: check the image's name, or run "+
-			"%s again, with the --stack that `orch registry ls` shows", err, l.stack, command)
+		return fmt.Errorf("%w; the registry refused the cluster's login for stack %s, which may have expired: "+
+			"check the image's name, or run %s again, with the --stack that `orch registry ls` shows",
+			err, l.stack, command)
 	}
 	if l.auth != (registry.AuthConfig{}) {
 		return fmt.Errorf("%w; if the image is private, run %s: the node's own credentials in %s may have expired",

@@ -121,7 +121,7 @@ func TestResolveUsesTheKnownSettings(t *testing.T) {
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	digest := remote.Put("app", "1", nil)
 	query := &api.ImageQuery{Image: remote.Host + "/app:1", Pull: api.PullAlways, Unmetered: true}
-	require.Contains(t, r.Resolve(t.Context(), query).Problem, "HTTP response to HTTPS client")
+	require.Contains(t, r.Resolve(t.Context(), query).Problem, "to insecure-registries")
 	isReloaded.Store(true)
 	for range 3 {
 		got := r.Resolve(t.Context(), query)

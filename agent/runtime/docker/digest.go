@@ -149,7 +149,7 @@ func (r *Runtime) registryDigest(
 	case isNotFound(err):
 		return nil, fmt.Errorf("the image does not exist: %w", err)
 	}
-	return nil, login.explain(err, isDenied(err))
+	return nil, login.explain(err)
 }
 
 // clearerError chooses between the errors of the agent's and the daemon's lookup. Docker reports most responses of a
@@ -186,7 +186,7 @@ func (r *Runtime) isPublished(ctx context.Context, image reference.Named, login 
 	return err == nil, err
 }
 
-// isDenied reports whether a registry has refused access.
+// isDenied reports whether an error has the class of a refusal. Not all refusals do: see isRefusal.
 func isDenied(err error) bool {
 	return cerrdefs.IsUnauthorized(err) || cerrdefs.IsPermissionDenied(err)
 }

@@ -55,7 +55,7 @@ func (r *Runtime) registries(ctx context.Context) (registries, error) {
 func (rs registries) head(
 	ctx context.Context, endpoints []endpoint, image reference.Named, login registry.AuthConfig,
 ) (digest string, err error) {
-	err = rs.try(ctx, endpoints, image, login, func(repo repository) error {
+	err = rs.try(ctx, endpoints, reference.Path(image), login, func(repo repository) error {
 		response, err := repo.request(ctx, http.MethodHead, "manifests", tagOrDigest(image))
 		if err != nil {
 			return err
@@ -77,14 +77,13 @@ type repository struct {
 	url    *url.URL
 }
 
-// try uses the repository of an image at endpoints in turn. It continues after any failure of a mirror, and after a
+// try uses the repository with a path at endpoints in turn. It continues after any failure of a mirror, and after a
 // failure to connect.
 func (rs registries) try(
-	ctx context.Context, endpoints []endpoint, image reference.Named, login registry.AuthConfig,
-	use func(repository) error,
+	ctx context.Context, endpoints []endpoint, path string, login registry.AuthConfig, use func(repository) error,
 ) (err error) {
 	for _, e := range endpoints {
-		err = rs.tryAt(e, image, login, use)
+		err = rs.tryAt(e, path, login, use)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -95,9 +94,7 @@ func (rs registries) try(
 	return err
 }
 
-func (rs registries) tryAt(
-	e endpoint, image reference.Named, login registry.AuthConfig, use func(repository) error,
-) error {
+func (rs registries) tryAt(e endpoint, path string, login registry.AuthConfig, use func(repository) error) error {
 	transport, err := rs.transport(e)
 	if err != nil {
 		return err
@@ -111,7 +108,7 @@ func (rs registries) tryAt(
 			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
 		})
 	}
-	return use(repository{client, e.url.JoinPath("v2", reference.Path(image))})
+	return use(repository{client, e.url.JoinPath("v2", path)})
 }
 
 // request returns the response for a manifest or a blob if it is a success.
@@ -123,6 +120,11 @@ func (repo repository) request(ctx context.Context, method, kind, name string) (
 	if kind == "manifests" {
 		request.Header.Set("Accept", manifestTypes)
 	}
+	return repo.send(request)
+}
+
+// send returns the response to a request if it is a success.
+func (repo repository) send(request *http.Request) (*http.Response, error) {
 	response, err := repo.client.Do(request)
 	switch refused, isRefused := errors.AsType[*errcode.ErrorResponse](err); {
 	case isRefused: // by the token server

@@ -42,12 +42,13 @@ func (r *Runtime) describe(ctx context.Context, image reference.Named, q *api.Im
 	var config ocispec.Image
 	rs, err := r.registries(ctx)
 	if err == nil {
-		err = rs.try(ctx, rs.endpoints(ctx, reference.Domain(image)), image, login.auth, func(repo repository) error {
+		endpoints := rs.endpoints(ctx, reference.Domain(image))
+		err = rs.try(ctx, endpoints, reference.Path(image), login.auth, func(repo repository) error {
 			return repo.readConfig(ctx, exact.Digest(), &config)
 		})
 	}
 	if err != nil {
-		return &api.ImageDigest{Problem: login.explain(err, isDenied(err)).Error()}
+		return &api.ImageDigest{Problem: login.explain(err).Error()}
 	}
 	volumes := slices.Sorted(maps.Keys(config.Config.Volumes))
 	// Reading a manifest counts as a pull, and the release that follows a plan sends the same query.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"time"
 
 	"github.com/distribution/reference"
@@ -75,17 +74,14 @@ func (r *Runtime) pullOnce(ctx context.Context, stack, ref string, progress func
 
 // explainPull adds advice to the error of a pull, and marks it if it isn't the task's fault.
 func (r *Runtime) explainPull(err error, login login) error {
-	isRefused := isDenied(err) || deniedPull.MatchString(err.Error())
-	err = login.explain(r.plain(err), isRefused)
+	isRefused := isRefusal(err)
+	err = login.explain(r.plain(err))
 	_, wereEnginesDown := errors.AsType[engines.Failures](login.fallbackReason)
 	if isRefused && wereEnginesDown {
 		return task.OfHost(err) // once the node gets the cluster's login, the pull may succeed
 	}
 	return err
 }
-
-// deniedPull matches the refusals that Docker reports as a missing image or as its own failure.
-var deniedPull = regexp.MustCompile(`pull access denied|no basic auth credentials|unauthorized: |401 Unauthorized`)
 
 // pullMessage is a message in Docker's response to a pull.
 type pullMessage struct {

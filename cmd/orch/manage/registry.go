@@ -9,6 +9,7 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
+	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/security/registry"
 )
@@ -31,8 +32,9 @@ func registryLogin() *cobra.Command {
 		Use: "login HOST", Short: "Store or replace the login that nodes use for a registry",
 		Long: `Store or replace the login that nodes use for a registry. HOST is what the names
 of its images start with, or docker.io for Docker Hub. On a terminal, the
-command asks for the user name and the password. It doesn't contact the
-registry, so a wrong password shows at the next pull.
+command asks for the user name and the password. One node then tries the login.
+If the registry refuses it or can't be reached, the command prints a warning,
+but still stores the login and exits with 0.
 
 A registry can have one login for each --stack pattern. A stack uses the most
 specific one that matches its name.
@@ -63,18 +65,38 @@ Amazon ECR do, use --exec and install the credential helper on every node.`,
 				return err
 			}
 			r, err := clients.Call(cmd.Context(), client.PutRegistryLogin,
-				&api.PutRegistryLoginRequest{Host: host, Stacks: stacks, Credential: c})
+				&api.PutRegistryLoginRequest{Host: host, Stacks: stacks, Credential: c, Check: true})
+			if err != nil {
+				return err
+			}
+			if warning := loginWarning(r.Check); warning != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "Warning: "+term.Line(warning))
+			}
 			did := "Stored"
-			if err == nil && r.Replaced {
+			if r.Replaced {
 				did = "Replaced"
 			}
-			return cli.Report(cmd, err, "%s the login for %s. Nodes use it from their next pull.",
+			return cli.Report(cmd, nil, "%s the login for %s. Nodes use it from their next pull.",
 				did, loginName(host, stacks))
 		},
 	}
 	from.add(cmd)
 	cmd.Flags().StringVar(&pattern, "stack", "", "only for stacks that match this `pattern`")
 	return cmd
+}
+
+// loginWarning returns why a login may not work, or "" if the registry has accepted it.
+func loginWarning(check *api.RegistryLoginCheck) string {
+	switch {
+	case check == nil:
+		return "the login could not be tried, because the engines have an older orch."
+	case check.Refused:
+		return fmt.Sprintf("the registry refused the login (%s). Check the user name, and whether the password or "+
+			"token is wrong or has expired. Then run this command again.", check.Problem)
+	case check.Problem != "":
+		return "the login could not be tried: " + check.Problem
+	}
+	return ""
 }
 
 func parseLogin(address, pattern string) (host, stacks string, err error) {

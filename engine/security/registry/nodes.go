@@ -27,6 +27,20 @@ func Runs(v state.View, node, stack string) bool {
 	})
 }
 
+// MayTry reports whether a node may be sent a login in order to try it. That holds if it could get the login anyway:
+// as an engine, or because it runs a stack that uses it.
+func MayTry(v state.View, n *api.Node, login *api.RegistryLogin) bool {
+	if n.Role == api.RoleEngine {
+		return true
+	}
+	logins := v.RegistryLogins()
+	return slices.ContainsFunc(v.TasksOn(n.Id), func(t *api.Task) bool {
+		stack, _ := spec.SplitServiceID(t.ServiceId)
+		used := Select(logins, login.Host, stack)
+		return state.Live(t) && used != nil && used.Stacks == login.Stacks
+	})
+}
+
 // CanDeploy reports whether a caller may deploy a stack. Such a caller could send its tasks, and so its logins, to any
 // node anyway. Other callers must not get a login sent to a node of their choice, although they may plan the stack.
 func CanDeploy(v state.View, id ca.Identity, stack string) bool {

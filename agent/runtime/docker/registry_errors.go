@@ -1,0 +1,29 @@
+package docker
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+// refusalWords matches the refusals that Docker reports as a missing image or as its own failure. "denied" and
+// "unauthorized" are error codes of registries, so they only count on their own, unlike in "permission denied".
+var refusalWords = regexp.MustCompile(`pull access denied|no basic auth credentials|401 Unauthorized|403 Forbidden|` +
+	`unauthorized: |(?m:(^|: )(denied|unauthorized)(: |$))`)
+
+// isRefusal reports whether a registry has refused access, to Docker or to the agent.
+func isRefusal(err error) bool {
+	return isDenied(err) || refusalWords.MatchString(err.Error())
+}
+
+// explainPlainHTTP adds Docker's setting to the error of a registry without TLS. It returns other errors unchanged.
+func explainPlainHTTP(err error, host string) error {
+	isPlainHTTP := strings.Contains(err.Error(), http.ErrSchemeMismatch.Error()) // Docker only passes on the text
+	// Docker Hub has TLS, so a response without it comes from a proxy or a mirror.
+	if !isPlainHTTP || host == hubDomain {
+		return err
+	}
+	return fmt.Errorf("%w; the registry speaks plain HTTP: give it a certificate, or add %q to insecure-registries "+
+		"in Docker's daemon.json on each node and reload Docker", err, host)
+}

@@ -1,0 +1,86 @@
+package docker
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/agent/image/registrytest"
+	"orch/engine/api"
+)
+
+func TestFailedPullsNameTheirCause(t *testing.T) {
+	const head, logIn = `Head "https://r.test/v2/a/b/manifests/1": `, "`orch registry login r.test`"
+	l := login{host: "r.test", stack: "s", isFromCluster: true}
+	for printed, want := range map[string]string{
+		head + "denied: denied": logIn, // github.com/dexidp/dex/issues/2672
+		head + "unauthorized":   logIn, // github.com/vortexntnu/vortex-auv/issues/357
+		// The words of containerd, from github.com/akuity/kargo/pull/778.
+		"failed to authorize: failed to fetch oauth token: unexpected status: 403 Forbidden": logIn,
+		// Docker passes on ErrSchemeMismatch of net/http.
+		`Get "https://r.test/v2/": http: server gave HTTP response to HTTPS client`: `"r.test" to insecure-registries`,
+	} {
+		require.ErrorContains(t, l.explain(errors.New(printed)), want)
+	}
+	ofDisk := errors.New("failed to register layer: mkdir /a: permission denied")
+	require.Equal(t, ofDisk, l.explain(ofDisk))
+}
+
+// runtimeWithRegistries returns a runtime whose daemon has no images, and this RegistryConfig.
+func runtimeWithRegistries(t *testing.T, config string) *Runtime {
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch call := path.Base(r.URL.Path); {
+		case call == "version":
+			fmt.Fprint(w, dockerVersion)
+		case call == "info":
+			fmt.Fprintf(w, `{"RegistryConfig": %s}`, config)
+		case call != "_ping":
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	socket, err := net.Listen("unix", t.TempDir()+"/d.sock")
+	require.NoError(t, err)
+	server.Listener.Close()
+	server.Listener = socket
+	server.Start()
+	return runtimeOf(t, server)
+}
+
+func TestCheckLogin(t *testing.T) {
+	r := runtimeWithRegistries(t, `{"InsecureRegistryCIDRs": ["127.0.0.0/8"]}`)
+	right := &api.RegistryCredential{Username: registrytest.User, Password: registrytest.Password}
+	wrong := &api.RegistryCredential{Username: registrytest.User, Password: "hunter2"}
+	for _, auth := range []registrytest.Auth{registrytest.Basic, registrytest.Token, registrytest.GHCR} {
+		remote := registrytest.Start(registrytest.Config{Auth: auth})
+		defer remote.Close()
+		check := func(c *api.RegistryCredential) *api.RegistryLoginCheck {
+			return r.CheckLogin(t.Context(), &api.RegistryLoginQuery{Host: remote.Host, Credential: c})
+		}
+		require.Empty(t, check(right).Problem)
+		require.True(t, check(wrong).Refused)
+		require.NotContains(t, check(wrong).Problem, wrong.Password)
+		require.Contains(t, check(&api.RegistryCredential{Helper: "gone"}).Problem, "is not in PATH")
+
+		lookup := &api.ImageQuery{Image: remote.Host + "/private/app:1", Unmetered: true, Credential: wrong}
+		require.Contains(t, r.Resolve(t.Context(), lookup).Problem, "`orch registry login "+remote.Host+"`")
+
+		for _, mode := range []registrytest.Mode{registrytest.Down, registrytest.Throttled} {
+			remote.SetMode(mode)
+			require.NotEmpty(t, check(right).Problem)
+			require.False(t, check(right).Refused)
+		}
+	}
+
+	open := registrytest.Start(registrytest.Config{})
+	defer open.Close()
+	q := &api.RegistryLoginQuery{Host: open.Host, Credential: wrong}
+	require.Contains(t, r.CheckLogin(t.Context(), q).Problem, "has not asked for a login")
+	require.Contains(t, runtimeWithRegistries(t, "{}").CheckLogin(t.Context(), q).Problem, "insecure-registries")
+}
