@@ -24,6 +24,7 @@ var (
 	errThrottled   = errors.New("the target throttles requests")
 	errArchived    = errors.New("the target has moved the data to an archive")
 	errRegion      = errors.New("the target rejects the request")
+	errSignature   = fmt.Errorf("%w: the secret key may not belong to the key ID", errDenied)
 	errWrongKey    = fmt.Errorf("%w: no key fits its config", ErrDamaged)
 	errLeftoverKey = fmt.Errorf("%w: it has a key but no config", ErrDamaged)
 )
@@ -45,6 +46,8 @@ var causes = []struct {
 	{errDiskFull, regexp.MustCompile(`no space left on device|disk quota exceeded`), ""},
 	{errDenied, regexp.MustCompile(`(?i)Access Denied|Access Key Id|signature we calculated|403 Forbidden|Load key "|` +
 		`Permission denied \(|(: |401 )Unauthorized$`), replaceHint + "changes its credentials"},
+	{errSignature, regexp.MustCompile(`Signature validation failed`), // Backblaze B2
+		replaceHint + "changes its credentials"},
 	{errDenied, regexp.MustCompile(`(?i)(Save\(<|config file|create repository|/locks/).*` +
 		`(permission denied|read-only file)`), ""},
 	{errRegion, regexp.MustCompile(`400 Bad Request|301 Moved Permanently|the region \S+ is wrong`),
@@ -189,6 +192,8 @@ func maxTries(request string, cause *failure) (limit int, isLimited bool) {
 	case strings.HasPrefix(request, "Stat(<config/"): // the first request, which restic 0.14 tries once
 		return 1, true
 	case cause == nil || cause.kind == errDown: // It may pass, so restic decides when to give up.
+		return 0, false
+	case cause.kind == errSignature: // The first request has passed, and B2 also says this of valid keys at times.
 		return 0, false
 	case cause.kind == errThrottled:
 		return maxThrottledTries, true

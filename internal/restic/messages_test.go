@@ -48,6 +48,16 @@ func TestAdviceForS3(t *testing.T) {
 	}
 }
 
+// B2 says this of a wrong key (github.com/laurent22/joplin/issues/7359), but also in the middle of an upload with a
+// valid one (github.com/longhorn/longhorn/issues/11728).
+func TestSignatureRefusedByB2(t *testing.T) {
+	cause := causeOf("Fatal: unable to open config file: Stat: Signature validation failed")
+	require.ErrorIs(t, cause, errDenied)
+	require.ErrorContains(t, cause, "changes its credentials")
+	_, isLimited := maxTries("Save(<data/60f1>)", cause)
+	require.False(t, isLimited)
+}
+
 // The reasons are from https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html.
 func TestRetries(t *testing.T) {
 	for reason, want := range map[string]struct {
