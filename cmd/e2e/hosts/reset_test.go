@@ -39,7 +39,8 @@ func TestBootstrapResetAndItsData(t *testing.T) {
 		"images stay in Docker: localhost/orch/image:", "docker volume rm theirs\n")
 
 	docker("create", "--name", "guest", "-v", own+":/data", e2e.Image)
-	e2e.Says(t, bootstrap(2, "--reset", "--delete-data"), "volume is in use", "--reset --delete-data hosts.failed.txt")
+	e2e.Says(t, bootstrap(2, "--reset", "--delete-data"), "volume is in use",
+		"--reset --delete-data --ssh-config ", " --yes hosts.failed.txt")
 	docker("rm", "guest")
 	e2e.Says(t, bootstrap(0, "--reset", "--delete-data"), "1 host reset")
 	if left := docker("volume", "ls", "-q"); left != "plain\ntheirs\n" {

@@ -80,7 +80,7 @@ func (r *run) saveCredentials(ctx context.Context, good []*HostState) error {
 	sign := func(ctx context.Context, name string, csr []byte) (*api.OperatorCredentials, error) {
 		return r.operator(ctx, good, name, csr)
 	}
-	if err := r.Credentials(ctx, info.Cluster, api.OperatorPeers(nodes), sign); err != nil {
+	if err := r.Credentials(ctx, info, nodes, sign); err != nil {
 		return fmt.Errorf("the hosts are nodes, but no context could be saved: %w", err)
 	}
 	return nil

@@ -54,9 +54,9 @@ type Options struct {
 
 	// Connect returns a client of the cluster that dials a host's socket.
 	Connect func(dial func(context.Context) (net.Conn, error)) Cluster
-	// Credentials saves an operator's credentials for the cluster with these engines; sign has the
+	// Credentials saves an operator's credentials for the cluster with these nodes; sign has the
 	// cluster sign a certificate request. Nil: none are saved.
-	Credentials func(ctx context.Context, c *api.Cluster, engines []*api.Peer, sign Sign) error
+	Credentials func(ctx context.Context, info *api.InfoResponse, nodes []*api.Node, sign Sign) error
 	// Report is called with each event, by one goroutine at a time; may be nil.
 	Report func(Event)
 	// Findings is called with those of preflight, before anything is changed;

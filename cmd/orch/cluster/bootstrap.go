@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"orch/cmd/internal/bootstrap"
@@ -319,21 +321,7 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 		fmt.Fprintln(cmd.ErrOrStderr(), "Not all hosts are done. To continue, run the same command again.")
 		return nil
 	}
-	retry := cmd.CommandPath()
-	if f.reset {
-		retry += " --reset"
-		if f.DeleteData {
-			retry += " --delete-data"
-		}
-	} else if r.Cluster != "" {
-		retry += " --join " + cmp.Or(f.join, f.context, r.Cluster)
-	}
-	for _, name := range []string{"data-dir", "bin-dir"} {
-		if cmd.Flags().Changed(name) {
-			retry += " --" + name + " " + shellwords.Quote(cmd.Flag(name).Value.String())
-		}
-	}
-	retry += " " + failedFile
+	retry := f.retryCommand(cmd, r)
 	text := fmt.Sprintf("# Failed at %s, of %s. Retry: %s\n", time.Now().Format(time.RFC3339), inventory, retry)
 	for _, h := range r.Failed {
 		text += h.Line
@@ -350,4 +338,35 @@ func (f *bootstrapFlags) writeFailed(cmd *cobra.Command, inventory string, r *bo
 	fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d hosts failed; they are in %s. After fixing them, run: %s\n",
 		len(r.Failed), len(f.Hosts), path, retry)
 	return nil
+}
+
+// retryCommand returns the command that repeats a run, with all its flags, for the hosts in failedFile.
+func (f *bootstrapFlags) retryCommand(cmd *cobra.Command, r *bootstrap.Result) string {
+	retry := cmd.CommandPath()
+	var covered []string // the flags that the start of the command stands for
+	if f.reset {
+		retry += " --reset"
+		covered = []string{"reset"}
+	} else if r.Cluster != "" { // on their own, the failed hosts would form another cluster
+		retry += " --join " + cmp.Or(f.join, f.context, r.Cluster)
+		covered = []string{"join", "cluster"}
+	}
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if !slices.Contains(covered, flag.Name) {
+			retry += " " + formatFlag(flag)
+		}
+	})
+	return retry + " " + failedFile
+}
+
+// formatFlag returns a flag with its value, as it is typed in a shell.
+func formatFlag(flag *pflag.Flag) string {
+	value := flag.Value.String()
+	switch {
+	case flag.Value.Type() != "bool":
+		return "--" + flag.Name + " " + shellwords.Quote(value)
+	case value == "false":
+		return "--" + flag.Name + "=false"
+	}
+	return "--" + flag.Name
 }

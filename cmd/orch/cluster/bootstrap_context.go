@@ -115,8 +115,7 @@ func (f *bootstrapFlags) saveOperator(
 	if f.Restore != nil {
 		oldKey = []byte(choice.oldKey)
 	}
-	isRestored := cluster.Lineage != nil || f.Restore != nil
-	creds, key, err := addOperator(ctx, isRestored, oldKey, sign)
+	creds, key, err := f.addOperator(ctx, oldKey, sign)
 	if err != nil {
 		return err
 	}
@@ -178,10 +177,10 @@ func reachesNoEngine(ctx context.Context, contextName string) bool {
 	return len(names) == total
 }
 
-// addOperator returns an admin's credentials and their key. A restored cluster has this user as an operator already,
-// who stays the same with oldKey. Without that key the name gets a number, so that nobody loses access.
-func addOperator(
-	ctx context.Context, isRestored bool, oldKey []byte, sign bootstrap.Sign,
+// addOperator returns an admin's credentials and their key. After a restore or the loss of a context, this user is an
+// operator already, who stays the same with oldKey. Without it, the name gets a number, so that nobody loses access.
+func (f *bootstrapFlags) addOperator(
+	ctx context.Context, oldKey []byte, sign bootstrap.Sign,
 ) (*api.OperatorCredentials, []byte, error) {
 	name := operatorName()
 	// Only the text of the refusal arrives here: it is the output of a command on the host, whose orch may be older.
@@ -196,9 +195,15 @@ func addOperator(
 		return nil, nil, err
 	}
 	for n := 1; ; n++ {
-		if creds, err := sign(ctx, numbered(name, n), csr); !isTaken(err) || !isRestored {
-			return creds, key, err
+		creds, err := sign(ctx, numbered(name, n), csr)
+		if isTaken(err) {
+			continue
 		}
+		if err == nil && n > 1 {
+			f.contextNotes += fmt.Sprintf("Added you as operator %s, because %s has another key. If nobody uses that "+
+				"key any more, revoke it with `orch operator rm %[2]s`.\n", numbered(name, n), name)
+		}
+		return creds, key, err
 	}
 }
 

@@ -85,3 +85,30 @@ func TestAResetKeepsTheContextOfASilentCluster(t *testing.T) {
 	require.Equal(t, []string{"slow"}, left)
 	require.Contains(t, out.String(), "`orch context rm slow`")
 }
+
+func TestNoFirewallIsBlamedForAnEngineThatIsDown(t *testing.T) {
+	info := &api.InfoResponse{Engines: []*api.EngineStatus{{Name: "n2", State: api.EngineUnreachable}}}
+	nodes := []*api.Node{{Name: "n1", Status: api.NodeUp}, {Name: "n3", Status: api.NodeDown}}
+	for name, isDown := range map[string]bool{"n1": false, "n2": true, "n3": true} {
+		f := &bootstrapFlags{}
+		f.warnOfUnreached([]string{name}, 3, info, nodes)
+		require.Equal(t, isDown, strings.Contains(f.contextNotes, "its host is on"), f.contextNotes)
+		require.Equal(t, !isDown, strings.Contains(f.contextNotes, "firewall"), f.contextNotes)
+	}
+}
+
+func TestBootstrapReplacesADeletedContext(t *testing.T) {
+	t.Setenv("ORCH_CONFIG", t.TempDir())
+	t.Setenv("ORCH_CONTEXT", "")
+	sign := func(_ context.Context, name string, _ []byte) (*api.OperatorCredentials, error) {
+		if name == operatorName() {
+			return nil, errors.New("it already exists, with another key")
+		}
+		return &api.OperatorCredentials{ClusterId: "1"}, nil
+	}
+	f := &bootstrapFlags{}
+	require.NoError(t, f.saveOperator(t.Context(), &api.Cluster{Id: "1", Name: "prod"}, nil, sign))
+	require.Contains(t, f.contextNotes, "`orch operator rm "+operatorName()+"`")
+	_, err := clients.ReadContext("prod")
+	require.NoError(t, err)
+}

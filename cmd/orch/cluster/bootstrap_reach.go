@@ -25,8 +25,10 @@ func isOverSSHTo(url string, hosts []*bootstrap.Host) bool {
 
 // saveAndTestContext saves a context for the cluster, and warns of the engines that it doesn't reach.
 func (f *bootstrapFlags) saveAndTestContext(
-	ctx context.Context, cluster *api.Cluster, engines []*api.Peer, sign bootstrap.Sign,
+	ctx context.Context, info *api.InfoResponse, nodes []*api.Node, sign bootstrap.Sign,
 ) error {
+	cluster := info.Cluster
+	engines := api.OperatorPeers(nodes)
 	saved, _ := contextsOf(cluster.Id) // if their folder is unreadable, saving a context reports that
 	// The engines may have new addresses, so the saved contexts are updated before they are tested.
 	var known []string
@@ -39,12 +41,27 @@ func (f *bootstrapFlags) saveAndTestContext(
 		return err
 	}
 	names, total := unreached(ctx, f.context)
-	if len(names) == 0 {
-		return nil
+	f.warnOfUnreached(names, total, info, nodes)
+	return nil
+}
+
+// warnOfUnreached says why this machine doesn't reach the named engines, out of a total number.
+func (f *bootstrapFlags) warnOfUnreached(names []string, total int, info *api.InfoResponse, nodes []*api.Node) {
+	var blocked []string // they are running, so something is in the way
+	for _, name := range names {
+		if isEngineDown(name, info, nodes) {
+			f.contextNotes += fmt.Sprintf("Warning: engine %s responds neither to this machine nor to the cluster. "+
+				"Check that its host is on and connected, and that orch runs there.\n", name)
+		} else {
+			blocked = append(blocked, name)
+		}
+	}
+	if len(blocked) == 0 {
+		return
 	}
 	var addresses []string
-	for _, e := range engines {
-		if slices.Contains(names, e.Name) {
+	for _, e := range api.OperatorPeers(nodes) {
+		if slices.Contains(blocked, e.Name) {
 			addresses = append(addresses, e.Address)
 		}
 	}
@@ -55,12 +72,19 @@ func (f *bootstrapFlags) saveAndTestContext(
 	f.contextNotes += fmt.Sprintf("Warning: context %s can't reach %s from this machine, %s. It has tried %s.\n"+
 		"Allow TCP port %d from this machine in your provider's firewall or security group, and on the hosts. "+
 		"If an address is wrong, add public=ADDRESS to the host's line and run this again.\n",
-		f.context, strings.Join(names, ", "), effect, strings.Join(addresses, ", "), f.Port)
+		f.context, strings.Join(blocked, ", "), effect, strings.Join(addresses, ", "), f.Port)
 	host := engineForSSH(f.Hosts, names)
 	if host != nil && f.DataDir == clients.InstalledDir { // an ssh:// context looks nowhere else
 		f.contextNotes += overSSH(f.context+"-ssh", host.Destination, f.dialer.ConfigFile != "")
 	}
-	return nil
+}
+
+// isEngineDown reports whether the cluster has lost contact with an engine. The leader notices that before the engine's
+// node is marked as down.
+func isEngineDown(name string, info *api.InfoResponse, nodes []*api.Node) bool {
+	engine := cli.First(info.Engines, func(e *api.EngineStatus) bool { return e.Name == name })
+	node := cli.First(nodes, func(n *api.Node) bool { return n.Name == name })
+	return engine.GetState() == api.EngineUnreachable || node.GetStatus() == api.NodeDown
 }
 
 // engineForSSH returns the engine's host to suggest for an ssh:// context, or nil if the inventory has no engine.

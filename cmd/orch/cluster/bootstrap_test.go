@@ -37,3 +37,14 @@ func TestInterruptedBootstrapIsRepeatedWithAllHosts(t *testing.T) {
 	require.Contains(t, out.String(), "run the same command again")
 	require.NoFileExists(t, failedFile)
 }
+
+func TestTheRetryKeepsAllFlags(t *testing.T) {
+	cmd, f := &cobra.Command{Use: "bootstrap"}, &bootstrapFlags{}
+	f.flags(cmd)
+	cmd.Flags().String("cluster", "", "")
+	require.NoError(t, cmd.ParseFlags([]string{"-F", "my config", "--accept-new", "--cluster", "prod"}))
+	require.Equal(t, "bootstrap --accept-new --cluster prod --ssh-config 'my config' hosts.failed.txt",
+		f.retryCommand(cmd, &bootstrap.Result{}))
+	require.Equal(t, "bootstrap --join prod --accept-new --ssh-config 'my config' hosts.failed.txt",
+		f.retryCommand(cmd, &bootstrap.Result{Cluster: "prod"}))
+}
