@@ -81,6 +81,7 @@ func (s *Server) ListSecrets(
 		sec.Services = users[sec.Digest]
 		if sec.Current {
 			sec.Note = unusedValueNote(v, sec)
+			sec.Webhooks = webhooksUsing(v, sec)
 		}
 		out.Secrets = append(out.Secrets, sec)
 	}
@@ -101,6 +102,16 @@ func listedSecretUsers(v state.View) map[string][]string {
 		}
 	}
 	return users
+}
+
+// webhooksUsing returns the names of the webhooks that read their URL from a secret.
+func webhooksUsing(v state.View, sec *api.SecretValue) (names []string) {
+	for _, h := range v.Webhooks() {
+		if h.Secret == state.SecretID(sec.Stack, sec.Name) {
+			names = append(names, h.Name)
+		}
+	}
+	return names
 }
 
 func compareSecrets(a, b *api.SecretValue) int {

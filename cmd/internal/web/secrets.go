@@ -53,6 +53,7 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 	}
 	changed := cell{Note: "Only earlier values are kept, for rollbacks."}
 	var users cell
+	var webhooks []string
 	isOutdated := map[string]bool{} // by service
 	for _, v := range values {
 		if v.Current {
@@ -64,6 +65,7 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 				changed.Note = "Expires " + dayAndMinute(v.ExpiresAt)
 			}
 			users.Note = v.Note
+			webhooks = v.Webhooks
 		}
 		for _, id := range v.Services {
 			isOutdated[id] = isOutdated[id] || !v.Current
@@ -75,6 +77,9 @@ func (s *clusterState) secretCells(values []*api.SecretValue) []cell {
 			user.Text += " (earlier value)"
 		}
 		users.Links = append(users.Links, user)
+	}
+	for _, name := range webhooks {
+		users.Links = append(users.Links, link{Text: "webhook " + name})
 	}
 	if users.IsEmpty() {
 		users.Note = "No service"

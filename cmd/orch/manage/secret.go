@@ -135,9 +135,13 @@ that need the secret if an unfinished release continues or is rolled back.`
 	})
 }
 
-// usedBy returns the services that use a value, and whether it is an earlier one.
+// usedBy returns the services and webhooks that use a value, and whether it is an earlier one.
 func usedBy(s *api.SecretValue) string {
-	text := strings.Join(s.Services, ", ")
+	users := slices.Clone(s.Services)
+	for _, name := range s.Webhooks {
+		users = append(users, "webhook "+name)
+	}
+	text := strings.Join(users, ", ")
 	switch {
 	case s.Note != "" && text == "":
 		return "(not applied; `orch doctor` says why)"
