@@ -69,7 +69,7 @@ func TestFromARefutationToARepairedRepository(t *testing.T) {
 	w.report(api.RunVerify, &api.BackupWork{})
 	backUp(&api.BackupWork{})
 	old := w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: restic.ErrDamaged.Error()}).Backup
-	require.Contains(t, w.status().Advice, "`orch backup run app/data` repairs it")
+	require.Contains(t, w.status().Advice, "`orch backup run app/data` tries to repair")
 
 	corrupt := &api.RepositoryDamage{Found: "wrong", Corrupt: []string{"data/ab/abcd"}}
 	require.EqualValues(t, 1, backUp(&api.BackupWork{Damage: corrupt}).Parts)
@@ -156,10 +156,10 @@ func TestTheCodeOfAnErrorCountsAndNotItsWording(t *testing.T) {
 	w.run(s)
 	quoted := "the job has printed: the repository is damaged"
 	w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: quoted, ErrorCode: api.BackupErrorOther})
-	require.NotContains(t, w.status().Advice, "repairs it")
+	require.NotContains(t, w.status().Advice, "tries to repair")
 
 	w.report(api.RunVerify, &api.BackupWork{Refuted: true, Error: "any wording", ErrorCode: api.BackupErrorDamaged})
-	require.Contains(t, w.status().Advice, "repairs it")
+	require.Contains(t, w.status().Advice, "tries to repair")
 	require.Equal(t, api.AdviceRunBackup, w.status().AdviceCode)
 
 	run := w.report(api.RunBackup, &api.BackupWork{Error: "any wording", ErrorCode: api.BackupErrorKeyless})

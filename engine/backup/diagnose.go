@@ -66,7 +66,8 @@ func (t *track) refutedProblem(b *api.Backup) problem {
 	text := fmt.Sprintf("backup %s failed its check: %s", b.ShortID(), b.Check.Error)
 	steps := fmt.Sprintf("fix the cause, then run `orch backup run %s` and `orch backup verify %[1]s`", t.id)
 	if foundDamage(b.Check) {
-		steps = fmt.Sprintf("`orch backup run %s` repairs it; then run `orch backup verify %[1]s`", t.id)
+		steps = fmt.Sprintf("`orch backup run %s` tries to repair the repository and takes a new backup, "+
+			"but earlier ones may stay damaged; then run `orch backup verify %[1]s`", t.id)
 	}
 	return problem{text, advice{api.AdviceRunBackup, steps}}
 }

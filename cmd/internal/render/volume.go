@@ -51,12 +51,20 @@ func VolumeState(v *api.VolumeStatus) (state, why string) {
 	case v.Problem != "" && !isBeingRestored: // during a restore, the advice has already been followed
 		return v.Condition, strings.TrimSuffix(v.Problem+"; "+v.Advice, "; ")
 	case VolumeCondition(v) == VolumeUnused:
-		return VolumeUnused, fmt.Sprintf("no service uses this copy; `orch volume rm %s --node %s` removes it",
-			v.Id, v.Node)
+		return VolumeUnused, describeUnused(v)
 	case !v.Row.Busy():
 		return v.Condition, ""
 	}
 	return volumeop.Of(op).Doing, cmp.Or(op.Wait.GetReason(), "step "+op.Step)
+}
+
+// describeUnused says what `orch volume rm` does to a copy that nothing uses.
+func describeUnused(v *api.VolumeStatus) string {
+	effect := "removes it"
+	if kind := v.Row.GetKind(); kind == api.VolumeFolder || kind == api.VolumeExternal {
+		effect = "keeps its files but forgets where they are, so a later service may start without them on another node"
+	}
+	return fmt.Sprintf("no service uses this copy; `orch volume rm %s --node %s` %s", v.Id, v.Node, effect)
 }
 
 // VolumeSize returns the size of a volume, or "" if its node hasn't measured it.

@@ -31,7 +31,7 @@ func addAftermath(v state.View, r *api.Release, out *api.StackStatus) {
 }
 
 // failedLog returns the id of the task that made a release fail, or else of its service. It returns "" if the
-// service is gone, or if the new tasks never ran.
+// service is gone, if the new tasks never ran, or if nothing has failed.
 func failedLog(v state.View, r *api.Release) string {
 	blamed := phrase.FailedService(phrase.ReasonOf(r)) // empty if the reason names no service
 	svc := v.Service(spec.ServiceID(r.Stack, blamed))
@@ -56,7 +56,12 @@ func failedLog(v state.View, r *api.Release) string {
 			}
 		}
 	}
-	return logOfLastFailure(v, svc, r, returnedTo)
+	log := logOfLastFailure(v, svc, r, returnedTo)
+	wasAborted := ro.GetReasonPhrase().GetCode() == phrase.AbortedBy("").Code
+	if wasAborted && log == svc.Id {
+		return "" // an operator has ended it, and no task has failed
+	}
+	return log
 }
 
 // logOfLastFailure returns the id of a service's newest failed task since a release began. It returns the service's id
