@@ -1,6 +1,9 @@
 package dataplane
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // Address is the address at which other hosts reach this one.
 type Address struct {
@@ -16,7 +19,7 @@ func (p *Plane) Move(to Address) {
 	p.address = to
 	p.mu.Unlock()
 	if to.Host != from.Host && behind != "" {
-		p.Observed(behind) // the host may now advertise the address of its NAT
+		p.detectNAT(context.Background(), behind) // the host may now advertise the address of its NAT
 	}
 	if to.Host != from.Host || to.Lost != from.Lost || !slices.Equal(to.Own, from.Own) {
 		p.cfg.Changed()

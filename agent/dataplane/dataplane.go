@@ -78,8 +78,9 @@ type Plane struct {
 
 	mu          sync.Mutex
 	address     Address
-	behind      string // address of the NAT, see api.PlaneFacts
-	disruption  string // see Disrupted
+	behind      string       // address of the NAT, see api.PlaneFacts
+	resolved    resolvedName // the last successful lookup of the advertised name
+	disruption  string       // see Disrupted
 	disruptedAt time.Time
 }
 

@@ -15,24 +15,59 @@ import (
 // lookupTimeout is how long looking up this host's own name may take.
 const lookupTimeout = time.Second
 
+// lookupRetryDelay is the time after which a failed lookup of that name is repeated.
+const lookupRetryDelay = 30 * time.Second
+
+// lookupHost is replaced by tests.
+var lookupHost = net.DefaultResolver.LookupHost
+
+// resolvedName is a host name with its addresses.
+type resolvedName struct {
+	host      string
+	addresses []string
+}
+
 // Observed takes the address from which an engine sees this host. If that is neither an
 // address of this host nor the one it advertises, the host is behind NAT, and others
-// can't open connections to it.
-func (p *Plane) Observed(address string) {
+// can't open connections to it. While the advertised name can't be looked up, Observed keeps trying until ctx ends.
+func (p *Plane) Observed(ctx context.Context, address string) {
+	for !p.detectNAT(ctx, address) {
+		if !wake.Sleep(ctx, lookupRetryDelay) {
+			return
+		}
+	}
+}
+
+// resolveAdvertised returns the addresses of the advertised name. If the lookup fails, they are the last known ones.
+func (p *Plane) resolveAdvertised(ctx context.Context, host string) (addresses []string, isCurrent bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	addresses, err := lookupHost(ctx, host)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil || p.resolved.host != host {
+		p.resolved = resolvedName{host, addresses}
+	}
+	return p.resolved.addresses, err == nil
+}
+
+// detectNAT records whether the host is behind NAT, and reports whether that is final. A host whose name has never
+// resolved counts as behind NAT for now, because the mesh reaches it either way.
+func (p *Plane) detectNAT(ctx context.Context, address string) (isFinal bool) {
 	if p.cfg.Peers == nil {
-		return // there are no other hosts
+		return true // there are no other hosts
 	}
 	host := p.currentAddress().Host
 	own, err := net.InterfaceAddrs()
 	if err != nil {
 		p.cfg.Logger.Warn("cannot determine whether this host is behind NAT", "error", err)
-		return
+		return false
 	}
+	isFinal = true
 	behind := nat.Address(address, nil, own)
 	if behind != "" { // the lookup may be slow, and isn't needed for one of the host's own addresses
-		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
-		defer cancel()
-		advertised, _ := net.DefaultResolver.LookupHost(ctx, host)
+		var advertised []string
+		advertised, isFinal = p.resolveAdvertised(ctx, host)
 		behind = nat.Address(address, advertised, own)
 	}
 	p.mu.Lock()
@@ -40,13 +75,14 @@ func (p *Plane) Observed(address string) {
 	p.behind = behind
 	p.mu.Unlock()
 	if !changed {
-		return
+		return isFinal
 	}
 	if behind != "" {
 		p.cfg.Logger.Info("this host is behind NAT: other nodes see a different address",
 			"address", behind, "own", host)
 	}
 	p.cfg.Changed()
+	return isFinal
 }
 
 const (

@@ -41,7 +41,7 @@ func (s *keeper) serve(
 	defer c.work.Wait()
 	defer cancel()
 	if s.Observed != nil {
-		c.work.Go(func() { s.Observed(welcome.Observed) }) // it may wait for a DNS lookup
+		c.work.Go(func() { s.Observed(ctx, welcome.Observed) }) // it may wait for DNS
 	}
 	c.startReceiving(ctx, stream, heard)
 	c.startSending(ctx, every)

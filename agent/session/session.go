@@ -77,7 +77,7 @@ type Config struct {
 	// Membership, if set, is called with the cluster's membership when the engine sends it.
 	Membership func(*api.Membership)
 	// Observed, if set, is called with the source address that the engine sees for this host.
-	Observed func(address string)
+	Observed func(ctx context.Context, address string)
 	// Refused, if set, is called with the reason why the cluster refuses this node,
 	// see api.ReasonHeader.
 	Refused func(reason string)
