@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/security/ca"
 	"orch/engine/security/registry"
 	"orch/engine/spec"
@@ -203,7 +204,9 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 	b.previewProjects(ctx, v, old, d)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
 	d.warn(missingSnapshots(old, d.Release)...)
-	d.warn(networkSwitchWarnings(v, d.Release.Spec)...)
+	for _, text := range status.NetworkSwitchWarnings(v, d.Release.Spec) {
+		d.warn("warning: " + text)
+	}
 	d.warn(standbyWarnings(v, d.Release.Spec)...)
 }
 

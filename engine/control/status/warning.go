@@ -57,6 +57,7 @@ func (s *summary) firstWarning() string {
 		s.mixedImagesWarning(),
 		s.missingPlatformWarning(),
 		s.unkeptDataWarning(),
+		s.networkSwitchWarning(),
 		s.failedOnSchedule(),
 	)
 }
