@@ -25,6 +25,9 @@ var rewordings = []struct {
 	{"its repl", regexp.MustCompile(`its replacement has to wait:`), "its successor waits:"},
 	{"its repl", regexp.MustCompile(`its replacement can't start yet:`), "its successor"},
 	{"pausing", regexp.MustCompile(`(^|is updating: |Z\): )pausing (for \d\w*)( \(|;|$)`), "${1}pauses $2$3"},
+	{"no operator", regexp.MustCompile(`(Z\): )no operator promoted`), "${1}" + awaitsOperator + "promote"},
+	{"no operator", regexp.MustCompile(`(Z\): )no operator sent (\S+) the signal`),
+		"${1}" + awaitsOperator + "signal $2"},
 	{"analyzing", regexp.MustCompile(`analyzing (.*: \d+ of \d+ samples)`), "watches $1"},
 	{"waiting", regexp.MustCompile(`waiting for old tasks to stop and (make room)`), "waits until tasks that go $1"},
 	{", after", regexp.MustCompile(`(its turn didn't come|updating: waiting for its turn in release \d+), `), "$1: "},
@@ -52,6 +55,7 @@ var rewordings = []struct {
 }
 
 const (
+	awaitsOperator = "waits for an operator: orch rollout "
 	toBeHealthy    = ` to (?:become|stay) healthy`
 	beforeDuration = `(?:its timeout of |(?:could not start|didn't finish|wasn't ready) within |no heartbeat for |` +
 		`gave up after waiting for |max_pause \(|--max-stop |pauses for |(?:is|are) healthy for |` +

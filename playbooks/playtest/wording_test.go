@@ -21,3 +21,13 @@ func TestWaitsForADownNodeKeepTheirWording(t *testing.T) {
 		assert.EqualValues(t, released, releasedText(phrase.Text(today)))
 	}
 }
+
+func TestAMissedSignalKeepsItsWording(t *testing.T) {
+	const late = "it took longer than its deadline (2030-01-01T13:00:00Z): "
+	for today, released := range map[string]string{
+		"no operator promoted s/web":           "waits for an operator: orch rollout promote s/web",
+		"no operator sent s/web the signal go": "waits for an operator: orch rollout signal s/web go",
+	} {
+		assert.EqualValues(t, late+released, releasedText(late+today))
+	}
+}

@@ -33,7 +33,7 @@ func (s *step) countFailures(op *api.Op) {
 // expire fails a rollout whose deadline has passed.
 func (s *step) expire() {
 	why := fmt.Sprintf("it took longer than its deadline (%s)", s.rollout.Deadline.AsTime().UTC().Format(time.RFC3339))
-	if what, _, _ := Waits(s.view, s.rollout, s.now); what != "" && s.openOp() != nil {
+	if what := s.lastWaitText(); what != "" {
 		why += ": " + what
 	}
 	s.abort(why)

@@ -13,6 +13,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume/volumesnapshot"
+	"orch/internal/shellwords"
 	"orch/internal/span"
 )
 
@@ -53,13 +54,34 @@ func Waits(v state.View, r *api.Rollout, now time.Time) (what string, since, unt
 	return what, since, until
 }
 
+// lastWaitText returns what the open op of a failing rollout has waited for, or "". The text outlasts the wait, so it
+// doesn't name the command that sends a signal.
+func (s *step) lastWaitText() string {
+	op := s.openOp()
+	switch {
+	case op == nil:
+		return ""
+	case op.Kind == api.OpWaitSignal && op.Text == api.SignalPromote:
+		return "no operator promoted " + s.rollout.ServiceId
+	case op.Kind == api.OpWaitSignal:
+		return "no operator sent " + s.rollout.ServiceId + " the signal " + shellwords.Quote(op.Text)
+	}
+	what, _, _ := Waits(s.view, s.rollout, s.now)
+	return what
+}
+
 // turnText returns what a rollout waits for while other services of its release come first.
 func turnText(v state.View, r *api.Rollout) string {
 	stack, name := spec.SplitServiceID(r.ServiceId)
 	rel := v.Release(stack, r.Release)
 	text := "waiting for its turn in release " + fmt.Sprint(rel.GetNumber()) + DescribePrerequisites(rel, name)
 	if IsRevert(r) && !SkipsWaits(r) {
-		text += "; `orch rollback " + stack + " --now` is faster"
+		arguments := stack
+		// Without a number, the command only chooses among the releases that have succeeded.
+		if target := v.Release(stack, rel.GetRepeats()); target != nil && target.Outcome != api.OutcomeSucceeded {
+			arguments += fmt.Sprint(" ", target.Number)
+		}
+		text += "; `orch rollback " + arguments + " --now` is faster"
 	}
 	return text
 }
