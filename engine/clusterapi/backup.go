@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/backup"
 	"orch/engine/security/audit"
@@ -25,6 +26,7 @@ func (s *Server) ListBackups(
 		if r.Msg.Stack != "" && len(statuses) == 0 && v.Stack(r.Msg.Stack) == nil {
 			return nil, notFound(v, "stack", r.Msg.Stack)
 		}
+		addBackupSteps(v, statuses)
 		s.addRetries(ctx, statuses)
 		return connect.NewResponse(&api.ListBackupsResponse{Statuses: statuses}), nil
 	}
@@ -32,9 +34,17 @@ func (s *Server) ListBackups(
 	if err != nil {
 		return nil, withRefusalCode(err)
 	}
+	addBackupSteps(v, statuses)
 	s.addRetries(ctx, statuses)
 	out := &api.ListBackupsResponse{Statuses: statuses, Backups: backup.Listed(v, r.Msg.Subject)}
 	return connect.NewResponse(out), nil
+}
+
+func addBackupSteps(v state.View, statuses []*api.BackupStatus) {
+	trial := advice.On(v, time.Now())
+	for _, status := range statuses {
+		trial.AddBackupSteps(status)
+	}
 }
 
 // addRetries asks the nodes of open runs whether restic is retrying a request to the target. If so, it puts the reason

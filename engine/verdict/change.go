@@ -75,7 +75,7 @@ func (s service) openRollout(r *api.Rollout) *api.ChangeVerdict {
 	if op.GetKind() == api.OpWaitSignal {
 		waits.cause.Code = api.CauseSignal
 		// The status only names the signal, which would give all clients a version that is known to fail.
-		abort := status.AbortAdvice(s.view, s.row)
+		abort := status.AbortAdvice(s.view, s.row, s.now)
 		if abort != "" && s.status.Health.Cause.GetCode() == api.CauseSymptom {
 			waits.cause.Text = "its rollout is waiting; " + abort
 		}

@@ -112,6 +112,7 @@ var may = map[string][]string{
 		"engine/control", // whether a sleeping service could wake
 	},
 	"engine/control/status": {
+		"engine/advice",
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 	},
 

@@ -2,7 +2,9 @@ package status
 
 import (
 	"slices"
+	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
@@ -25,16 +27,21 @@ func failingVersions(v state.View, svc *api.Service) (versions []string) {
 }
 
 // AbortAdvice returns the advice to abort a service's rollout if only the requests to its new version fail, or "".
-func AbortAdvice(v state.View, svc *api.Service) string {
+func AbortAdvice(v state.View, svc *api.Service, now time.Time) string {
+	return advice.Text(abortSteps(v, svc, now)...)
+}
+
+func abortSteps(v state.View, svc *api.Service, now time.Time) []*api.AdviceStep {
 	r := v.Rollout(svc.RolloutId)
 	// Aborting an operator's rollback would bring back the version that the operator has rejected.
 	if !CanAbort(r) || rollout.IsRevert(r) {
-		return ""
+		return nil
 	}
 	if !slices.Equal(failingVersions(v, svc), []string{r.ToVersion}) {
-		return ""
+		return nil
 	}
-	return "to withdraw the failing new version, run `orch rollout abort " + svc.Id + "`"
+	abort := advice.On(v, now).Offer(advice.Signal(svc.Id, api.SignalAbort), "")
+	return advice.If("to withdraw the failing new version", abort...)
 }
 
 // countedRequests names the requests that a service's symptoms count, such as "requests to the new version".

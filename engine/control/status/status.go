@@ -20,6 +20,7 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	}
 	s.Conflicts = conflicts(v, svc)
 	s.Roles = s.roles()
+	s.RolloutAdvice = s.rolloutAdvice()
 	s.Maintenance = s.inMaintenance()
 	staleWarning, staleNotes := s.staleFiles()
 	s.Problems = append(s.problems(), staleNotes...)

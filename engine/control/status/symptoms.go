@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
 	"orch/engine/state"
@@ -53,8 +54,9 @@ func (s *summary) problems() (all []*api.ServiceProblem) {
 	}
 	all = s.withFailingRelease(all)
 	for _, problem := range all {
-		if abort := AbortAdvice(s.view, s.svc); abort != "" {
-			problem.Advice += "; " + abort
+		problem.Steps = abortSteps(s.view, s.svc, s.now)
+		if len(problem.Steps) > 0 {
+			problem.Advice += "; " + advice.Text(problem.Steps...)
 		}
 	}
 	if warnings := byKind[api.SymptomWarning]; warnings != nil {
@@ -159,7 +161,18 @@ func isSuspect(v state.View, stack string, r *api.Rollout, now time.Time) bool {
 		return false
 	}
 	isOfNewestDeploy := r.Release == v.Stack(stack).GetRelease() && state.IsDeploy(v.Release(stack, r.Release))
-	return isOfNewestDeploy && now.Sub(r.EndedAt.AsTime()) < suspectTime
+	return isOfNewestDeploy && now.Sub(r.EndedAt.AsTime()) < suspectTime && canRollBack(v, v.Release(stack, r.Release))
+}
+
+// canRollBack reports whether a stack's newest release still stands, and an earlier one has succeeded. The request
+// isn't tried, because that hashes all releases of the stack, and would do so for each of its failing services.
+func canRollBack(v state.View, newest *api.Release) bool {
+	if newest.Outcome == api.OutcomeRolledBack {
+		return false
+	}
+	return slices.ContainsFunc(v.Releases(newest.Stack), func(r *api.Release) bool {
+		return r.Number < newest.Number && r.Outcome == api.OutcomeSucceeded
+	})
 }
 
 // isCurrent reports whether a symptom is about the tasks that the service has now. Requests that have failed say

@@ -18,8 +18,9 @@ func (ev *Evidence) examineBackups(add func(Finding)) {
 		case st.Copy != "":
 			about += fmt.Sprintf(" (%s)", st.Copy)
 		}
-		add(subject(KindBackup, st.Subject).finding(CodeBackupUnhealthy, st.Problem, st.Advice).called(about).
-			withEngineAdvice(st).causedBy(ev.backupCause(st)))
+		f := subject(KindBackup, st.Subject).finding(CodeBackupUnhealthy, st.Problem, st.Advice).called(about)
+		f.Steps = st.Steps
+		add(f.withEngineAdvice(st).causedBy(ev.backupCause(st)))
 	}
 }
 

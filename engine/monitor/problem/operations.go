@@ -7,6 +7,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/verdict"
 	"orch/internal/span"
@@ -48,8 +49,7 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 	})
 	f := subject(KindVolume, v.Id).finding(CodeOperationFailed, problem, "").causedBy(cause)
 	if !op.Committed() {
-		f.Advice, f.Remedy = ev.retryAdvice(v)
-		add(f.criticalIf(volumeop.Of(op).Fences)) // after a failed recovery, the data is still lost
+		ev.examineRetry(v, f, add)
 		return
 	}
 	// The data is in its new place, so only the tasks were in trouble. They may have recovered since.
@@ -63,14 +63,86 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 	}
 }
 
+// examineRetry adds the finding about an operation that has failed before it changed anything, as long as there is a
+// reason to repeat it.
+func (ev *Evidence) examineRetry(v *api.VolumeStatus, f Finding, add func(Finding)) {
+	op := v.Row.Operation
+	kind := volumeop.Of(op)
+	if kind.Fences && ev.allVolumesOf(op, isUsable) {
+		return // the lost data is back
+	}
+	if kind.Restores && ev.allVolumesOf(op, wasReplacedSinceFailure) {
+		return // a retry would overwrite what the operator has chosen instead
+	}
+	// The target works again, so the old reason and its advice no longer hold. The operator may still want the
+	// earlier data, so the failure stays visible.
+	if kind.Restores && ev.allVolumesOf(op, ev.wasBackedUpSinceFailure) {
+		problem := fmt.Sprintf("its %s failed %s ago and changed nothing; its present data has been backed up since",
+			kind.Noun, span.Coarse(ev.Now.Sub(op.EndedAt.AsTime())))
+		note := f.Subject.finding(f.Code, problem,
+			"if you still need earlier data, `orch backup ls "+v.Id+"` lists the backups")
+		note.Severity = Note
+		add(note)
+		return
+	}
+	add(ev.withRetry(f, v).criticalIf(kind.Fences)) // after a failed recovery, the data is still lost
+}
+
+// allVolumesOf reports whether a test holds for all volumes whose newest operation is op.
+func (ev *Evidence) allVolumesOf(op *api.VolumeOperation, test func(*api.VolumeStatus) bool) bool {
+	for _, v := range ev.Volumes {
+		if v.Row.Operation.GetId() == op.Id && !test(v) {
+			return false
+		}
+	}
+	return true
+}
+
+func isUsable(v *api.VolumeStatus) bool { return v.Condition == api.VolumeOK }
+
+// wasReplacedSinceFailure reports whether a volume has got other data after its operation, as by an undelete.
+func wasReplacedSinceFailure(v *api.VolumeStatus) bool {
+	return isUsable(v) && v.Row.ChosenAt.AsTime().After(v.Row.Operation.EndedAt.AsTime())
+}
+
+// wasBackedUpSinceFailure reports whether the backups that a volume's restore has failed to read are healthy again.
+func (ev *Evidence) wasBackedUpSinceFailure(v *api.VolumeStatus) bool {
+	if !isUsable(v) || state.RestoredFrom(v.Row) != v.Id {
+		return false
+	}
+	return slices.ContainsFunc(ev.Backups, func(st *api.BackupStatus) bool {
+		isOfCopy := st.Subject == v.Id && st.Node == v.Node
+		isNewer := st.Last.GetTakenAt().AsTime().After(v.Row.Operation.EndedAt.AsTime())
+		return isOfCopy && isNewer && st.State == api.BackupOK
+	})
+}
+
+// withRetry adds to a finding how to repeat the operation on a volume.
+func (ev *Evidence) withRetry(f Finding, v *api.VolumeStatus) Finding {
+	f.Advice, f.Remedy = ev.untriedRetryAdvice(v)
+	steps := v.Retry.GetSteps()
+	if len(steps) == 0 {
+		return f
+	}
+	if steps[0].Command == "" {
+		f.Remedy = "" // it would be refused
+	}
+	f.Advice = "its data is unchanged"
+	if v.Row.Operation.Kind == api.OperationMove {
+		f.Advice = "its data is still on " + v.Node
+	}
+	return f.withSteps(steps...)
+}
+
 // needsNode reports whether an operation can't do without a node. Only a move reads its source, until it commits.
 func needsNode(op *api.VolumeOperation, n *api.Node) bool {
 	readsSource := op.Kind == api.OperationMove && !op.Committed()
 	return n.Id == op.Target || (n.Id == op.Source && readsSource)
 }
 
-// retryAdvice returns how to repeat the operation on a volume, which has failed before it changed anything.
-func (ev *Evidence) retryAdvice(v *api.VolumeStatus) (string, Remedy) {
+// untriedRetryAdvice returns how to repeat an operation if the engine is too old to try that, or can't, as with an
+// import.
+func (ev *Evidence) untriedRetryAdvice(v *api.VolumeStatus) (string, Remedy) {
 	op, kind := v.Row.Operation, volumeop.Of(v.Row.Operation)
 	if row := ev.replayedRow(op); row != nil {
 		return replayRetryAdvice(row)

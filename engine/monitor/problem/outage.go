@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/control/status"
 	"orch/engine/spec"
@@ -79,8 +80,8 @@ func (ev *Evidence) serviceFinding(
 	}
 	// The reason of a halted or failed rollout dates from when it ended. Even if that cause is gone by now, the rollout
 	// needs an operator to go on.
-	if step := ev.continuationAdvice(s, svc); step != "" {
-		f.Advice += "; once the cause is gone, " + step
+	if steps := ev.continuationSteps(s, svc); len(steps) > 0 {
+		f = f.withSteps(steps...)
 		f.See = Subject{} // a link can't replace this advice
 	}
 	return f
@@ -139,48 +140,16 @@ func hasOpenRollout(svc *api.ServiceStatus) bool {
 	return svc.Rollout != nil && svc.Rollout.Outcome == ""
 }
 
-// continuationAdvice says how to continue a service's rollout that won't do so by itself, or returns "".
-func (ev *Evidence) continuationAdvice(s *api.StackStatus, svc *api.ServiceStatus) string {
-	id := spec.ServiceID(s.Stack, svc.Name)
-	if state.Halted(svc.Rollout) {
-		return haltAdvice(s, id, svc.Rollout)
+// continuationSteps says how to continue a service's rollout that won't do so by itself.
+func (ev *Evidence) continuationSteps(s *api.StackStatus, svc *api.ServiceStatus) []*api.AdviceStep {
+	if !state.Halted(svc.Rollout) && ev.hasReleaseFinding(s) {
+		return nil // the release's finding has that advice
 	}
-	if ev.hasReleaseFinding(s) {
-		return "" // the release's finding has that advice
+	if svc.RolloutAdvice != nil {
+		return svc.RolloutAdvice.Steps
 	}
-	if svc.Rollout.GetOutcome() != api.OutcomeFailed || svc.Rollout.Release != s.Release {
-		return "" // the newest release has no failed rollout of this service
+	if text := legacyRolloutAdvice(s, svc); text != "" {
+		return advice.If(advice.OnceFixed, advice.Manual(text))
 	}
-	// Apply refuses a retry while the release is being rolled back, and once it has been.
-	if s.Phase == api.PhaseRollback {
-		return "deploy the version that should run"
-	}
-	return "`orch rollout retry " + id + "` starts its rollout again"
-}
-
-// haltAdvice names the ways on for the halted rollout of a service.
-func haltAdvice(s *api.StackStatus, id string, r *api.Rollout) string {
-	advice := "`orch rollout retry " + id + "` starts its rollout again"
-	isRetryRefused := r.Release != s.Release || s.Phase == api.PhaseRollback
-	if status.ShouldResume(r) || isRetryRefused {
-		advice = "`orch rollout resume " + id + "` continues its rollout"
-	}
-	if mayHaveRefusedOp(r) {
-		advice += "; if the cause is in its playbook, change that and deploy it again"
-	}
-	if status.CanAbort(r) {
-		advice += "; to roll it back instead, run `orch rollout abort " + id + "`"
-	}
-	return advice
-}
-
-// mayHaveRefusedOp reports whether a rollout has halted right after a failed op that isn't a wait or a job. Its policy
-// or its strategy may not allow that op, and then resuming fails in the same way.
-func mayHaveRefusedOp(r *api.Rollout) bool {
-	n := len(r.Journal)
-	if n < 2 || r.Journal[n-1].Kind != api.OpFail {
-		return false
-	}
-	op := r.Journal[n-2]
-	return !op.Ok && op.Kind != api.OpWaitHealthy && op.Kind != api.OpRun
+	return nil
 }

@@ -63,6 +63,7 @@ func (ev *Evidence) examineService(s *api.StackStatus, svc *api.ServiceStatus, a
 // symptomFinding returns the finding for a problem that an engine has already worded.
 func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	f := service.finding(Code(symptom.Code), symptom.Text, symptom.Advice)
+	f.Steps = symptom.Steps
 	switch {
 	case f.Code == CodeTaskWarning: // a task's own warning, which engines mark as a note too
 		f.Severity = Warning
