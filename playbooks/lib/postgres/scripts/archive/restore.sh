@@ -70,5 +70,6 @@ confirm_switch() {
 	echo "They lose every later commit, including all that is written until they restart."
 	is_single_server || echo "Clients then wait until a standby has copied the data, for a minute or more."
 	echo "The current data is kept for three days."
+	echo "Until the archive has a new base backup, a recovery from a lost node would bring the current data back."
 	confirm "$1"
 }
