@@ -96,6 +96,9 @@ func (s *Server) RestartService(
 	ctx context.Context, r *connect.Request[api.RestartServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().Restart(ctx, r.Msg.Service)
+	if err == nil {
+		err = s.drafts().CheckPresence(ctx, d)
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}
@@ -107,6 +110,9 @@ func (s *Server) UpdateService(
 	ctx context.Context, r *connect.Request[api.UpdateServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
 	d, err := s.drafts().Update(ctx, r.Msg.Service, r.Msg.Fields)
+	if err == nil && !isDryRun(r.Msg) {
+		err = s.drafts().CheckPresence(ctx, d)
+	}
 	if err != nil {
 		return nil, s.draftError(err)
 	}

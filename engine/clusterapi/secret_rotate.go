@@ -63,6 +63,12 @@ func (s *Server) RotateSecret(
 	if isNewValue {
 		value.Replaces = old.Digest // a rollback of the release makes that value current again
 	}
+	// A digest is how an older client takes a failed rotation back, which must not be refused.
+	if !dryRun && r.Msg.Digest == "" {
+		if err := s.drafts().CheckPresenceForRotation(ctx, stacks, value); err != nil {
+			return nil, s.draftError(err)
+		}
+	}
 	// After an error, the stacks so far keep their releases. A new request with the same value skips them.
 	for _, stack := range stacks {
 		release, err := s.rotateIn(ctx, stack, value, dryRun)

@@ -60,6 +60,10 @@ func (s *Server) startRotation(ctx context.Context, value *api.SecretValue) (*ap
 	if running := rotate.InProgress(v, value); running != nil {
 		return running, nil
 	}
+	stacks := rotate.Stacks(v, v.CurrentSecret(wholeCluster, value.Name))
+	if err := s.drafts().CheckPresenceForRotation(ctx, stacks, value); err != nil {
+		return nil, s.draftError(err)
+	}
 	c, err := rotate.Planner{Key: s.Key}.Start(v, value, by.ID, by.Address)
 	if err != nil {
 		return nil, s.draftError(err)

@@ -103,14 +103,14 @@ func openOp(r *api.Rollout) *api.Op {
 func (s service) obstacleOfOp(op *api.Op) fact {
 	switch op.GetKind() {
 	case api.OpWaitHealthy:
-		for _, slot := range op.Slots {
+		for _, slot := range rollout.AwaitedSlots(s.view, s.row, op) {
 			tasks := s.view.TasksIn(slot)
 			if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
 				return why
 			}
 			// The slot gets no task while the stuck replacements of others use up max_surge.
 			if len(tasks) == 0 {
-				return s.obstacle()
+				return s.obstacle(status.LeftOutOfRelease(s.view, s.row))
 			}
 			if slices.ContainsFunc(tasks, isKeptForAvailability) && hasFault(s.status.Health) {
 				return fact{s.status.Health.Cause, s.status.Health.Since}
@@ -168,7 +168,11 @@ func (s service) awaited() string {
 
 // unlessBlocked returns a change that waits for all tasks of the service. It progresses unless one has a fault.
 func (s service) unlessBlocked(progress fact) *api.ChangeVerdict {
-	why := s.obstacle()
+	var leftOut status.AbsentSlots
+	if progress.cause.Code != api.CauseTasks { // it is a release or its rollback
+		leftOut = status.LeftOutOfRelease(s.view, s.row)
+	}
+	why := s.obstacle(leftOut)
 	if health := s.status.Health; health.Cause.GetCode() == api.CauseUnreachable {
 		why = fact{health.Cause, health.Since}
 	}

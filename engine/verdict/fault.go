@@ -8,6 +8,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // faultOf returns what has gone wrong with a task, given all tasks of its slot. It returns the zero value if the task
@@ -128,15 +129,24 @@ func onNode(code, node, text string) *api.VerdictCause {
 }
 
 // obstacle returns the first fault among the tasks that the service is waiting for, or the zero value. These are the
-// latest tasks of its slots, also of those whose older tasks still serve.
-func (s service) obstacle() fact {
+// latest tasks of its slots, also of those whose older tasks still serve. leftOut may be nil.
+func (s service) obstacle(leftOut status.AbsentSlots) fact {
 	for slot, tasks := range s.view.SlotTasks(s.row.Id) {
+		if leftOut[slot.Id] != nil {
+			continue
+		}
 		// Nothing waits for a slot that autoscale has added and that has never had room.
 		if state.SlotRoleOf(slot).IsRemoved() || s.view.IsExcess(s.row, tasks) {
 			continue
 		}
 		if why := s.faultOf(state.Latest(tasks), tasks); why.cause != nil {
 			return why
+		}
+		// The task of a global service still serves, but its node can't start the successor.
+		old := status.WaitingOutdatedTask(slot, tasks)
+		if absence := presence.OfGlobalSlot(s.view, s.row, slot, slot.Version); absence != nil && old != nil {
+			code := phrase.ObstacleOf(absence.Why).Cause
+			return fact{onNode(code, absence.Name, absence.String()), old.Wait.Since}
 		}
 	}
 	return fact{}

@@ -173,7 +173,7 @@ func (s service) jobHealth() *api.HealthVerdict {
 		return newHealth(api.HealthDegraded, s.blameFailure(fact{cause, run.EndedAt}))
 	}
 	// A run may retry a task that fails, so only its outcome counts for that.
-	if why := s.obstacle(); why.cause != nil && why.cause.Code != api.CauseTaskFailing {
+	if why := s.obstacle(nil); why.cause != nil && why.cause.Code != api.CauseTaskFailing {
 		return newHealth(api.HealthDegraded, why)
 	}
 	return newHealth(api.HealthOK, fact{since: run.GetEndedAt()})

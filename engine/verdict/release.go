@@ -22,7 +22,7 @@ func (j *Judge) Release(stack string, number uint64) *api.StackStatus {
 	if s == nil {
 		return nil
 	}
-	status.NarrowToRelease(j.view, s, carrierOf(j.view, stack, number))
+	status.NarrowToRelease(j.view, s, carrierOf(j.view, stack, number), j.now)
 	r := j.view.Release(stack, s.Release)
 	if s.Outcome == "" { // the stack's change may be about a release that is queued behind this one
 		s.Change = stackChange(s, r)

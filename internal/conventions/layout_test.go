@@ -268,7 +268,8 @@ var may = map[string][]string{
 	},
 	"engine/clusterapi/draft": {
 		"engine/control", "engine/schedule", // whether sleeping services can still wake
-		"engine/control/status", // a plan words what is held back from a folder as the status will
+		"engine/control/reconcile", // on which nodes a global service runs
+		"engine/control/status",    // a plan words what is held back from a folder as the status will
 		"engine/volume/volumesnapshot",
 		"engine/security/ca", "engine/security/registry", "engine/security/access",
 		"engine/security/confine", "engine/security/grants", "engine/security/outbound",

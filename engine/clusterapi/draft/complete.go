@@ -199,7 +199,7 @@ func (b *Builder) settleTasks(ctx context.Context, v state.View, old *api.StackS
 // what that means for their files, data and traffic. It leaves the final spec.
 func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.StackSpec, d *Draft) {
 	b.chooseOrders(ctx, old, d)
-	d.unwrittenPaths = b.findUnwritten(ctx, old, d.Release.Spec)
+	d.unwrittenPaths = b.findUnwritten(ctx, old, d)
 	d.noteChangedFiles(v, old)
 	b.previewProjects(ctx, v, old, d)
 	d.postponeFixedDrains(v) // the last change to the spec, because it compares the spec's hash with a saved plan's
@@ -218,5 +218,6 @@ func (b *Builder) summarize(v state.View, old *api.StackSpec, d *Draft) {
 		planned.Name = d.volumeNames.Declared(planned.Name)
 	}
 	d.Changes = d.volumeNames.Changes(old, d.Release.Spec)
+	d.warnOfAbsentNodes(v)
 	b.conceal(v, old, d)
 }

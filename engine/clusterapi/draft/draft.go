@@ -76,6 +76,7 @@ type Draft struct {
 	keptImages []*imageUse // not looked up, as their programs keep what they run
 	// settleRollouts:
 	unwrittenPaths map[mountPlace]bool // the VOLUMEs at which a change of the mount loses nothing
+	silentNodes    []string            // ids of the nodes that haven't answered checkUnwritten in time
 	// summarize:
 	privateConfigs *spec.Private
 }

@@ -62,22 +62,29 @@ func (b *Builder) checkOpsOfPlan(ctx context.Context, d *Draft, req *api.ApplyRe
 		d.Release.Stack, whyStale(req, plan)))
 }
 
-// refuseHopeless returns an error if a rollout of a draft would fail for lack of room. If the simulation
-// takes too long, the release is committed anyway, and its rollouts report the problem themselves.
-func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
+// simulateRollouts returns the plan of a draft, or nil if it has no rollout or the simulation takes too long. The
+// release is then committed anyway, and its rollouts report any problem themselves.
+func (b *Builder) simulateRollouts(ctx context.Context, d *Draft) (*api.Plan, error) {
 	if !slices.ContainsFunc(d.Changes, func(c *api.Change) bool { return c.Effect == api.EffectRollout }) {
-		return nil
+		return nil, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, simulationTimeout)
 	defer cancel()
 	plan, err := b.simulate(limited, d)
 	if limited.Err() != nil && ctx.Err() == nil {
-		return nil // the simulation has timed out, but the request hasn't
+		return nil, nil // the simulation has timed out, but the request hasn't
 	}
-	if err != nil {
+	return plan, err
+}
+
+// refuseHopeless returns an error if a rollout of a draft would fail for lack of room, or needs an absent node.
+func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
+	plan, err := b.simulateRollouts(ctx, d)
+	if plan == nil {
 		return err
 	}
 	why, advice := hopelessRollout(plan)
+	why = cmp.Or(rolloutNeedingAbsent(b.View(), plan), why)
 	if why == "" {
 		return nil
 	}

@@ -112,7 +112,7 @@ func (b *Builder) hasOnlyRead(ctx context.Context, d *Draft, running, svc *api.S
 		// A file counts as unwritten if some release has delivered that content. The draft's own files are left out,
 		// because a plan could otherwise test guesses about the volume's content.
 		versions := spec.FileVersions(&api.VolumeSpec{Name: vol.Name}, b.View().Releases(stack.Name)...)
-		err := b.checkUnwritten(ctx, spec.ServiceID(stack.Name, svc.Name), path.Clean(m.Target), versions)
+		err := b.checkUnwritten(ctx, d, svc.Name, path.Clean(m.Target), versions)
 		if errors.Is(err, errWritten) {
 			return false
 		}

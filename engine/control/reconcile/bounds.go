@@ -9,6 +9,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // The bounds of availability: whether a strategy, a drain or a change of count
@@ -75,6 +76,11 @@ func (s *service) isExcused(slot *api.Slot, isRushingBack bool) bool {
 	}
 	// Autoscale wants more tasks than the cluster has room for. That must not block the release that fixes the load.
 	if s.view.IsExcess(s.svc, s.tasks[slot.Id]) {
+		return true
+	}
+	// One absent node would keep a global service from stopping a task on any other. But tasks with roles depend on
+	// each other, and may need a quorum.
+	if s.isGlobal() && len(s.svc.Roles) == 0 && presence.OfSlot(s.view, s.svc, slot) != nil {
 		return true
 	}
 	// A rollback of all slots at once doesn't wait for a node that is down.

@@ -38,6 +38,8 @@ func (s *service) converge(slot *api.Slot) {
 		s.createTask(slot)
 	case awaitSurge:
 		s.explainMaxSurge(o.incumbent)
+	case awaitUpdate:
+		s.setWaitOnce(o.incumbent, s.newWait(s.whyUpdateWaits(slot, o.incumbent)))
 	case relocate:
 		s.evictIncumbent(slot, o.incumbent)
 	}

@@ -13,6 +13,7 @@ const (
 	createHeld                       // create the next task on hold
 	createBeside                     // create the next task beside the incumbent, which counts against max_surge
 	awaitSurge                       // report that max_surge holds the next task back
+	awaitUpdate                      // report why the outdated task of a global service stays for now
 	relocate                         // stop the incumbent once another node has room for the next task
 )
 
@@ -28,6 +29,7 @@ type slotFacts struct {
 	upToDate     bool // the incumbent has the slot's version: it only has to leave its node
 	unreachable  bool // its node has been down for longer than the service waits
 	awaitsNode   bool // it is unreachable, and the slot can run on no other node, or not while the task may still run
+	updateWaits  bool // it is a global task whose node is absent, or has yet to get its turn to catch up
 	stopFirst    bool // it has to stop before its successor starts
 	maySurge     bool // max_surge allows one more task
 }
@@ -53,6 +55,10 @@ func nextForSlot(facts slotFacts) slotAction {
 		// the task probably still runs and serves again once it is back [node_back_before_its_successors_serve].
 		// With at_most_one, a successor on another node would be the second task [at_most_one].
 		return doNothing
+	case facts.updateWaits:
+		// A successor couldn't start on an absent node. And nodes that return together would all replace their tasks at
+		// once, as no rollout paces them any more [absent_nodes_catch_up].
+		return awaitUpdate
 	case facts.unreachable:
 		// The node is down, so nobody can stop the task. Waiting for that, as the cases below would, leaves the slot
 		// empty for as long as the node is away. So this ignores the order and max_surge [node_lost_stop_first].

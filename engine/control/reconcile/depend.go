@@ -10,6 +10,7 @@ import (
 	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // A task isn't placed until the services in its depends_on are up. For example, web depends on db, which has 3
@@ -104,6 +105,9 @@ func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need tas
 	if have >= want {
 		return nil
 	}
+	if want > 1 { // a first start doesn't wait for absent nodes, as long as one task runs
+		want = max(want-s.countAwaitingNodes(other), 1)
+	}
 	// A task that has exited for good did start, but will never be ready. It only counts if the playbook declares the
 	// condition "started", not if `orch rollback --now` has set need.onlyStarted.
 	completed := completedSlots(s.view, other)
@@ -122,6 +126,16 @@ func (s *service) whyTooFewTasks(d *api.Dependency, other *api.Service, need tas
 		return phrase.DependencyPartly(have, want, why)
 	}
 	return why
+}
+
+// countAwaitingNodes returns how many slots of another service can't serve until an absent node returns.
+func (s *service) countAwaitingNodes(other *api.Service) (n int) {
+	for slot, tasks := range s.view.SlotTasks(other.Id) {
+		if !slices.ContainsFunc(tasks, s.isServing) && presence.OfSlot(s.view, other, slot) != nil {
+			n++
+		}
+	}
+	return n
 }
 
 // countRunning counts the tasks of another service that meet a need, up to limit. It also returns what is wrong with

@@ -24,6 +24,7 @@ func (s *service) slotFacts(slot *api.Slot, o occupants) slotFacts {
 	facts.upToDate = matchesSlot(o.incumbent, slot)
 	facts.unreachable = s.isUnreachable(o.incumbent)
 	facts.awaitsNode = facts.unreachable && (s.isTied(slot, o.incumbent) || s.mustEndFirst(o.incumbent))
+	facts.updateWaits = s.whyUpdateWaits(slot, o.incumbent) != nil
 	facts.stopFirst = s.isStopFirst(slot, o.others)
 	facts.maySurge = s.budget.extraTasks > 0
 	return facts

@@ -2,8 +2,8 @@ package reconcile
 
 import (
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // advanceHeld carries out a stop-first replacement, over several plans. The held task next gets a node and is prepared
@@ -100,6 +100,7 @@ func (s *service) lacksOnlyRoom(slot *api.Slot, t *api.Task) bool {
 
 // isWorthStoppingForRoom reports whether a successor could use a task's room, or nothing is lost by stopping the task.
 func (s *service) isWorthStoppingForRoom(t *api.Task) bool {
-	canStartThere := spec.RuntimeError(s.node(t.NodeId), s.svc.Spec.Task.Runtime) == ""
+	need := presence.Need{Runtime: s.svc.Spec.Task.Runtime, NewTasks: s.isGlobal()}
+	canStartThere := presence.Check(s.view, t.NodeId, need) == nil
 	return canStartThere || !s.isServing(t)
 }

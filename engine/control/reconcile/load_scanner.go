@@ -6,6 +6,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/presence"
 	"orch/engine/volume/place"
 )
 
@@ -90,7 +91,7 @@ func (sc *scanner) isSuitable(node string) bool {
 	suitable, known := sc.suitable[node]
 	if !known {
 		n := sc.view.Node(node)
-		isPresent := n != nil && n.Status != api.NodeDown
+		isPresent := presence.Check(sc.view, node, presence.Need{Runtime: sc.svc.Spec.Task.GetRuntime()}) == nil
 		suitable = isPresent && !sc.isDrained(n) && spec.CanRun(sc.svc.Spec, n)
 		sc.suitable[node] = suitable
 	}

@@ -114,6 +114,7 @@ type service struct {
 	homes        map[string]*place.Home        // homeOf, by slot id
 	dataRollback lazy[dataRollback]            // rollbackOfData
 	replaced     lazy[[]*api.Volume]           // commonStopWait
+	unproven     lazy[[]*api.Slot]             // countUnproven
 	paused       lazy[state.Pause]             // pause
 }
 

@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/presence"
 	"orch/internal/span"
 )
 
@@ -32,7 +33,7 @@ type Reload struct {
 	next     []*api.Task   // the tasks to ask now
 }
 
-// Reloading returns the progress of a service's reload. Tasks on nodes that are down are not waited for.
+// Reloading returns the progress of a service's reload. Tasks on absent nodes are not waited for.
 func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	target, isProven := v.Revision(svc, svc.Version)
 	if target == nil {
@@ -42,6 +43,7 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	tasks := slices.SortedStableFunc(slices.Values(v.TasksOf(svc.Id)), func(a, b *api.Task) int {
 		return state.CompareSlots(a.SlotId, b.SlotId)
 	})
+	need := needOfReload(v, svc, tasks)
 	var queued []*api.Task // they wait for their batch
 	live := 0
 	for _, t := range tasks {
@@ -53,12 +55,12 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 			continue
 		}
 		live++
-		if v.Node(t.NodeId).GetStatus() == api.NodeDown {
+		if t.NodeId != "" && presence.Check(v, t.NodeId, need) != nil {
 			continue
 		}
 		switch {
 		case t.Revision.GetId() == target.Id:
-			r.checkProgress(t, now)
+			r.checkProgress(t, v.Node(t.NodeId), now)
 		// Batches protect serving tasks from bad files. Neither proven files nor a task that isn't ready need that.
 		case isProven || !state.Ready(t):
 			r.next = append(r.next, t)
@@ -76,6 +78,18 @@ func Reloading(v state.View, svc *api.Service, now time.Time) Reload {
 	return r
 }
 
+// needOfReload returns what a node needs to take part in a reload. If no node can use the runtime, those that are up
+// have to try, or the files would count as proven although no task has loaded them.
+func needOfReload(v state.View, svc *api.Service, tasks []*api.Task) presence.Need {
+	need := presence.Need{Runtime: svc.Spec.Task.GetRuntime()}
+	for _, t := range tasks {
+		if state.Wanted(t) && t.Version == svc.Version && presence.Check(v, t.NodeId, need) == nil {
+			return need
+		}
+	}
+	return presence.Need{}
+}
+
 // isBatchDone reports whether all tasks that were asked so far have reloaded successfully, and none is about to be.
 func (r *Reload) isBatchDone() bool { return r.Waits == "" && r.Failure == "" && len(r.next) == 0 }
 
@@ -91,12 +105,13 @@ func (r *Reload) checkEnded(t *api.Task, svc *api.Service) {
 
 // checkProgress records what a task that should have the target still lacks. It has to load the files, and unless they
 // are proven, be ready with them and stay so.
-func (r *Reload) checkProgress(t *api.Task, now time.Time) {
+func (r *Reload) checkProgress(t *api.Task, node *api.Node, now time.Time) {
 	status := t.Status
 	if t.Revision.Since == nil || status.GetStartedAt() == nil {
 		return // it was created with these files (no Since), or gets them when it starts
 	}
-	deadline := t.Revision.Since.AsTime().Add(reloadTimeout)
+	// The time in which its node was down doesn't count.
+	deadline := span.Later(t.Revision.Since.AsTime(), node.GetStatusSince().AsTime()).Add(reloadTimeout)
 	isOverdue := !now.Before(deadline)
 	if status.Revision != r.target.Id {
 		switch {

@@ -19,6 +19,10 @@ func (s *step) adopt(op *api.Op) {
 		s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
 		return
 	}
+	// The slots on absent nodes stay in the surge, which is dropped in the end. At least one has to be ready.
+	if present := filter(group, func(slot *api.Slot) bool { return !s.isLeftOut(slot) }); len(present) > 0 {
+		group = present
+	}
 	for _, slot := range group {
 		if t := s.wantedTask(slot.Id, s.target()); !state.IsServingReachable(t) {
 			s.refuse(op, fmt.Sprintf("%s isn't ready%s", Short(slot.Id), s.because(t)))

@@ -56,6 +56,7 @@ func (s *step) begin(op *api.Op) {
 		s.markDone(op)
 	case api.OpSucceed:
 		s.markDone(op)
+		s.updateAbsentSlots()
 		s.out.Outcome = api.OutcomeSucceeded
 		if s.rollout.Phase == api.PhaseRollback {
 			s.out.Outcome = api.OutcomeRolledBack

@@ -12,7 +12,7 @@ import (
 // must decide in the same way each time, so it sees this record instead of the state. A slot is where its newest live
 // task is, and only the fields that strategies can read are copied.
 func (s *step) recordSlots(op *api.Op) {
-	op.Replicas = int32(len(s.regularSlots()))
+	op.Replicas = int32(len(s.participants()))
 	op.Places = map[string]string{}
 	seen := map[string]bool{}
 	for _, slot := range s.slotsForStrategy() {
@@ -42,10 +42,10 @@ func (s *step) recordSlots(op *api.Op) {
 // strategies get the slots by number, as they may rely on that order.
 func (s *step) slotsForStrategy() []*api.Slot {
 	if !OnlyReplacesSlots(s.rollout.Policy) || s.rollout.Policy.GetOrder() != api.OrderStopFirst {
-		return s.regularSlots()
+		return s.participants()
 	}
 	var broken, others []*api.Slot
-	for _, slot := range s.regularSlots() {
+	for _, slot := range s.participants() {
 		if s.isBroken(slot) {
 			broken = append(broken, slot)
 		} else {

@@ -47,7 +47,7 @@ func (s *step) fitsElsewhere(t *api.Task) bool {
 	}
 	_, faults := s.view.FailuresByNode(s.svc.Id, t.Version) // how many tasks each host can't start, by node id
 	return slices.ContainsFunc(s.view.Nodes(), func(n *api.Node) bool {
-		if faults[n.Id] > 0 || !takesTasks(n) || !spec.CanRun(s.svc.Spec, n) {
+		if faults[n.Id] > 0 || !s.takesTasks(n.Id) || !spec.CanRun(s.svc.Spec, n) {
 			return false
 		}
 		// Slots that share a volume form a group, and the node has to suit all of them.

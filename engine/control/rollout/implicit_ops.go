@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -82,10 +83,17 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 	if last.Engine && last.Kind == api.OpWaitHealthy && !last.Ok {
 		return s.failOp(last.Reason)
 	}
-	if rest := s.outdatedSlots(); len(rest) > 0 {
+	if rest := filter(s.outdatedSlots(), s.takesPart); len(rest) > 0 {
 		batch, turn := s.turns().first(rest) // all at once, except that the holders of roles go last
-		// The holder of a role is only replaced once the candidates for that role are healthy.
-		if turn != turnOfOthers {
+		cameLater := func(slot *api.Slot) bool { return !slices.Contains(journal[0].Slots, slot.Id) }
+		isCatchUp := s.isGlobal() && slices.ContainsFunc(batch, cameLater)
+		if isCatchUp { // nodes that have returned must not all replace their tasks at once
+			size, _ := spec.BatchSize(s.rollout.Policy.GetParallelism(), len(s.regularSlots())) // it was validated
+			batch = batch[:min(max(size, 1), len(batch))]
+		}
+		// Each such batch waits for the one before it. And the holder of a role is only replaced once the candidates
+		// for that role are healthy.
+		if isCatchUp || turn != turnOfOthers {
 			if op := s.awaitUpdated(journal); op != nil {
 				return op
 			}
@@ -97,6 +105,9 @@ func (s *step) finish(journal []*api.Op, succeed *api.Op) *api.Op {
 		return &api.Op{Kind: api.OpDrop, Group: s.surgeSlots()[0].Group, Engine: true}
 	}
 	if op := s.awaitUpdated(journal); op != nil {
+		return op
+	}
+	if op := s.awaitProof(); op != nil {
 		return op
 	}
 	// A full promotion has skipped the monitoring of its batches, so it ends with one short wait for all tasks.

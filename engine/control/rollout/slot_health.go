@@ -6,6 +6,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // A wait for health judges each of its slots by the slot's task of the target version. The slot has failed if such a
@@ -46,6 +47,9 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 	if t == nil && s.hasCompleted(id) {
 		return slotHealth{verdict: slotDone}
 	}
+	if s.isLeftOut(slot) {
+		return slotHealth{verdict: slotDone}
+	}
 	if s.isStranded(id, t) {
 		if s.isDataOutOfReach() {
 			return s.notReady(state.Latest(s.view.TasksIn(id)), time.Time{})
@@ -53,6 +57,9 @@ func (s *step) examineSlot(op *api.Op, id string, failuresSince, waitsSince time
 		return slotHealth{verdict: slotDone}
 	}
 	if !state.IsServingReachable(t) {
+		if absence := s.absenceOf(slot); absence != nil && t == nil {
+			return s.examineAbsent(op, absence, waitsSince)
+		}
 		return s.examineUnready(op, t, waitsSince)
 	}
 	if healthyAt := s.endOfDuration(op, state.ReadySince(t, s.now)); s.now.Before(healthyAt) {
@@ -77,6 +84,14 @@ func (s *step) examineUnready(op *api.Op, t *api.Task, waitsSince time.Time) slo
 		why += UnlikeCompose
 	}
 	return slotHealth{verdict: slotFailed, why: why}
+}
+
+// examineAbsent is like examineUnready for a slot that gets no task until its node returns.
+func (s *step) examineAbsent(op *api.Op, absence *presence.Absence, waitsSince time.Time) slotHealth {
+	if deadline := s.readyDeadline(op, nil, waitsSince); s.now.Before(deadline) {
+		return slotHealth{verdict: slotWaiting, why: "isn't ready: " + absence.String(), until: deadline}
+	}
+	return slotHealth{verdict: slotFailed, why: "wasn't ready in time: " + absence.String()}
 }
 
 // UnlikeCompose follows the reason why a task from a Compose file runs, but doesn't become ready.

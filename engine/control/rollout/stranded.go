@@ -6,17 +6,18 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // Suppose that an operator rolls web back while node a is down, and web.1 can only run there. The rollback gives web.1
 // its version, but doesn't wait for it. A slot that has merely lost its room during the rollback isn't stranded, and
 // is waited for.
 
-// isStranded reports whether an operator's rollback skips a slot: its node is cut off, or it has no node to
+// isStranded reports whether a rollback skips a slot: its node is cut off, or it has no node to
 // return to and finds no other. Waiting for it would keep the bad version in all other slots. t is its task of the
 // target version, or nil.
 func (s *step) isStranded(slot string, t *api.Task) bool {
-	if !IsRevert(s.rollout) {
+	if !state.IsGoingBack(s.rollout) {
 		return false
 	}
 	if t == nil {
@@ -54,7 +55,7 @@ func (s *step) isFormerNodeGone(slot string) bool {
 	if len(nodeOfSlot) == 0 {
 		return false // no slot had a node, so waiting keeps the bad version nowhere
 	}
-	return s.view.Node(nodeOfSlot[slot]).GetStatus() != api.NodeUp // also if it had no node, or that was removed
+	return presence.Check(s.view, nodeOfSlot[slot], presence.Need{}) != nil // also if it had no node
 }
 
 // isDataOutOfReach reports whether a service has data, and all of its slots are stranded. Its rollback then waits,

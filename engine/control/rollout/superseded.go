@@ -16,6 +16,10 @@ func (s *step) cancelSupersededUpdates() {
 		if old == nil {
 			continue
 		}
+		isCatchingUp := s.isGlobal() && slot.Version == s.rollout.FromVersion
+		if isCatchingUp && s.wantedTask(slot.Id, slot.Version) == nil {
+			continue // it has no extra task yet
+		}
 		slot = proto.CloneOf(slot)
 		slot.Version, slot.RolloutId = old.Version, old.RolloutId
 		slot.Order = api.OrderStartFirst

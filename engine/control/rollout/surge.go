@@ -29,7 +29,7 @@ func (s *step) groupOf(name string) []*api.Slot {
 // Existing ones stay. The op stays open until there are free slots for all.
 func (s *step) resizeSurge(op *api.Op) {
 	existing := s.groupOf(op.Group)
-	want := int(op.Count)
+	want := s.fitSurgeToPresent(int(op.Count), existing)
 	inOtherSurges := len(s.surgeSlots()) - len(existing)
 	if why := s.whySurgeIsRefused(inOtherSurges + want); why != "" {
 		s.refuse(op, why)
@@ -54,6 +54,12 @@ func (s *step) resizeSurge(op *api.Op) {
 	}
 	s.cancelSupersededUpdates()
 	op.Slots = append(op.Slots, ids(existing)...)
+	s.addSurgeSlots(op, keys)
+	s.markDone(op)
+}
+
+// addSurgeSlots creates slots in the surge of an op, and lists them there.
+func (s *step) addSurgeSlots(op *api.Op, keys []string) {
 	for _, key := range keys {
 		slot := &api.Slot{
 			Id: state.SlotID(s.svc.Id, key), ServiceId: s.svc.Id, Key: key,
@@ -62,7 +68,6 @@ func (s *step) resizeSurge(op *api.Op) {
 		op.Slots = append(op.Slots, slot.Id)
 		s.out.Slots = append(s.out.Slots, slot)
 	}
-	s.markDone(op)
 }
 
 // countNodesFor returns on how many nodes a surge of a global service could run. A node has room for only one surge.
@@ -118,7 +123,7 @@ func (s *step) freeKeys(n int) []string {
 		return s.freePartnerKeys(s.slotsForTwins(), taken, n)
 	}
 	if s.svc.Spec.Mode == api.ModeGlobal {
-		return s.freePartnerKeys(s.regularSlots(), taken, n)
+		return s.freePartnerKeys(s.participants(), taken, n)
 	}
 	var keys []string
 	for i := 1; len(keys) < n; i++ {

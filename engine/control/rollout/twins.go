@@ -8,6 +8,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/presence"
 	"orch/engine/volume/place"
 )
 
@@ -84,7 +85,7 @@ func (s *step) whyResourcesForbidSurge() string {
 func (s *step) slotsForTwins() []*api.Slot {
 	isUpdated := func(slot *api.Slot) bool { return slot.Version == s.target() }
 	// A twin has to run on the node with its slot's data.
-	isBlocked := func(slot *api.Slot) bool { return !takesTasks(s.view.Node(slot.NodeId)) }
+	isBlocked := func(slot *api.Slot) bool { return !s.takesTasks(slot.NodeId) }
 	turns := s.turns()
 	return slices.SortedStableFunc(slices.Values(s.regularSlots()), func(a, b *api.Slot) int {
 		return cmp.Or(
@@ -105,6 +106,6 @@ func falseFirst(a, b bool) int {
 	return -1
 }
 
-func takesTasks(n *api.Node) bool {
-	return n.GetStatus() == api.NodeUp && n.GetAvailability() == api.NodeActive
+func (s *step) takesTasks(nodeID string) bool {
+	return presence.Check(s.view, nodeID, presence.ToStart(s.svc.Spec)) == nil
 }

@@ -30,10 +30,15 @@ func (s *step) beginWaitHealthy(op *api.Op) {
 // evaluateWaitHealthy ends a wait once each of its slots has served the target version for the op's duration or has
 // failed. It ends it early if too many have failed.
 func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
+	if s.isSurgeLeftOut(op) {
+		s.moveSurge(op)
+		return time.Time{}
+	}
 	batch := s.examine(op)
 	// Slots of earlier batches may have begun to crash. That check reads all slots, so it is left to the wait's end.
 	if len(batch.waiting) == 0 {
 		s.addCrashLoops(batch.failed)
+		s.addLostNodes(batch.failed)
 	}
 	tooManyFailed := len(batch.failed) > max(int(op.MaxFailed), 0)
 	if len(batch.waiting) > 0 && !tooManyFailed {

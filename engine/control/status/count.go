@@ -45,6 +45,10 @@ func (s *summary) count() {
 	s.Want = s.countWanted(slots)
 	servedByTwin := s.findServedByTwin(slots)
 	for _, each := range slots {
+		if s.leftOut[each.slot.Id] != nil && !s.isFromEarlierPlacement(each.slot) {
+			s.Want--
+			continue
+		}
 		s.countSlot(each.slot, each.tasks, servedByTwin[each.slot.Id])
 	}
 }
@@ -109,6 +113,8 @@ func (s *summary) countSlot(slot *api.Slot, tasks []*api.Task, isServedByTwin bo
 		s.tally.upToDateSlots++ // also if it isn't regular: judge then finds that there are too many
 	case isRegular && state.IsScaledAway(latest): // the count has risen again while the task drains
 		s.noteOldTask(latest)
+	case s.Mode == api.ModeGlobal && !found.updated:
+		s.noteOutdatedTask(WaitingOutdatedTask(slot, tasks))
 	case found.updated: // the new task is ready, and an older one is still there
 		for _, t := range tasks {
 			if t.Version != slot.Version && state.Live(t) {

@@ -53,6 +53,13 @@ func (s *summary) noteReason(t *api.Task) {
 	}
 }
 
+// noteOutdatedTask records why a global service's slot still runs an earlier version, if it is the first. t may be nil.
+func (s *summary) noteOutdatedTask(t *api.Task) {
+	if s.tally.waitForOldTask == "" && t != nil {
+		s.tally.waitForOldTask = fmt.Sprintf("%s still runs an earlier version: %s", t.SlotId, phrase.Reason(t.Wait))
+	}
+}
+
 // noteFailing records that a slot is in a crash loop, or that its live task t has waited past its deadline.
 func (s *summary) noteFailing(slot *api.Slot, t *api.Task, tasks []*api.Task) {
 	if t.Version != slot.Version { // it is about to be replaced, and says nothing about its successor

@@ -12,11 +12,11 @@ import (
 // Release returns the status of a stack for clients that wait for one of its releases: a later
 // release, or the end of the stack, doesn't count as success of that one. 0 is the newest release.
 func Release(v state.View, stack string, number uint64, now time.Time) *api.StackStatus {
-	return NarrowToRelease(v, Stack(v, stack, now), number)
+	return NarrowToRelease(v, Stack(v, stack, now), number, now)
 }
 
 // NarrowToRelease changes the result of Stack into the result of Release, and returns it.
-func NarrowToRelease(v state.View, s *api.StackStatus, number uint64) *api.StackStatus {
+func NarrowToRelease(v state.View, s *api.StackStatus, number uint64, now time.Time) *api.StackStatus {
 	if s == nil || number == 0 {
 		return s
 	}
@@ -27,6 +27,7 @@ func NarrowToRelease(v state.View, s *api.StackStatus, number uint64) *api.Stack
 	case s.Stopped:
 		return withOutcome(s, number, "stopped", "the stack was stopped")
 	case number == s.Release:
+		convergeWithoutAbsent(v, s, now)
 		return s
 	// Only the last few releases are kept, so a release that is gone counts as superseded.
 	case r == nil || r.Outcome == api.OutcomeSuperseded:

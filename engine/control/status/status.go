@@ -13,7 +13,7 @@ import (
 
 // Service returns the status of a service.
 func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
-	s := summarize(v, svc, now)
+	s := summarize(v, svc, nil, now)
 	if s.needsComposeHint() {
 		s.UnlikeCompose = true
 		s.Reason += rollout.UnlikeCompose
@@ -41,17 +41,18 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 }
 
 // Progress is like Service, but its only warning is about closed ports. That is cheaper, and enough to judge a release.
+// It leaves out the slots on absent nodes, which a release doesn't wait for.
 func Progress(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
-	s := summarize(v, svc, now)
+	s := summarize(v, svc, LeftOutOfRelease(v, svc), now)
 	s.Warning = s.closedPortsWarning()
 	return s.ServiceStatus
 }
 
 // summarize counts the tasks of a service, and derives its state from them and from what the nodes can serve.
-func summarize(v state.View, svc *api.Service, now time.Time) *summary {
+func summarize(v state.View, svc *api.Service, leftOut AbsentSlots, now time.Time) *summary {
 	s := &summary{
 		ServiceStatus: declaredStatus(v, svc),
-		view:          v, svc: svc, now: now, node: v.NodeFinder(),
+		view:          v, svc: svc, now: now, node: v.NodeFinder(), leftOut: leftOut,
 		closed: findClosed(v, publishedPorts(v, svc.Spec.Ports, svc.Spec.Routes)),
 	}
 	s.count()
@@ -64,11 +65,12 @@ func summarize(v state.View, svc *api.Service, now time.Time) *summary {
 // summary is the status of a service while it is being computed.
 type summary struct {
 	// The inputs never change:
-	view   state.View
-	svc    *api.Service
-	now    time.Time
-	node   func(id string) *api.Node
-	closed closedPorts
+	view    state.View
+	svc     *api.Service
+	now     time.Time
+	node    func(id string) *api.Node
+	closed  closedPorts
+	leftOut AbsentSlots // they are neither wanted nor counted
 
 	*api.ServiceStatus
 	tally    tally    // from count

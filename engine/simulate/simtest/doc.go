@@ -34,6 +34,9 @@
 //	    drain_stop_together drain_stop_after_a_move
 //	global: new nodes, removed nodes, constraints:
 //	    global global_with_constraint global_follows_nodes
+//	releases go on without absent nodes, which catch up later:
+//	    absent_nodes_catch_up absent_node_returns_during_a_canary absent_node_in_a_rollout
+//	    absent_node_in_a_first_release TestStrategiesGoOnWithoutAbsentNodes
 //	roles: dependents wait for one, and updates and rollbacks take its holder last:
 //	    role_dependency role_holder_last role_sole_holder_last
 //	rolling update: parallelism, delay, order:

@@ -16,6 +16,20 @@ import (
 	"orch/playbooks/eval"
 )
 
+// libraryStrategies has parameters for each of the library's strategies.
+var libraryStrategies = map[string]map[string]any{
+	"rollout.star:rolling":            {"parallelism": 2, "monitor": "1s", "delay": "1s"},
+	"rollout.star:canary":             {"count": 2, "bake": "2s", "promote": true, "hours": "Tue 12:00-15:00"},
+	"rollout.star:blue_green":         {"bake": "2s", "promote": true},
+	"rollout.star:progressive":        {"weights": []int{25, 50, 100}, "hold": "1m", "monitor": "1s"},
+	"rollout.star:one_zone_at_a_time": {"delay": "1s", "monitor": "1s", "first": []string{"1"}},
+	"rollout.star:rings":              {"first": []string{"1"}, "key": "node.labels.zone", "bake": "2s"},
+	"rollout.star:all_at_once":        {"monitor": "1s"},
+	"traffic.star:guarded":            {"patience": "2s", "standby": "2s"},
+	"traffic.star:weighted_canary":    {"weights": []int{25, 50}, "interval": "10s", "samples": 2},
+	"traffic.star:dark_launch":        {"bake": "2s", "promote": true, "mirror": "10%"},
+}
+
 // TestStrategiesSurviveAnyLeader kills the leader at each op boundary of each of the library's
 // strategies, once to continue by replay, once to restart the strategy from its first op: the
 // result is always the same, and min_available, max_surge and one task per slot and version hold
@@ -23,18 +37,7 @@ import (
 func TestStrategiesSurviveAnyLeader(t *testing.T) {
 	second := durationpb.New(time.Second)
 	strategies := &eval.Strategies{}
-	for name, params := range map[string]map[string]any{
-		"rollout.star:rolling":            {"parallelism": 2, "monitor": "1s", "delay": "1s"},
-		"rollout.star:canary":             {"count": 2, "bake": "2s", "promote": true, "hours": "Tue 12:00-15:00"},
-		"rollout.star:blue_green":         {"bake": "2s", "promote": true},
-		"rollout.star:progressive":        {"weights": []int{25, 50, 100}, "hold": "1m", "monitor": "1s"},
-		"rollout.star:one_zone_at_a_time": {"delay": "1s", "monitor": "1s", "first": []string{"1"}},
-		"rollout.star:rings":              {"first": []string{"1"}, "key": "node.labels.zone", "bake": "2s"},
-		"rollout.star:all_at_once":        {"monitor": "1s"},
-		"traffic.star:guarded":            {"patience": "2s", "standby": "2s"},
-		"traffic.star:weighted_canary":    {"weights": []int{25, 50}, "interval": "10s", "samples": 2},
-		"traffic.star:dark_launch":        {"bake": "2s", "promote": true, "mirror": "10%"},
-	} {
+	for name, params := range libraryStrategies {
 		if testing.Short() && name != "rollout.star:rolling" {
 			continue
 		}

@@ -4,6 +4,7 @@
 package presence
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -39,15 +40,19 @@ type Absence struct {
 	Why    *api.Phrase // a clause such as `node "n3" is down`
 }
 
-// String returns Why in words.
-func (a *Absence) String() string { return phrase.Text(a.Why) }
+// String returns the absence as a clause that names the node.
+func (a *Absence) String() string {
+	if a.Cause == Removed { // its phrase has no name
+		return fmt.Sprintf("node %q was removed", a.Name)
+	}
+	return phrase.Text(a.Why)
+}
 
 // Check returns why a node is absent from an operation, or nil if it takes part.
 func Check(v state.View, nodeID string, need Need) *Absence {
 	n := v.Node(nodeID)
 	if n == nil {
-		name := nameOfRemoved(v, nodeID)
-		return &Absence{nodeID, name, Removed, phrase.NodeRefuses(name, phrase.Quote("was removed"))}
+		return &Absence{nodeID, nameOfRemoved(v, nodeID), Removed, phrase.NodeRemoved}
 	}
 	absent := func(cause Cause, why *api.Phrase) *Absence {
 		return &Absence{nodeID, n.Name, cause, phrase.NodeRefuses(n.Name, why)}

@@ -1,0 +1,42 @@
+package together
+
+import "testing"
+
+// A release goes on without an absent node and names it, or is refused at once.
+func TestReleasesWithAnAbsentNode(t *testing.T) {
+	const needsDB = ` => error: nothing was changed: .* it needs db.1, but node "n2" `
+	for name, script := range map[string][]string{
+		"a global service": {
+			"deploy shop global", "wait 2m", "down n2", "wait 2m",
+			`orch service restart shop/monitor => (?s)reaches 2 of 3 nodes.*Converged.*monitor.*"n2" is down`,
+			"deploy shop global tag=2", "wait 2m",
+			`orch rollback shop => (?s)Converged.*monitor.*"n2" is down`,
+			"orch status shop => degraded", "up n2", "wait 2m", "orch status shop => 3/3",
+		},
+		"a global service on a paused node": {
+			"deploy shop global", "wait 2m", "orch node pause n2",
+			`orch service restart shop/monitor => (?s)Converged.*monitor.*"n2" is paused`,
+			"wait 20m", `orch status shop => "n2" is paused`, `orch doctor => (?s)monitor.*"n2" is paused`,
+			"orch node pause n1", "orch node pause n3",
+			"orch service restart shop/monitor => error: nothing was changed: .* is paused",
+		},
+		"a database whose node is down": {
+			"deploy shop db global migrate", "wait 2m", "orch volume move shop/data n2", "down n2", "wait 2m",
+			"orch service restart shop/db" + needsDB + "is down",
+			"orch service restart shop/web" + needsDB + "is down",
+			"orch secret rotate shop/password" + needsDB + "is down",
+			"deploy shop db global migrate upgrade" + needsDB + "is down",
+		},
+		"a database without Docker": {
+			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "stop-docker n2", "wait 2m",
+			"orch service restart shop/db" + needsDB + "can't use runtime",
+		},
+		"a replica that the release doesn't change": {
+			"deploy shop members", "wait 2m", "down n2", "wait 2m",
+			`orch service restart shop/web => (?s)Converged.*member.*"n2" is down`,
+			`orch service restart shop/member => error: nothing was changed: .*"n2" is down`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) { expectAll(t, script) })
+	}
+}
