@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -48,7 +49,7 @@ func TestGlobalServiceCanDoWithoutASickNode(t *testing.T) {
 	}
 	require.NoError(t, deploy("web:1"))
 	require.NoError(t, errors.Join(d.world.DockerHangs("b"), d.world.Settle()))
-	require.ErrorContains(t, deploy("web:2"), "or do without it: `orch node drain b`")
-	require.NoError(t, errors.Join(d.world.NodeSet("b", &api.SetNode{Availability: api.NodeDrain}), d.world.Settle()))
 	require.NoError(t, deploy("web:2"))
+	require.NoError(t, d.world.Advance(time.Minute))
+	require.Equal(t, api.OutcomeSucceeded, d.world.State.View().Release(d.stack.Name, 2).Outcome)
 }
