@@ -90,6 +90,12 @@ func DrainVolumes(n *api.Node) Request {
 	}}
 }
 
+// Waiting adds --wait to a drain.
+func (r Request) Waiting() Request {
+	r.command += " --wait"
+	return r
+}
+
 // RecoverNode is `orch volume recover --from`, for the node with a name. The node may have been removed.
 func RecoverNode(node string) Request {
 	return Request{command: "orch volume recover --from " + node, discardsData: true, run: func(t *Trial) error {

@@ -9,13 +9,23 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/volume"
 	"orch/internal/spelling"
 )
 
-// What operators ask for. All errors are of the type *state.Refusal.
+// What operators ask for. All errors are or wrap a *state.Refusal.
 
 func refuse(kind state.RefusalKind, format string, args ...any) error {
 	return &state.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}
+}
+
+// refuseNoBackup returns the refusal for a subject or a stack that has no backup yet.
+func refuseNoBackup(id string) error {
+	err := refuse(state.NotFound, "%q has no backup yet", id)
+	if api.IsStackName(id) {
+		err = refuse(state.NotFound, "stack %q has no backup yet", id)
+	}
+	return &volume.Refusal{Err: err, Situation: volume.NoBackup, Subject: id}
 }
 
 // findSubject returns a subject that has or should have backups. That includes one that only has a run left, or a
@@ -177,7 +187,7 @@ func (s *subject) requestChecks(
 		runs = append(runs, run)
 	}
 	if len(runs) == 0 {
-		return nil, refuse(state.NotFound, "%q has no backup yet; `orch backup run %[1]s` makes one", s.id)
+		return nil, refuseNoBackup(s.id)
 	}
 	return runs, nil
 }

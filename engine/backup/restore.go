@@ -35,7 +35,7 @@ func (r *Restoration) Changes() *api.ChangeBackups {
 }
 
 // Restore decides a request for a restore or a recovery. id is the id for a new operation, and by is the operator's
-// name. Errors are of the type *state.Refusal.
+// name. Errors are or wrap a *state.Refusal.
 func Restore(v state.View, r *api.RestoreVolumeRequest, id, by string, now time.Time) (*Restoration, error) {
 	return RestoreWith(v, r, Findings{}, id, by, now)
 }

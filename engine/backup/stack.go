@@ -134,7 +134,7 @@ func (all parts) startOrResume(
 		return nil, refuse(state.NotFound, "stack %q has no backup from %s or earlier; `orch backup ls %s` lists "+
 			"one volume's backups", r.Volume, r.At.AsTime().Format(time.RFC3339), all[0].id)
 	}
-	return nil, refuse(state.NotFound, "stack %q has no backup yet; `orch backup run %[1]s` makes one", r.Volume)
+	return nil, refuseNoBackup(r.Volume)
 }
 
 // stackRestoreInProgress returns the operation that already does what a request for a stack asks for, or nil.

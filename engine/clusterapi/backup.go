@@ -117,7 +117,7 @@ func (s *Server) changeBackups(
 	return s.decideAndPropose(ctx, api.StackOfSubject(subject), func(v state.View) (*api.Command, error) {
 		change, err := decide(v)
 		if err != nil || change == nil {
-			return nil, withRefusalCode(err)
+			return nil, withRefusalCode(withAdvice(v, err))
 		}
 		return backup.Command(change), nil
 	})

@@ -3,9 +3,11 @@ package clusterapi
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"connectrpc.com/connect"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 	"orch/engine/membership/enroll"
@@ -70,6 +72,9 @@ func refusedOrUnavailable(err error) error {
 	}
 	return enroll.Unavailable(err)
 }
+
+// withAdvice adds to the refusal of a request about volumes or backups what the operator can do instead.
+func withAdvice(v state.View, err error) error { return advice.On(v, time.Now()).Complete(err) }
 
 // withRefusalCode gives a refusal the code that clients act on. It returns other errors, and nil, as they are.
 func withRefusalCode(err error) error {

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/control"
 	"orch/engine/membership/enroll"
@@ -80,11 +81,12 @@ func (s *Server) checkRemovable(v state.View, n *api.Node) error {
 		if n.Availability == api.NodeDrain {
 			problem = "is being drained, but still has tasks"
 		}
-		return blocked("node %q %s: run `orch node drain %[1]s --volumes --wait` first; --force removes it "+
-			"immediately and stops its tasks", n.Name, problem)
+		drain := advice.On(v, time.Now()).OfferOrExplain(advice.DrainVolumes(n).Waiting(), "has to empty it first")
+		return blocked("node %q %s: %s; --force removes it immediately and stops its tasks",
+			n.Name, problem, advice.Text(drain))
 	}
 	if id := sleepingServiceOn(v, n); id != "" {
-		return blocked("service %s is asleep, and can only wake on node %q: let another node fit it, and run "+
+		return blocked("service %s is asleep, and can only wake on node %q: let another node fit it, then run "+
 			"`orch node drain %[2]s --volumes --wait`; --force removes the node anyway", id, n.Name)
 	}
 	// A node that was just demoted may still be among raft's members.

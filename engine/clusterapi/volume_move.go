@@ -62,7 +62,7 @@ func planMove(ctx context.Context, v state.View, m *api.MoveVolumeRequest, id st
 		r.To = n.Id
 	}
 	started, err := operation.Move(v, r, time.Now())
-	return started, withRefusalCode(err)
+	return started, withRefusalCode(withAdvice(v, err))
 }
 
 // volumeNodeID returns the id of a node by its name or id, or "" for "". It also finds a removed node that has the

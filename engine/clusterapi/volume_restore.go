@@ -30,7 +30,7 @@ func (s *Server) PlanVolumeRestore(
 	v := s.Store.View()
 	plan, err := backup.RestoreWith(v, r.Msg, found, previewOperationID, ca.From(ctx).ID, time.Now())
 	if err != nil {
-		return nil, withRefusalCode(err)
+		return nil, withRefusalCode(withAdvice(v, err))
 	}
 	return connect.NewResponse(describeRestore(v, plan)), nil
 }
@@ -53,7 +53,7 @@ func (s *Server) RestoreVolume(
 	err = s.decideAndPropose(ctx, receivingStack, func(v state.View) (*api.Command, error) {
 		plan, err := backup.RestoreWith(v, r.Msg, found, newOperationID(), ca.From(ctx).ID, time.Now())
 		if err != nil {
-			return nil, withRefusalCode(err)
+			return nil, withRefusalCode(withAdvice(v, err))
 		}
 		out = describeRestore(v, plan)
 		var filled []string

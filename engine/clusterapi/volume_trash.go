@@ -65,7 +65,7 @@ func (s *Server) commitDecision(
 	err = s.changeVolumes(ctx, r.Volume, func(v state.View) (*api.ChangeVolumes, error) {
 		c, err := decide(v, r, ca.From(ctx).ID, time.Now())
 		if err != nil {
-			return nil, refusedOrUnavailable(err)
+			return nil, refusedOrUnavailable(withAdvice(v, err))
 		}
 		out = describeVolumeChange(v, c)
 		if r.DryRun { // it proposes nothing, but is refused like the real request

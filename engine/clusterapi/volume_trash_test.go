@@ -182,9 +182,9 @@ func TestUndeleteWarnsOfANodeThatItsServiceCannotUse(t *testing.T) {
 func TestANodeWithDataIsNotRemoved(t *testing.T) {
 	d := newDiskDesk(t, simulate.New(), map[string]uint32{"a": state.CommandSet})
 	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"),
-		`volume "data" of s/db.1; `+"`orch node drain a --volumes` moves it")
+		`volume "data" of s/db.1; resolve this first: cannot move volume "s/data": the cluster has no other node`)
 	d.scale(0)
-	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "`orch volume export s/data`")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "`orch volume export s/data --node a`")
 	require.NoError(t, d.world.SetStack("s", api.StackRemove))
 	require.NoError(t, d.world.Advance(time.Minute))
 	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "`orch volume rm s/data --node a`")
@@ -199,7 +199,7 @@ func TestALostNodeWithBackups(t *testing.T) {
 	b := &api.Backup{Subject: "s/data", Id: "1", Target: "offsite", Copy: "a"}
 	require.NoError(t, d.world.ChangeBackups(&api.ChangeBackups{Put: []*api.Backup{b}}, nil))
 	require.NoError(t, d.world.NodeDown("a"))
-	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "run `orch volume recover s/data` first")
+	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "if it is gone for good, resolve this first")
 	require.ErrorContains(t, enroll.CheckNoVolumes(d.View(), "a"), "join it again under another name")
 
 	row := proto.CloneOf(d.View().CopyOn("s/data", "a"))

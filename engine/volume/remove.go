@@ -102,9 +102,8 @@ func Abandon(v state.View, r *api.VolumeRequest, by string, now time.Time) (*api
 	case len(live) == 0:
 		return nil, refuse(state.NotFound, "volume %q is in the trash already", r.Volume)
 	case len(lost) == 0:
-		return nil, refuse(state.InUse, "volume %q isn't lost: node %q is up and has it; `orch volume move "+
-			"%[1]s` takes it to another node, and `orch volume rm %[1]s` removes it once no service uses it",
-			r.Volume, live[0].NodeName)
+		return nil, NothingToAbandon.Refuse(live[0],
+			refuse(state.InUse, "volume %q isn't lost: node %q is up and has it", r.Volume, live[0].NodeName))
 	case len(lost) > 1:
 		return nil, refuseAmbiguous(lost)
 	}

@@ -11,7 +11,7 @@ import (
 	"orch/internal/spelling"
 )
 
-// How an operator's request names copies. All errors are of the type *state.Refusal.
+// How an operator's request names copies. All errors are or wrap a *state.Refusal.
 
 func refuse(kind state.RefusalKind, format string, args ...any) error {
 	return &state.Refusal{Kind: kind, Text: fmt.Sprintf(format, args...)}
@@ -119,8 +119,9 @@ func findTrashed(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	}
 	trashed := filter(found, (*api.Volume).InTrash)
 	if len(trashed) == 0 {
-		return nil, refuse(state.NotFound, "volume %q on node %q is not in the trash; `orch volume rm %[1]s` puts it "+
-			"there, and `orch volume ls --trash` lists what is", r.Volume, found[0].NodeName)
+		return nil, NotTrashed.Refuse(found[0], refuse(state.NotFound,
+			"volume %q on node %q is not in the trash, which `orch volume ls --trash` lists",
+			r.Volume, found[0].NodeName))
 	}
 	// Copies that are being purged, and then the snapshots of rollouts, are only meant if nothing else matches.
 	trashed = prefer(trashed, func(c *api.Volume) bool { return !isBeingPurged(c) })

@@ -126,7 +126,7 @@ func (r rig) refuses(want string, decide decision, id string, node ...string) {
 	r.Helper()
 	_, err := decide(r.view(), &api.VolumeRequest{Volume: id, Node: strings.Join(node, "")}, "ann", r.Now)
 	require.ErrorContains(r, err, want)
-	require.IsType(r, &state.Refusal{}, err)
+	require.ErrorAs(r, err, new(*state.Refusal))
 }
 
 func (r rig) same(want, got []string) {

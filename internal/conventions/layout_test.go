@@ -116,7 +116,9 @@ var may = map[string][]string{
 		"engine/api", "engine/spec", "engine/state", "engine/control/reconcile", "engine/control/rollout",
 	},
 
-	"engine/backup": {"engine/api", "engine/spec", "engine/state", "engine/volume/operation", "internal/spelling"},
+	"engine/backup": {
+		"engine/api", "engine/spec", "engine/state", "engine/volume", "engine/volume/operation", "internal/spelling",
+	},
 
 	"engine/advice": {
 		"engine/api", "engine/state", "engine/backup", "engine/volume", "engine/volume/drain",
@@ -170,7 +172,7 @@ var may = map[string][]string{
 	"engine/membership/datadir":    {"engine/api", "engine/security/ca", "engine/state"},
 	"engine/membership/enginepool": {"engine/security/ca"},
 	"engine/membership/enroll": {
-		"engine/volume",
+		"engine/volume", "engine/advice",
 		"engine/api", "engine/state", "engine/security/ca", "engine/security/seal", "engine/security/audit",
 	},
 	"engine/membership/fitness": {"engine/api", "engine/control/loop", "engine/state"},

@@ -37,9 +37,9 @@ on the last engine loses the cluster's stacks, releases and secrets for good.`,
 			}
 			err := cli.Report(cmd, o.leave(cmd, dir), "This host has left cluster %q.", m.GetClusterName())
 			if err == nil && !o.wasRemoved && !isLast {
-				fmt.Fprintf(cmd.ErrOrStderr(), "The cluster may still list it as a node that is down: remove it "+
-					"there with `orch node rm %s`.\nAny volumes stay on this host. To use them again, first join "+
-					"it under another name as a worker, and reapply its labels.\n", m.GetName())
+				fmt.Fprintf(cmd.ErrOrStderr(), "The cluster may still list it as a node that is down. Unless it holds "+
+					"data, remove it there with `orch node rm %s`.\nAny volumes stay on this host. To use them "+
+					"again, first join it under another name as a worker, and reapply its labels.\n", m.GetName())
 			}
 			return err
 		}),

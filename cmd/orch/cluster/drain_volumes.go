@@ -13,6 +13,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/volume/drain"
 )
@@ -54,7 +55,7 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 			list += ", unused"
 		}
 	}
-	list += fmt.Sprintf("\n`orch node drain %s --volumes` moves the volumes and their tasks to other nodes.", n.Name)
+	list += "\n" + wayToMoveVolumes(cmd.Context(), client, n)
 	if heldUp {
 		list += fmt.Sprintf("\n`orch node drain %s --stop` stops the tasks instead, as for a reboot.", n.Name)
 	}
@@ -65,6 +66,25 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 		return cli.Report(cmd, nil, "These volumes keep their tasks on %s:%s", n.Name, list)
 	}
 	return cli.Report(cmd, nil, "These volumes stay on %s:%s", n.Name, list)
+}
+
+// wayToMoveVolumes says how the volumes of a draining node get to other nodes, or what is in their way.
+func wayToMoveVolumes(ctx context.Context, client clients.Cluster, n *api.Node) string {
+	if n.Status != api.NodeUp {
+		return "They can't move while the node is down: `orch doctor` says how to go on."
+	}
+	nodes, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{Advice: true})
+	if err != nil {
+		return "Cannot tell whether they can move: " + clients.Explain(err)
+	}
+	steps := nodes.Advice[n.Id].GetSteps()
+	switch {
+	case len(steps) == 0: // an older engine tries nothing
+		return "`orch node drain " + n.Name + " --volumes` moves the volumes and their tasks to other nodes."
+	case steps[0].Command == "":
+		return "To move them with --volumes, " + advice.Text(steps...) + "."
+	}
+	return advice.Text(steps...) + "."
 }
 
 // moveVolumesOff moves the volumes of a node to others, one group after the other. A group that fails doesn't stop the
@@ -84,7 +104,7 @@ func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster
 			i = slices.IndexFunc(all, func(v *api.VolumeStatus) bool { return !tried[v.Id] })
 		}
 		if i < 0 {
-			return reportUnmoved(cmd, n, all, again)
+			return reportUnmoved(cmd, n, all)
 		}
 		request := &api.MoveVolumeRequest{Volume: all[i].Id, From: n.Id, MaxStop: o.maxStop.Duration, Force: o.force}
 		err = moveGroup(cmd, client, request, tried)
@@ -103,7 +123,7 @@ func (o *drainOptions) moveVolumesOff(cmd *cobra.Command, client clients.Cluster
 }
 
 // reportUnmoved names the volumes that could not be moved off a node. It returns an error if any of them is in use.
-func reportUnmoved(cmd *cobra.Command, n *api.Node, all []*api.VolumeStatus, again string) error {
+func reportUnmoved(cmd *cobra.Command, n *api.Node, all []*api.VolumeStatus) error {
 	var used []*api.VolumeStatus
 	for _, v := range all {
 		if !v.Unused {
@@ -117,8 +137,8 @@ func reportUnmoved(cmd *cobra.Command, n *api.Node, all []*api.VolumeStatus, aga
 	if len(used) == 0 {
 		return nil
 	}
-	return cli.Exit(1, fmt.Sprintf("orch: node %s still has %s %s: %s tries again",
-		n.Name, cli.Plural(len(used), "volume"), render.SizedVolumes(used...), again))
+	return cli.Exit(1, fmt.Sprintf("orch: node %s still has %s %s: fix the cause above, then repeat this command",
+		n.Name, cli.Plural(len(used), "volume"), render.SizedVolumes(used...)))
 }
 
 // moveGroup moves a volume with all that is tied to it, and adds their ids to tried.

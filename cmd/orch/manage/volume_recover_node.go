@@ -207,13 +207,16 @@ func (o *restoreOptions) recoverNode(cmd *cobra.Command, client clients.Cluster)
 		fmt.Fprintln(out, "The replicas are only filled once their tasks have a node, which may take a new server: "+
 			"see `orch ps`.")
 	}
+	summary := "The volumes of " + o.from + " are back"
+	removal := "run `orch node rm " + o.from + "`"
 	if len(n.unused) > 0 {
-		fmt.Fprintf(out, "The volumes of %s are back, except for those that no service uses: %s. If its host is gone "+
-			"for good, `orch node rm %[1]s --abandon-volumes` gives them up.\n", o.from, strings.Join(n.unused, ", "))
-	} else {
-		fmt.Fprintf(out, "The volumes of %s are back. If its host is gone for good, run `orch node rm %[1]s`.\n",
-			o.from)
+		summary += ", except for those that no service uses: " + strings.Join(n.unused, ", ")
+		removal = "`orch node rm " + o.from + " --abandon-volumes` gives them up"
 	}
+	if isNodeDown(ctx, client, o.from) { // otherwise it has only lost its data, or has been removed already
+		summary += ". If its host is gone for good, " + removal
+	}
+	fmt.Fprintln(out, summary+".")
 	return nil
 }
 

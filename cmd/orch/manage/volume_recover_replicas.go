@@ -23,6 +23,14 @@ func hasJustGoneDown(ctx context.Context, client clients.Cluster, node string) b
 	})
 }
 
+// isNodeDown reports whether the node with a name or id is known to be down.
+func isNodeDown(ctx context.Context, client clients.Cluster, node string) bool {
+	r, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
+	return err == nil && slices.ContainsFunc(r.Nodes, func(n *api.Node) bool {
+		return (n.Id == node || n.Name == node) && n.Status == api.NodeDown
+	})
+}
+
 // abandonWhenSafe gives up replicas as soon as the cluster allows that. It returns an error for each one that stays.
 func abandonWhenSafe(ctx context.Context, client clients.Cluster, rows []*api.Volume) (errs []error) {
 	started := time.Now()

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,33 +19,63 @@ func (c *dataCheck) wayToMove(svc *api.ServiceSpec, row *api.Volume) string {
 	if staying := usersOutside(c.nextGroups, row, eligible); len(staying) > 0 {
 		return namesOf(staying[:1]) + " needs it there, so keep the constraints"
 	}
-	if tied := usersOutside(c.oldGroups, row, eligible); len(tied) > 0 {
-		step := c.moveAdvice(row, eligible, advice.KeepOnlyAfterDeployment)
-		return "deploy constraints that let " + namesOf(tied) + " run on both nodes, then " + step
+	targets := filter(eligible, func(n *api.Node) bool { return c.copyOn(row, n) == nil })
+	// A move never replaces a copy.
+	needsMerge := len(eligible) > 0 && len(targets) == 0
+	laterStep := c.laterMove(row, targets)
+	if needsMerge {
+		laterStep = "keep one copy (" + advice.KeepOnlyAfterDeployment(c.copyOn(row, eligible[0])) + ")"
 	}
-	return c.moveAdvice(row, eligible, c.mergeAdvice) + " first"
+	tied := usersOutside(c.oldGroups, row, eligible)
+	switch {
+	case len(tied) > 0:
+		return "deploy constraints that let " + namesOf(tied) + " run on both nodes, then " + laterStep
+	case needsMerge:
+		return "keep one copy (" + c.mergeAdvice(c.copyOn(row, eligible[0])) + ") first"
+	case len(targets) == 0:
+		return "let a node meet the constraints, then " + laterStep
+	}
+	return c.moveFirst(row, targets...)
 }
 
-// moveAdvice says how an operator brings the data of a row to one of some nodes. keepOnly words a merge.
-func (c *dataCheck) moveAdvice(row *api.Volume, nodes []*api.Node, keepOnly func(*api.Volume) string) string {
-	copies := c.allCopies(row)
-	indexOfCopyOn := func(n *api.Node) int {
-		return slices.IndexFunc(copies, func(other *api.Volume) bool { return other.NodeId == n.Id })
+// moveFirst advises to move a row to the first of some nodes that can take it now, or says why none can.
+func (c *dataCheck) moveFirst(row *api.Volume, targets ...*api.Node) string {
+	trial := advice.On(c.view, time.Now())
+	var refusal error
+	for _, n := range targets {
+		if n == nil {
+			return "recover or abandon the data on the removed node first"
+		}
+		step, err := trial.Try(advice.Move(c.view, row, n), "")
+		if err == nil {
+			return advice.Text(step) + " first"
+		}
+		refusal = cmp.Or(refusal, err)
 	}
-	withoutCopy := filter(nodes, func(n *api.Node) bool { return indexOfCopyOn(n) < 0 })
-	if len(nodes) > 0 && len(withoutCopy) == 0 {
-		// Each of the nodes has a copy already, and a move never replaces one.
-		return "keep one copy (" + keepOnly(copies[indexOfCopyOn(nodes[0])]) + ")"
-	}
+	return fmt.Sprintf("move the volume once that is possible (%v)", refusal)
+}
+
+// laterMove names a move that can't be tried, because it needs another release or another node first.
+func (c *dataCheck) laterMove(row *api.Volume, targets []*api.Node) string {
 	destination := "NODE"
-	if len(withoutCopy) == 1 {
-		destination = withoutCopy[0].Name
+	if len(targets) == 1 {
+		destination = targets[0].Name
 	}
 	sourceFlag := ""
-	if len(copies) > 1 {
+	if len(c.allCopies(row)) > 1 {
 		sourceFlag = " --node " + c.ledger.NodeName(row)
 	}
 	return fmt.Sprintf("run `orch volume move %s %s%s`", row.Id, destination, sourceFlag)
+}
+
+// copyOn returns the copy of a row's volume that is on a node, or nil.
+func (c *dataCheck) copyOn(row *api.Volume, n *api.Node) *api.Volume {
+	for _, other := range c.allCopies(row) {
+		if other.NodeId == n.Id {
+			return other
+		}
+	}
+	return nil
 }
 
 // mergeAdvice says how to make a row the only copy of its volume.

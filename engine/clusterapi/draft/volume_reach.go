@@ -97,9 +97,9 @@ func (c *dataCheck) checkNear(slot place.Member, row *api.Volume, anchor *api.Se
 	}
 	anchorNode := c.ledger.NodeName(anchorRows[0])
 	c.refuse(slot.Service.Origin, "service %q: %s of %s is on node %q, and that of %s on node %q, "+
-		"so it can't run near that: run `orch volume move %s %s` first, or leave out near",
+		"so it can't run near that: %s, or leave out near",
 		slot.Service.Name, describeRow(row), c.slotOf(slot.Service, slot.Key), c.ledger.NodeName(row),
-		c.slotOf(anchor, slot.Key), anchorNode, row.Id, anchorNode)
+		c.slotOf(anchor, slot.Key), anchorNode, c.moveFirst(row, c.view.Node(anchorRows[0].NodeId)))
 }
 
 // copyUsedSince returns a copy that has taken the place of a slot's own, or nil. For example, db ran as a replica on

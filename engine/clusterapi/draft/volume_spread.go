@@ -48,8 +48,9 @@ func (c *dataCheck) reportSpreadData(group *place.Group) {
 		stays, moves := rows[0], rows[1]
 		target := c.ledger.NodeName(stays)
 		c.refuseUnless(existedBefore, origin,
-			"%s, but %s is on node %q and %s on node %q: run `orch volume move %s %s` first",
-			sharing, describeRow(stays), target, describeRow(moves), c.ledger.NodeName(moves), moves.Id, target)
+			"%s, but %s is on node %q and %s on node %q: %s",
+			sharing, describeRow(stays), target, describeRow(moves), c.ledger.NodeName(moves),
+			c.moveFirst(moves, c.view.Node(stays.NodeId)))
 	case existedBefore || split.isSharedAlready || c.canJoinAnyCopy(group, split):
 		c.warn("%s, but the nodes %s each have a copy of %s, and tasks only see the one on their "+
 			"node; %s, or set it to \"one\" to see how to merge them",

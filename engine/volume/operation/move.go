@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // defaultMaxStop leaves a margin to the 30 s for which ingress holds requests.
@@ -140,8 +141,8 @@ func updateMove(v state.View, op *api.VolumeOperation, r MoveRequest) *Started {
 func checkSource(v state.View, g group, asked *api.Volume) error {
 	source := v.Node(asked.NodeId)
 	if source == nil {
-		return fmt.Errorf("its node %q was removed; let the node join again, restore a backup with "+
-			"`orch volume import`, or give the data up with `orch volume abandon %s`", asked.NodeName, asked.Id)
+		return volume.Lost.Refuse(asked, fmt.Errorf("its node %q was removed; let the node join again, or load an "+
+			"archive with `orch volume import`", asked.NodeName))
 	}
 	if err := checkAgent(source); err != nil {
 		return err
@@ -151,10 +152,14 @@ func checkSource(v state.View, g group, asked *api.Volume) error {
 		if why == "" {
 			continue
 		}
-		if row.Id == asked.Id {
-			return fmt.Errorf("it %s", why)
+		err := fmt.Errorf("it %s", why)
+		if row.Id != asked.Id {
+			err = fmt.Errorf("it is tied to %q, which %s", row.Id, why)
 		}
-		return fmt.Errorf("it is tied to %q, which %s", row.Id, why)
+		if row.Missing {
+			return volume.Lost.Refuse(row, err)
+		}
+		return err
 	}
 	if u := g.globalUser(); u != nil { // only a volume can tie such a slot to a group, so it has one
 		return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
@@ -171,8 +176,8 @@ func whyImmovable(v state.View, row *api.Volume) string {
 	case v.DeclarationOf(row) == state.Unpinned:
 		return "is the same on every node, as its stack declares it, so its tasks don't follow a new copy"
 	case row.Missing:
-		return fmt.Sprintf("is missing on node %q; put it back, restore a backup with `orch volume import`, or "+
-			"give it up with `orch volume abandon %s`", row.NodeName, row.Id)
+		return fmt.Sprintf("is missing on node %q; put it back, or load an archive with `orch volume import`",
+			row.NodeName)
 	case row.Unowned:
 		return fmt.Sprintf("belongs to no cluster; run `orch volume adopt %s` first", row.Id)
 	case row.Outdated:

@@ -9,6 +9,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // A recovery restores data that is lost: its node is down or removed, or reports it as missing. For example, db.1 had
@@ -32,8 +33,8 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 		return nil, err
 	}
 	if !IsLost(v, row) {
-		return nil, refuse(state.InUse, "volume %q isn't lost: node %q is up and has it; `orch volume restore %[1]s` "+
-			"replaces its data with a backup", row.Id, row.NodeName)
+		return nil, volume.NothingToRecover.Refuse(row,
+			refuse(state.InUse, "volume %q isn't lost: node %q is up and has it", row.Id, row.NodeName))
 	}
 	g, intact := lostWith(v, row)
 	// CanRefill holds for a replica of a database whose other members still have their data.
@@ -62,9 +63,8 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 
 // newerReplicas returns why a lost replica doesn't get its backup: its peers would follow it back in time.
 func newerReplicas(row *api.Volume) error {
-	return fmt.Errorf("other replicas of %q have newer data than its backup: `orch volume abandon --replicas --node "+
-		"%s` lets them fill an empty volume; if all of them should return to the backup, run `orch volume restore "+
-		"%[1]s` after that", row.Id, row.NodeName)
+	return volume.Lost.Refuse(row, fmt.Errorf("other replicas of %q have newer data than its backup (to return all of "+
+		"them to the backup, restore the volume after they have refilled it)", row.Id))
 }
 
 // lostWith returns the group of a lost row, with only the rows that are lost. If the node is up and only some volumes

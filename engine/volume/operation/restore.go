@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // Starts restores, once package backup has chosen the backup and the row. A restore fills a new generation while the
@@ -102,8 +103,8 @@ func groupToRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 		return group{}, nil, fmt.Errorf("its node %q is down or was removed, and %w", row.NodeName, newerReplicas(row))
 	}
 	if source.GetStatus() != api.NodeUp {
-		return group{}, nil, fmt.Errorf("its node %q is down or was removed; bring the node back or, if it is gone "+
-			"for good, run `orch volume recover %s`", row.NodeName, row.Id)
+		return group{}, nil, volume.Lost.Refuse(row,
+			fmt.Errorf("its node %q is down or was removed; bring the node back", row.NodeName))
 	}
 	if r.Node == "" || r.Node == source.Id {
 		return groupOfRow(v, row), source, firstError(checkAgent(source), checkCanFill(source, r.Content))

@@ -180,14 +180,14 @@ func TestRestoreIsRefused(t *testing.T) {
 		expectError(t, err, test.want)
 	}
 	_, err := c.askRecover("")
-	expectError(t, err, "isn't lost: node \"n1\" is up and has it; `orch volume restore shop/data`")
+	expectError(t, err, "isn't lost: node \"n1\" is up and has it")
 	c.lose("data")
 	_, err = c.askRecover("n2")
 	expectError(t, err, "recover it there")
 
 	c.down("n1")
 	_, err = c.askRestore("shop/data", "n2")
-	expectError(t, err, "run `orch volume recover shop/data`")
+	expectError(t, err, "is down or was removed")
 	_, err = c.askRecover("", "wal", "/srv/x")
 	expectError(t, err, "run `orch volume abandon shop//srv/x --node n1` and `orch volume abandon shop/wal --node n1`")
 }

@@ -64,13 +64,13 @@ func firstError(errs ...error) error { return cmp.Or(errs...) }
 
 // cannot returns the refusal of an operation that the state of the cluster doesn't allow now.
 func cannot(verb, id string, why error) error {
-	return refuse(state.InUse, "cannot %s volume %q: %v", verb, id, why)
+	return volume.Reword(why, refuse(state.InUse, "cannot %s volume %q: %v", verb, id, why))
 }
 
 // refuseUnknown returns the refusal for a volume that has no row outside the trash.
 func refuseUnknown(v state.View, id string) error {
-	if len(v.Copies(id)) > 0 {
-		return refuse(state.NotFound, "volume %q is in the trash; `orch volume undelete %s` brings it back", id, id)
+	if copies := v.Copies(id); len(copies) > 0 {
+		return volume.Trashed.Refuse(copies[0], refuse(state.NotFound, "volume %q is in the trash", id))
 	}
 	return volume.Unknown(v, id)
 }

@@ -1,0 +1,79 @@
+package advice
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/volume"
+)
+
+// Complete adds the next steps to a *volume.Refusal. It returns other errors, and nil, as they are.
+func (t Trial) Complete(err error) error {
+	refusal, ok := errors.AsType[*volume.Refusal](err)
+	if !ok {
+		return err
+	}
+	steps := t.forRefusal(refusal)
+	if len(steps) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, Text(steps...))
+}
+
+func (t Trial) forRefusal(r *volume.Refusal) []*api.AdviceStep {
+	row := r.Row
+	switch r.Situation {
+	case volume.NothingToAbandon:
+		move := t.Offer(Move(t.view, row, nil), "takes it to another node")
+		return append(move, t.Offer(RemoveVolume(row.Id, row.NodeName), "removes it")...)
+	case volume.NothingToRecover:
+		restore := &api.RestoreVolumeRequest{Volume: row.Id}
+		if len(liveCopies(t.view, row.Id)) > 1 {
+			restore.From = row.NodeName
+		}
+		return t.Offer(Restore(restore), "replaces its data with a backup")
+	case volume.Lost:
+		return t.IfLost(row)
+	case volume.Trashed:
+		return []*api.AdviceStep{t.OfferOrExplain(Undelete(&api.VolumeRequest{Volume: row.Id}), "brings it back")}
+	case volume.NotTrashed:
+		return t.Offer(RemoveVolume(row.Id, row.NodeName), "moves it to the trash")
+	case volume.NoBackup:
+		return []*api.AdviceStep{t.OfferOrExplain(RunBackup(r.Subject, ""), "makes one")}
+	}
+	return nil
+}
+
+// BeforeRemoval returns how to save the data that keeps a node from being removed.
+func (t Trial) BeforeRemoval(n *api.Node) []*api.AdviceStep {
+	if n.Status == api.NodeUp {
+		return t.evacuate(n)
+	}
+	steps, _, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
+	if refusal != nil {
+		steps = append(steps, obstacle(refusal))
+	}
+	return If("if it is gone for good", steps...)
+}
+
+// evacuate lists the ways to get the data off a node that is up. It names one volume of each kind as an example.
+func (t Trial) evacuate(n *api.Node) (steps []*api.AdviceStep) {
+	rows := t.blockingRemoval(n)
+	if i := slices.IndexFunc(rows, func(row *api.Volume) bool { return !row.PerNode }); i >= 0 {
+		steps = append(steps, t.OfferOrExplain(DrainVolumes(n), "moves it to other nodes"))
+		steps = append(steps, t.Offer(Move(t.view, rows[i], nil), "moves one volume")...)
+		steps = append(steps, manual("`orch volume export %s --node %s` saves a copy", rows[i].Id, n.Name)...)
+	}
+	if i := slices.IndexFunc(rows, (*api.Volume).GetPerNode); i >= 0 {
+		steps = append(steps, manual("the volumes of global services don't move, but `orch volume export %s "+
+			"--node %s` saves a copy", rows[i].Id, n.Name)...)
+	}
+	for _, row := range rows {
+		if step, err := t.Try(RemoveVolume(row.Id, n.Name), "removes one that isn't needed"); err == nil {
+			return append(steps, step)
+		}
+	}
+	return steps
+}
