@@ -99,6 +99,9 @@ func (k connection) Do(r *http.Request) (*http.Response, error) {
 	}()
 	response := <-w.started
 	response.Body = body
+	if response.StatusCode != http.StatusOK {
+		k.c.rejections.Add(1)
+	}
 	return response, nil
 }
 

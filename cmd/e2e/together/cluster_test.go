@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -52,6 +53,9 @@ type cluster struct {
 	called     map[string]bool // the methods of the API
 	story      []string
 	fault      error // the first one
+
+	proposals  atomic.Int64 // by handlers
+	rejections atomic.Int64 // calls of the API that have returned an error
 
 	keptKeys map[string]bool // the stacks whose own value of "key" no preview has had
 
@@ -265,6 +269,7 @@ func (s store) Propose(ctx context.Context, command *api.Command) (state.Result,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.caller, command.Time = requestOf(ctx), nil
+	c.proposals.Add(1)
 	r, err := c.Propose(command)
 	c.caller = request{}
 	c.notify()

@@ -1,4 +1,4 @@
-// Package together has one property over the whole product, for the faults that lie between two features.
+// Package together has properties over the whole product, for the faults that lie between two features.
 //
 // It runs the real commands, the real handlers of the API and the leader's real decisions against the simulated nodes
 // of package simulate, on the clock of testing/synctest. A case is a script of commands, faults and waits, drawn at
@@ -10,6 +10,9 @@
 //     data. No client of the database runs across the restore of its stack, or across the reversal.
 //   - One command reverses the restore of a stack, even if its tasks don't become ready.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
+//   - Each of doctor's steps is accepted, after those that come before it. One without a condition changes its finding.
+//     Its advice names no other command that the state can refuse.
+//   - A refusal doesn't advise the command that was refused. What a command advises for now is accepted.
 //   - After each line, health is what the agents run, once they have had a turn to report it. What isn't well has a
 //     cause, and what doesn't move isn't called progressing.
 //   - After each line, `orch status`, the web UI, doctor and the metrics show what verdict.Table says.

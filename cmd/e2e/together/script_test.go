@@ -35,6 +35,10 @@ func (c *cluster) run(line string) (output string, err error) {
 	c.line = line
 	defer c.checkViews()
 	defer c.checkVerdicts()
+	if rest, ok := strings.CutPrefix(line, "follow "); ok {
+		c.follow(rest)
+		return "", nil
+	}
 	line, isHasty := strings.CutSuffix(line, " &")
 	operator := admin
 	if rest, ok := strings.CutPrefix(line, team+": "); ok {
@@ -44,6 +48,15 @@ func (c *cluster) run(line string) (output string, err error) {
 	if c.check(err); err != nil || c.happen(words[0], words[len(words)-1]) {
 		return "", nil
 	}
+	output, err = c.await(operator, words, isHasty)
+	if !isHasty {
+		c.advance(30 * time.Second)
+	}
+	return output, err
+}
+
+// await runs a command until it ends, or the operator interrupts it.
+func (c *cluster) await(operator string, words []string, isHasty bool) (output string, err error) {
 	ctx, interrupt := context.WithCancel(clients.WithClient(context.Background(), c.client(operator)))
 	var out strings.Builder
 	done := make(chan error, 1)
@@ -63,9 +76,6 @@ func (c *cluster) run(line string) (output string, err error) {
 		fmt.Fprintln(&out, "error:", clients.Explain(err))
 	}
 	c.tell("  > %s", out.String())
-	if !isHasty {
-		c.advance(30 * time.Second)
-	}
 	return out.String(), err
 }
 
