@@ -73,7 +73,8 @@ func (s *Server) listCopies(
 	markHistories(v, out.Volumes)
 	for _, status := range out.Volumes {
 		status.RenamedTo = idAfterRename(v, status.Id) // a rename doesn't change the id
-		status.Retry = advice.On(v, time.Now()).Retry(status.Row)
+		trial := advice.On(v, time.Now())
+		status.Retry = cmp.Or(trial.Retry(status.Row), trial.Undo(status.Row))
 	}
 	slices.SortStableFunc(out.Volumes, func(a, b *api.VolumeStatus) int {
 		return cmp.Or(strings.Compare(a.Id, b.Id), strings.Compare(a.Node, b.Node))

@@ -30,8 +30,10 @@ func (ev *Evidence) examineOperation(v *api.VolumeStatus, add func(Finding)) {
 	switch {
 	case v.Row.Busy() && op.Wait != nil && !op.Committed():
 		problem := fmt.Sprintf("its %s is waiting: %s", kind.Noun, phrase.Reason(op.Wait))
-		advice := fmt.Sprintf("`%s` cancels the %s", volumeop.CancelCommand(v.Row), kind.Noun)
-		add(subject(KindVolume, v.Id).finding(CodeOperationWaiting, problem, advice).withRemedy(RemedyCancelOperation))
+		// An operation can always be cancelled before its commit, so there is nothing to try.
+		cancel := &api.AdviceStep{Command: volumeop.CancelCommand(v.Row), Effect: "cancels the " + kind.Noun}
+		f := subject(KindVolume, v.Id).finding(CodeOperationWaiting, problem, "")
+		add(f.withSteps(cancel).withRemedy(RemedyCancelOperation))
 	case v.Row.Busy() && kind.Restores:
 		add(ev.restoreFinding(v))
 	case op.Outcome == api.OutcomeFailed && ev.Now.Sub(op.EndedAt.AsTime()) < failureNotice:
@@ -54,9 +56,10 @@ func (ev *Evidence) examineFailedOperation(v *api.VolumeStatus, add func(Finding
 	}
 	// The data is in its new place, so only the tasks were in trouble. They may have recovered since.
 	if stack := v.Row.Stack(); !ev.isHealthy(stack) {
-		undo := ev.undoAdvice(v.Row)
-		f.Advice = "run `orch ps " + stack + "`" + undo
-		if undo == "" { // a link would replace the whole advice
+		inspect := "run `orch ps " + stack + "`"
+		f.Advice = inspect
+		f = ev.withUndo(f, v)
+		if f.Advice == inspect { // a link would replace the whole advice
 			f = f.withLink(subject(KindStack, stack))
 		}
 		add(f)

@@ -25,12 +25,21 @@ func (ev *Evidence) restoreFinding(v *api.VolumeStatus) Finding {
 	if isOverdue && op.Wait != nil {
 		problem := fmt.Sprintf("its %s has replaced the data, but the tasks aren't ready: %s",
 			noun, phrase.Reason(op.Wait))
-		return volume.finding(CodeOperationWaiting, problem, "run `orch ps "+v.Row.Stack()+"`"+ev.undoAdvice(v.Row))
+		return ev.withUndo(volume.finding(CodeOperationWaiting, problem, "run `orch ps "+v.Row.Stack()+"`"), v)
 	}
 	problem := fmt.Sprintf("its %s has been running for %s", noun, span.Coarse(ev.Now.Sub(op.StartedAt.AsTime())))
 	f := volume.finding(CodeRestoreRunning, problem, "`orch volume ls` shows its progress")
 	f.Severity = Note
 	return f
+}
+
+// withUndo adds to a finding about a committed operation the way back to the earlier data, if there is one.
+func (ev *Evidence) withUndo(f Finding, v *api.VolumeStatus) Finding {
+	if v.Retry == nil { // an older engine tries nothing
+		f.Advice += ev.undoAdvice(v.Row)
+		return f
+	}
+	return f.withSteps(v.Retry.Steps...)
 }
 
 // undoAdvice continues the advice on a committed operation with the way back to the earlier data, or returns "". Only a
