@@ -1,11 +1,13 @@
 package advice
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
@@ -67,6 +69,11 @@ func Move(v state.View, row *api.Volume, to *api.Node) Request {
 		started, err := operation.Move(t.view, r, t.now)
 		if err != nil {
 			return err
+		}
+		// The handler accepts this, as the runtime may come back. Until then, it can't stop the tasks for the move.
+		source := t.view.Node(row.NodeId)
+		if source != nil && row.Kind != api.VolumeFolder && !spec.HasRuntime(source, row.Runtime) {
+			return fmt.Errorf("node %q can't use the runtime %s, which has volume %q", source.Name, row.Runtime, row.Id)
 		}
 		t.markLeaving(started)
 		if started.Change == nil {
