@@ -71,9 +71,10 @@ func Move(v state.View, row *api.Volume, to *api.Node) Request {
 			return err
 		}
 		// The handler accepts this, as the runtime may come back. Until then, it can't stop the tasks for the move.
-		source := t.view.Node(row.NodeId)
-		if source != nil && row.Kind != api.VolumeFolder && !spec.HasRuntime(source, row.Runtime) {
-			return fmt.Errorf("node %q can't use the runtime %s, which has volume %q", source.Name, row.Runtime, row.Id)
+		// A disk that only takes no writes is different: a move rescues its data.
+		runtime := spec.Runtime(t.view.Node(row.NodeId), row.Runtime)
+		if runtime.GetError() != "" && !runtime.Unwritable {
+			return fmt.Errorf("node %q can't use the runtime %s of volume %q", row.NodeName, row.Runtime, row.Id)
 		}
 		t.markLeaving(started)
 		if started.Change == nil {
