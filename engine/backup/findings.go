@@ -47,7 +47,7 @@ func isPointInTime(r *api.RestoreVolumeRequest) bool { return api.IsStackName(r.
 
 // runningTask returns a task of a service, given by name, that runs on a track's data, or nil. t may be nil.
 func (t *track) runningTask(v state.View, service string) *api.Task {
-	if t == nil || t.row == nil || v.Node(t.row.NodeId).GetStatus() != api.NodeUp {
+	if t == nil || t.row == nil || t.isAbsent(v) {
 		return nil
 	}
 	return first(t.tasks(v), func(task *api.Task) bool {

@@ -60,7 +60,7 @@ func findNode(v state.View, nameOrID string) (*api.Node, error) {
 // A run of the schedule is never among them: it may have begun before what the operator wants saved was written.
 func Request(
 	v state.View, r *api.RunBackupRequest, by string, now time.Time,
-) ([]*api.BackupRun, *api.ChangeBackups, error) {
+) (*api.RunBackupResponse, *api.ChangeBackups, error) {
 	if api.IsStackName(r.Subject) && r.Kind == api.RunBackup {
 		return requestStack(v, r, by, now)
 	}
@@ -68,14 +68,14 @@ func Request(
 	if err != nil {
 		return nil, nil, err
 	}
-	runs, err := s.requestedRuns(v, r, now)
+	out, err := s.requestedRuns(v, r, now)
 	if err != nil {
 		return nil, nil, err
 	}
 	var queued []*api.BackupRun
-	for i, run := range runs {
+	for i, run := range out.Runs {
 		if open := first(s.openRuns, func(o *api.BackupRun) bool { return isSameRequest(o, run) }); open != nil {
-			runs[i] = open // a command that is repeated follows the run of the first one
+			out.Runs[i] = open // a command that is repeated follows the run of the first one
 			continue
 		}
 		run.By = by
@@ -88,9 +88,9 @@ func Request(
 		queued = append(queued, run)
 	}
 	if len(queued) == 0 {
-		return runs, nil, nil
+		return out, nil, nil
 	}
-	return runs, &api.ChangeBackups{PutRuns: queued}, nil
+	return out, &api.ChangeBackups{PutRuns: queued}, nil
 }
 
 // isSameRequest reports whether an operator has already asked for what a new run would do.
@@ -105,7 +105,7 @@ func isSameRequest(open, run *api.BackupRun) bool {
 }
 
 // requestedRuns returns a new run for each track that a request means.
-func (s *subject) requestedRuns(v state.View, r *api.RunBackupRequest, now time.Time) ([]*api.BackupRun, error) {
+func (s *subject) requestedRuns(v state.View, r *api.RunBackupRequest, now time.Time) (*api.RunBackupResponse, error) {
 	node, err := findNode(v, r.Node)
 	if err != nil {
 		return nil, err
@@ -115,18 +115,36 @@ func (s *subject) requestedRuns(v state.View, r *api.RunBackupRequest, now time.
 	}
 	switch r.Kind {
 	case api.RunBackup:
-		return s.requestBackups(v, node, r.Target, now)
+		return s.requestBackups(v, r, node, now)
 	case api.RunVerify:
-		return s.requestChecks(v, node, r.Backup, r.Target, now)
+		runs, err := s.requestChecks(v, node, r.Backup, r.Target, now)
+		return &api.RunBackupResponse{Runs: runs}, err
 	default:
 		return nil, refuse(state.Invalid, "invalid kind of run %q: want backup or verify", r.Kind)
 	}
 }
 
-// requestBackups returns a backup for each declared track. A node or a target, if given, selects among them.
+// requestBackups returns a backup for each track that a request selects. node may be nil.
 func (s *subject) requestBackups(
-	v state.View, node *api.Node, target string, now time.Time,
-) (runs []*api.BackupRun, err error) {
+	v state.View, r *api.RunBackupRequest, node *api.Node, now time.Time,
+) (*api.RunBackupResponse, error) {
+	tracks, err := s.selectTracks(node, r.Target)
+	if err != nil {
+		return nil, err
+	}
+	tracks, skipped, err := tracksToBackUp(v, r, tracks)
+	if err != nil {
+		return nil, err
+	}
+	out := &api.RunBackupResponse{Skipped: skipped}
+	for _, t := range tracks {
+		out.Runs = append(out.Runs, t.newBackup(v, now))
+	}
+	return out, nil
+}
+
+// selectTracks returns the declared tracks. A node or a target, if given, selects among them.
+func (s *subject) selectTracks(node *api.Node, target string) (tracks []*track, err error) {
 	for _, t := range s.tracks {
 		if !t.isDeclared() {
 			continue
@@ -137,15 +155,11 @@ func (s *subject) requestBackups(
 		if target != "" && t.spec.Target != target {
 			continue
 		}
-		// With a temporary obstacle, the run waits in the queue.
-		if o := t.obstacle(v); o.isLasting() {
-			return nil, o.refusal("cannot back up " + t.title())
-		}
-		runs = append(runs, t.newBackup(v, now))
+		tracks = append(tracks, t)
 	}
 	switch {
-	case len(runs) > 0:
-		return runs, nil
+	case len(tracks) > 0:
+		return tracks, nil
 	case !s.isCluster() && declaredBackup(s.release, s.id) == nil:
 		return nil, refuse(state.InUse, "cannot back up volume %q: no stack declares a backup for it", s.id)
 	case node != nil:

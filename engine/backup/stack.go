@@ -31,7 +31,7 @@ func findStack(v state.View, name string) ([]*track, error) {
 // requestStack is Request for all volumes of a stack, in the order of their backups.
 func requestStack(
 	v state.View, r *api.RunBackupRequest, by string, now time.Time,
-) ([]*api.BackupRun, *api.ChangeBackups, error) {
+) (*api.RunBackupResponse, *api.ChangeBackups, error) {
 	tracks, err := findStack(v, r.Subject)
 	if err != nil {
 		return nil, nil, err
@@ -44,11 +44,13 @@ func requestStack(
 	if slices.ContainsFunc(tracks, (*track).hasData) {
 		tracks = filter(tracks, (*track).hasData)
 	}
-	var runs, queued []*api.BackupRun
+	tracks, skipped, err := tracksToBackUp(v, r, tracks)
+	if err != nil {
+		return nil, nil, err
+	}
+	out := &api.RunBackupResponse{Skipped: skipped}
+	var queued []*api.BackupRun
 	for _, t := range tracks {
-		if o := t.obstacle(v); o.isLasting() { // a queued run waits out a temporary one, such as a move
-			return nil, nil, o.refusal("cannot back up " + t.title())
-		}
 		run := t.newBackup(v, now)
 		run.By = by
 		markAsStackRequest(run)
@@ -61,16 +63,16 @@ func requestStack(
 			return isSameRequest(other, run) && !isAlone && !isTooEarly
 		})
 		if open != nil {
-			runs = append(runs, open)
+			out.Runs = append(out.Runs, open)
 			continue
 		}
-		runs = append(runs, run)
+		out.Runs = append(out.Runs, run)
 		queued = append(queued, run)
 	}
 	if len(queued) == 0 {
-		return runs, nil, nil
+		return out, nil, nil
 	}
-	return runs, &api.ChangeBackups{PutRuns: queued}, nil
+	return out, &api.ChangeBackups{PutRuns: queued}, nil
 }
 
 // restoreStack is Restore for all volumes of a stack, which get matching backups in one operation.
@@ -129,7 +131,8 @@ func (all parts) startOrResume(
 	}
 	switch {
 	case len(requests) > 0:
-		return operation.RestoreStack(v, requests, now)
+		started, err := operation.RestoreStack(v, requests, now)
+		return started, all.explainAbsence(v, err)
 	case r.At != nil && len(all) > 0:
 		return nil, refuse(state.NotFound, "stack %q has no backup from %s or earlier; `orch backup ls %s` lists "+
 			"one volume's backups", r.Volume, r.At.AsTime().Format(time.RFC3339), all[0].id)

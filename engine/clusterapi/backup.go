@@ -68,9 +68,9 @@ func (s *Server) addRetries(ctx context.Context, statuses []*api.BackupStatus) {
 func (s *Server) RunBackup(
 	ctx context.Context, r *connect.Request[api.RunBackupRequest],
 ) (*connect.Response[api.RunBackupResponse], error) {
-	out := &api.RunBackupResponse{}
+	var out *api.RunBackupResponse
 	err := s.changeBackups(ctx, r.Msg.Subject, func(v state.View) (c *api.ChangeBackups, err error) {
-		out.Runs, c, err = backup.Request(v, r.Msg, ca.From(ctx).ID, time.Now())
+		out, c, err = backup.Request(v, r.Msg, ca.From(ctx).ID, time.Now())
 		return c, err
 	})
 	return respond(out, err)

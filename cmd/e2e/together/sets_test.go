@@ -34,6 +34,22 @@ func TestAStackComesBackAsOne(t *testing.T) {
 			"orch volume recover --from n2 => no service uses: shop/copy.*`orch node rm n2 --abandon-volumes`",
 			"orch node rm n2 --abandon-volumes",
 		},
+		"but not from a set that lacks its files": {
+			"down n3", "wait 10m",
+			`orch backup run shop => (?s)"shop/uploads": node n3 is down.*shop/data.*is complete.*error: .*incomplete`,
+			"orch backup run shop --detach => error: .*incomplete",
+			"orch backup run shop/uploads => ^error: .*node n3 is down",
+			"orch volume restore shop => ^error: .*as a whole.*such as shop/data",
+			"up n3", "orch volume restore shop => shop/data is newer, but is skipped, as its set is incomplete",
+		},
+		"from a set that a returning node has completed": {
+			"down n3", "wait 10m", "orch backup run shop => error: .*incomplete", "up n3", "wait 2m",
+			"orch volume restore shop => ^Volume shop/data.*\n.*[(]2m ago",
+		},
+		"from files that were backed up without their database": {
+			"down n2", "wait 10m", "orch backup run shop => (?s)node n2 is down.*up shop/uploads.*error: .*incomplete",
+			"orch volume recover shop/data", "orch volume restore shop", serves,
+		},
 		"but not from a volume's options": {
 			"orch volume restore shop --node n1 => error: .*only takes --at", "orch backup run data => isn't deployed",
 		},

@@ -11,6 +11,7 @@ import (
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/render"
+	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/internal/bytesize"
 )
@@ -156,13 +157,16 @@ func backupTable(all []*api.Backup) *cli.Table {
 }
 
 func backupRun() *cobra.Command {
-	request := &api.RunBackupRequest{Kind: api.RunBackup}
+	request := &api.RunBackupRequest{Kind: api.RunBackup, SkipAbsent: true}
 	cmd := startBackupRuns(request, &cobra.Command{
 		Use: "run STACK | STACK/VOLUME | cluster", Short: "Take a backup now",
 		Long: `Back up a stack or one volume as its playbook declares, or the cluster's state
 and images. A stack's databases come first and its files last, so that the
 backups match. If a volume's scheduled backup is in progress, or its tasks are
 being replaced, its backup starts after that.
+
+If the node of a volume is down, orch backs up the others, names that volume,
+and exits with 1.
 
 The cluster does the work, so Ctrl-C only stops watching it. Exits with 0 once
 the backup is complete, and a restore of the whole cluster would find it.`,
@@ -210,16 +214,25 @@ func startBackupRuns(request *api.RunBackupRequest, cmd *cobra.Command) *cobra.C
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 		request.Subject = args[0]
 		r, err := clients.Call(cmd.Context(), client.RunBackup, request)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		for _, why := range r.Skipped {
+			cmd.PrintErrln("orch: " + term.Line(why))
+		}
+		switch {
 		case !detach:
-			return render.FollowBackupRuns(cmd, client, r.Runs, output)
+			err = render.FollowBackupRuns(cmd, client, r.Runs, output)
 		case output == "json":
 			render.PrintEvent(cmd.OutOrStdout(), "started", r)
-			return nil
+		default:
+			err = cli.Report(cmd, nil, "It has started: `orch backup ls` shows its state.")
 		}
-		return cli.Report(cmd, nil, "It has started: `orch backup ls` shows its state.")
+		if err == nil && len(r.Skipped) > 0 {
+			return cli.Exit(1, fmt.Sprintf("orch: the backup of %s is incomplete: it leaves out %s",
+				args[0], cli.Counted(len(r.Skipped), "volume")))
+		}
+		return err
 	})
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "start it and don't wait for it")
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text, or json for one event per line")

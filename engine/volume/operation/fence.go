@@ -5,6 +5,7 @@ import (
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 // A recovery restores lost data from a backup. Its source is the node that had the data, which usually is down and
@@ -43,7 +44,7 @@ func isRejoinedCopy(c, lost *api.Volume) bool {
 
 // IsLost reports whether a row's data is missing or out of reach.
 func IsLost(v state.View, row *api.Volume) bool {
-	return row.Missing || v.Node(row.NodeId).GetStatus() != api.NodeUp
+	return row.Missing || presence.Check(v, row.NodeId, presence.Need{}) != nil
 }
 
 // giveUpTasks ends the tasks that the successors replace, in the entry of the commit. That includes those which must

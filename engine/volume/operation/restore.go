@@ -12,6 +12,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/engine/state/presence"
 	"orch/engine/volume"
 )
 
@@ -99,10 +100,11 @@ func groupToRestore(v state.View, r RestoreRequest) (group, *api.Node, error) {
 		return groupToCreate(v, r)
 	}
 	source := v.Node(row.NodeId)
-	if source.GetStatus() != api.NodeUp && v.CanRefill(row) { // a replica whose peers have its data
+	isAbsent := presence.Check(v, row.NodeId, presence.Need{}) != nil
+	if isAbsent && v.CanRefill(row) { // a replica whose peers have its data
 		return group{}, nil, fmt.Errorf("its node %q is down or was removed, and %w", row.NodeName, newerReplicas(row))
 	}
-	if source.GetStatus() != api.NodeUp {
+	if isAbsent {
 		return group{}, nil, volume.Lost.Refuse(row,
 			fmt.Errorf("its node %q is down or was removed; bring the node back", row.NodeName))
 	}
