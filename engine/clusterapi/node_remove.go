@@ -29,8 +29,12 @@ func (s *Server) DeleteNode(
 	n, err := findNode(v, r.Msg.Node)
 	if err != nil {
 		id := removedNodeID(v, r.Msg.Node)
-		if id == "" || !r.Msg.AbandonVolumes {
+		if id == "" {
 			return nil, err
+		}
+		if !r.Msg.AbandonVolumes {
+			return nil, connect.NewError(connect.CodeNotFound,
+				fmt.Errorf("there is no node %q any more: it was already removed", r.Msg.Node))
 		}
 		// The node was removed before, and only its volumes are left.
 		if err := mayAbandonReplicas(v, id, r.Msg); err != nil {

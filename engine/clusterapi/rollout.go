@@ -2,6 +2,8 @@ package clusterapi
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -27,7 +29,21 @@ func (s *Server) SignalRollout(
 	_, err := s.propose(ctx, &api.Command{Kind: &api.Command_SignalRollout{SignalRollout: &api.SignalRollout{
 		ServiceId: r.Msg.Service, Signal: r.Msg.Signal, By: ca.From(ctx).ID, Full: r.Msg.Full,
 	}}})
+	if connect.CodeOf(err) == connect.CodeInvalidArgument && !r.Msg.Full {
+		err = explainRepeatedSignal(s.Store.View(), r.Msg, err)
+	}
 	return respond(&api.SignalRolloutResponse{Full: r.Msg.Full}, err)
+}
+
+// explainRepeatedSignal adds to the refusal of a signal that the rollout has already received it, if that is so.
+func explainRepeatedSignal(v state.View, r *api.SignalRolloutRequest, refusal error) error {
+	rollout := v.Rollout(v.Service(r.Service).GetRolloutId())
+	for _, op := range slices.Backward(rollout.GetJournal()) {
+		if op.Kind == api.OpWaitSignal && op.Text == r.Signal && op.By != "" {
+			return invalid("%s has already sent %q; %w", op.By, r.Signal, errors.Unwrap(refusal))
+		}
+	}
+	return refusal
 }
 
 // WatchRollout sends the status of a service's newest rollout after each change, until the service

@@ -32,6 +32,10 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	if err := checkRecorded(v, "recover", row.Id); err != nil {
 		return nil, err
 	}
+	if !IsLost(v, row) && wasRecovered(row) {
+		return nil, refuse(state.InUse, "volume %q is already recovered, and isn't lost: node %q is up and has it",
+			row.Id, row.NodeName)
+	}
 	if !IsLost(v, row) {
 		return nil, volume.NothingToRecover.Refuse(row,
 			refuse(state.InUse, "volume %q isn't lost: node %q is up and has it", row.Id, row.NodeName))
@@ -59,6 +63,12 @@ func Recover(v state.View, r RecoverRequest, now time.Time) (*Started, error) {
 	}
 	op := &api.VolumeOperation{Id: r.ID, Kind: api.OperationRecover, By: r.By, Target: target.Id}
 	return beginRestore(v, g, op, contents, now), nil
+}
+
+// wasRecovered reports whether a row has the data that its last operation has recovered.
+func wasRecovered(row *api.Volume) bool {
+	op := row.Operation
+	return op.GetKind() == api.OperationRecover && op.Committed() && op.Generation == row.Generation
 }
 
 // newerReplicas returns why a lost replica doesn't get its backup: its peers would follow it back in time.
