@@ -75,7 +75,7 @@ func checkNoRelease(v state.View, g group) error {
 		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
 	})
 	for _, r := range v.Releases(stack) {
-		if placed && r.Outcome == "" {
+		if placed && r.Outcome == "" && g.isAffectedBy(v, r) {
 			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
 				r.Number, stack, adviceIfStuck(v, stack))
 		}

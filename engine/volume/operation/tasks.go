@@ -82,6 +82,12 @@ func (r *runner) reasonNotToStop() *api.Phrase {
 			return phrase.WithAdvice(phrase.AwaitsJob(jobs[0].Id), phrase.CancelJobHint(jobs[0].ServiceId))
 		}
 	}
+	// A release of other services may go on beside a move or an import, and its migration must not lose its database.
+	if r.op.Kind == api.OperationMove || r.op.Kind == api.OperationImport {
+		if job := runningReleaseJob(r.view, r.rows[0].Stack()); job != nil && len(r.runningTasks()) > 0 {
+			return phrase.AwaitsJob(job.Id)
+		}
+	}
 	// An agent that is back stops the tasks that were given up, but can't report that any more. So it gets time for it.
 	for _, t := range r.lostTasks() {
 		backSince := r.view.Node(r.op.Source).StatusSince.AsTime() // advance has checked that the source is up
