@@ -15,6 +15,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/clusterapi"
+	"orch/engine/clusterapi/leaderproxy"
 	"orch/engine/control/rollout"
 	"orch/engine/control/scale/scaleloop"
 	"orch/engine/dispatch"
@@ -62,6 +63,7 @@ type Engine struct {
 	layer      *store.Layer
 	store      *store.Store
 	server     *http.Server
+	changes    leaderproxy.Repeater
 	services   http.Handler    // all services, behind access control
 	peers      *http.Transport // to other engines, for forwarded requests
 	bulk       *http.Transport // to other engines, for layers
@@ -109,6 +111,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		e.Member.HandOver() // before the server closes, because raft's connections use its port
+		e.finishChanges()
 	case <-e.store.Damage().Done():
 		cancel(context.Cause(e.store.Damage()))
 	}

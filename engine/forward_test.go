@@ -1,12 +1,17 @@
 package engine_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"orch/engine/api"
@@ -62,9 +67,8 @@ func TestAFormerEngineCannotForward(t *testing.T) {
 	}
 }
 
-// An operator can demote the very engine that forwards the request, even if that has only just joined.
-func TestANewEngineForwardsItsOwnDemotion(t *testing.T) {
-	leader := found(t, t.TempDir())
+// join runs another engine of a cluster.
+func join(t *testing.T, leader *host, name string) *host {
 	port := httptest.NewServer(http.NotFoundHandler()) // until the new engine announces its address
 	defer port.Close()
 	folder, err := datadir.Open(t.TempDir())
@@ -74,16 +78,55 @@ func TestANewEngineForwardsItsOwnDemotion(t *testing.T) {
 	csr, err := ca.Request(keys.Node)
 	require.NoError(t, err)
 	joined, err := leader.local.Admit(t.Context(), connect.NewRequest(&api.AdmitRequest{
-		Csr: csr, NodeId: folder.ID, Name: "n2", Role: api.RoleEngine, EngineAddress: port.Listener.Addr().String(),
+		Csr: csr, NodeId: folder.ID, Name: name, Role: api.RoleEngine, EngineAddress: port.Listener.Addr().String(),
 	}))
 	require.NoError(t, err)
 	require.NoError(t, folder.SetMembership(joined.Msg))
-	follower := run(t, folder)
+	return run(t, folder)
+}
+
+// The clients here don't retry, and a secret that was created twice would be refused.
+func TestChangesSurviveAHandover(t *testing.T) {
+	leader := found(t, t.TempDir())
+	followers := []*host{join(t, leader, "n2"), join(t, leader, "n3")}
+	require.Eventually(t, func() bool {
+		members := leader.Member.Store.Members()
+		return len(members) == 3 && members[0].Voter && members[1].Voter && members[2].Voter
+	}, time.Minute, 10*time.Millisecond)
+
+	var created atomic.Int64
+	var isOver atomic.Bool
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer isOver.Store(true)
+	for i, h := range slices.Repeat(followers, 2) {
+		clients.Go(func() {
+			for n := 0; !isOver.Load(); n++ {
+				r := &api.PutSecretRequest{Name: fmt.Sprintf("key-%d-%d", i, n), Value: []byte("value")}
+				_, err := h.local.PutSecret(t.Context(), connect.NewRequest(r))
+				assert.NoError(t, err)
+				created.Add(1)
+			}
+		})
+	}
+	awaitMore := func() {
+		want := created.Load() + 20
+		require.Eventually(t, func() bool { return created.Load() >= want }, time.Minute, time.Millisecond)
+	}
+	awaitMore()
+	leader.stop()
+	awaitMore()
+}
+
+// An operator can demote the very engine that forwards the request, even if that has only just joined.
+func TestANewEngineForwardsItsOwnDemotion(t *testing.T) {
+	leader := found(t, t.TempDir())
+	follower := join(t, leader, "n2")
 
 	demote := &api.UpdateNodeRequest{Node: "n2", Role: api.RoleAgent}
-	_, err = follower.local.UpdateNode(t.Context(), connect.NewRequest(demote))
+	_, err := follower.local.UpdateNode(t.Context(), connect.NewRequest(demote))
 	require.NoError(t, err)
-	require.Equal(t, api.RoleAgent, leader.View().Node(folder.ID).Role)
+	require.Equal(t, api.RoleAgent, leader.View().Node(follower.folder.ID).Role)
 }
 
 // An engine is known by its key, which neither a renewal nor a new CA changes.

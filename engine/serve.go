@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -74,11 +75,36 @@ func (e *Engine) routeRequests(local http.Handler, exporter *metrics.Exporter) h
 		Stalled: e.Member.IsStalled, Transport: e.peers, Logger: e.cfg.Logger,
 	}
 	mux.Handle("/", toLeader)
-	// These can demote or remove the leader, which then hands over and leaves the request to its successor.
-	mux.Handle(apiconnect.ClusterServiceUpdateNodeProcedure, leaderproxy.Repeating(toLeader))
-	mux.Handle(apiconnect.ClusterServiceDeleteNodeProcedure, leaderproxy.Repeating(toLeader))
-	mux.Handle(apiconnect.ClusterServiceAdmitProcedure, leaderproxy.Repeating(toLeader))
+	e.changes.Next = toLeader
+	for procedure, method := range api.Methods() {
+		p := api.PolicyOf(procedure)
+		isChange := p.GetAudit() != nil && !p.GetEveryEngine()
+		if isChange && !method.IsStreamingServer() {
+			mux.Handle(procedure, &e.changes)
+		}
+	}
 	return mux
+}
+
+// How long an engine that stops waits for the changes in progress, and then for their responses to be sent.
+const (
+	changesTimeout = 3 * time.Second
+	flushTimeout   = 200 * time.Millisecond
+)
+
+// finishChanges lets the changes in progress end before the server closes. A caller that lost its connection couldn't
+// know whether its change was made, and so couldn't repeat it with the next leader.
+func (e *Engine) finishChanges() {
+	if len(e.store.Members()) < 2 {
+		return // no other engine can take over
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), changesTimeout)
+	defer cancel()
+	e.changes.AwaitIdle(ctx)
+
+	ctx, cancel = context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	_ = e.server.Shutdown(ctx) // it normally times out, as streams and raft's connections stay open
 }
 
 // serveRaft passes a connection to raft, if its peer is authorized.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -118,7 +119,9 @@ func (s *Server) TestWebhook(
 		return nil, blocked("%s: %w", cmp.Or(h.Host, h.Name), err)
 	}
 	if storeErr != nil {
-		return nil, storeErr
+		// A new error lacks the reason that asks for a retry, which would send the event again.
+		return nil, connect.NewError(connect.CodeOf(storeErr),
+			fmt.Errorf("the test was delivered, but its result could not be stored: %v", errors.Unwrap(storeErr)))
 	}
 	return connect.NewResponse(&api.TestWebhookResponse{}), nil
 }

@@ -126,6 +126,8 @@ func allowsStale(r *http.Request) bool { return api.PolicyOf(r.URL.Path).GetStal
 func withBody(r *http.Request, body []byte) *http.Request {
 	r = r.Clone(r.Context())
 	r.Body = io.NopCloser(bytes.NewReader(body))
+	// With this, net/http sends the request again if a server that shuts down says that it hasn't processed it.
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	return r
 }
 

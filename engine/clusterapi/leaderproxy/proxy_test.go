@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"connectrpc.com/connect"
+
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/clusterapi/leaderproxy"
@@ -63,6 +65,38 @@ func TestLeaderThatCannotCommit(t *testing.T) {
 		f.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, method, strings.NewReader("{}")))
 		if got := w.Body.String() + w.Header().Get(api.StaleHeader); !strings.Contains(got, want) {
 			t.Errorf("%s: %q", method, got)
+		}
+	}
+}
+
+func TestOnlyWhatChangedNothingIsRepeated(t *testing.T) {
+	for name, test := range map[string]struct {
+		code     connect.Code
+		reason   string
+		attempts int
+	}{
+		"a handover":         {connect.CodeUnavailable, api.ReasonAgain, 2},
+		"an unknown outcome": {connect.CodeUnavailable, "", 1},
+		"a broken engine":    {connect.CodeInternal, api.ReasonAgain, 1},
+	} {
+		for _, protocol := range []string{"application/proto", "application/grpc"} {
+			synctest.Test(t, func(t *testing.T) {
+				attempts := 0
+				p := &leaderproxy.Repeater{Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					attempts++
+					if attempts == 1 {
+						err := connect.NewError(test.code, errors.New(name))
+						err.Meta().Set(api.ReasonHeader, test.reason)
+						_ = connect.NewErrorWriter().Write(w, r, err)
+					}
+				})}
+				r := httptest.NewRequest(http.MethodPost, apiconnect.ClusterServiceRunJobProcedure, nil)
+				r.Header.Set("Content-Type", protocol)
+				p.ServeHTTP(httptest.NewRecorder(), r)
+				if attempts != test.attempts {
+					t.Errorf("%s over %s: %d attempts, want %d", name, protocol, attempts, test.attempts)
+				}
+			})
 		}
 	}
 }
