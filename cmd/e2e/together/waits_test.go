@@ -28,6 +28,11 @@ func TestCommandsWaitForTheirEffects(t *testing.T) {
 			"deploy shop db backup ssd", "orch node activate n3 &",
 			"orch volume restore shop/data => (?s)Restored shop/data.*Warning: shop/web is down",
 		},
+		"a start that needs a dead node": {
+			"deploy shop db global", "wait 2m", "orch volume move shop/data n2", "orch stack stop shop",
+			"down n2", "wait 10m", `orch stack start shop => (?s)error: .*did not converge.*"n2".* is down`,
+			"up n2", "wait 0s", "orch stack start shop => web: running",
+		},
 		"a recovery that is repeated": {
 			"deploy shop db backup", "wait 2m", "orch volume move shop/data n2", "orch backup run shop",
 			"down n2", "wait 10m", "orch volume recover --from n2 => Recovered shop/data",

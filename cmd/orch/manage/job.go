@@ -156,7 +156,8 @@ code.
 
 A command after -- replaces the job's command for this run; the image's
 entrypoint is kept. The run doesn't affect the stack's release or services that
-wait for the job. Ctrl-C leaves it running.`,
+wait for the job. Ctrl-C leaves it running. The run is refused if a volume or a
+service that the job needs is only on nodes that are down.`,
 		Example: "  orch job run shop/backup\n  orch job run shop/migrate -- migrate status",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash != 1 && len(args) > 1 {
