@@ -1,0 +1,30 @@
+package together
+
+import (
+	"slices"
+	"testing"
+)
+
+// TestRepeatedCommands interrupts each command, repeats it while the cluster works, and again when that is done.
+func TestRepeatedCommands(t *testing.T) {
+	for command, test := range map[string]struct{ trouble, meanwhile, afterward string }{
+		"volume move shop/data n1":           {"", "Moved shop/data", "already"},
+		"node drain n2 --volumes":            {"", "Moved shop/data", "^Node n2 is draining"},
+		"volume restore shop":                {"", "Restored shop/data", "Restored shop/data"},
+		"volume restore shop/data":           {"", "Restored shop/data", "Restored shop/data"},
+		"backup run shop":                    {"", "is complete", "is complete"},
+		"stack stop shop":                    {"", "is stopped", "is stopped"},
+		"volume recover --from n2":           {"n2 is down", "Recovered shop/data", "^Nothing to recover"},
+		"volume recover shop/data":           {"n2 is down", "Recovered shop/data", "error: .*already recovered"},
+		"volume recover shop/data --from n2": {"n2 is down", "Recovered shop/data", "error: .*already recovered"},
+		"rollout promote shop/web":           {"a canary waits", "error: admin has already sent", "already sent"},
+	} {
+		t.Run(command, func(t *testing.T) {
+			line := "orch " + command
+			expectAll(t, slices.Concat(spreadSetup, troubles[test.trouble], []string{
+				line + " &", line + " => " + test.meanwhile, line + " => " + test.afterward,
+			}))
+		})
+	}
+	expectAll(t, []string{"orch node rm n3 --force", "orch node rm n3 --force => error: .*already removed"})
+}
