@@ -3745,9 +3745,10 @@ type VolumeStatus struct {
 	SafeAdvice string `protobuf:"bytes,18,opt,name=safe_advice,json=safeAdvice,proto3" json:"safe_advice,omitempty"`
 	HistoryOf  string `protobuf:"bytes,19,opt,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"` // id of the volume whose history it is; empty: it is an ordinary volume
 	// Set if it is on the node of that volume, and could move away from it: the name of a node that can take it.
-	SaferNode     string        `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
-	Steps         []*AdviceStep `protobuf:"bytes,21,rep,name=steps,proto3" json:"steps,omitempty"` // `advice` as data, or the move to `safer_node`; older engines send none
-	Retry         *Advice       `protobuf:"bytes,22,opt,name=retry,proto3" json:"retry,omitempty"` // what to do about its failed operation; unset: there is none, or the engine is older
+	SaferNode string        `protobuf:"bytes,20,opt,name=safer_node,json=saferNode,proto3" json:"safer_node,omitempty"`
+	Steps     []*AdviceStep `protobuf:"bytes,21,rep,name=steps,proto3" json:"steps,omitempty"` // `advice` as data, or the move to `safer_node`; older engines send none
+	// How to retry its failed operation, or to reverse a restore that is stuck. Older engines send none.
+	Retry         *Advice `protobuf:"bytes,22,opt,name=retry,proto3" json:"retry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5880,8 +5881,9 @@ func (x *JobStatus) GetRuns() []*JobRun {
 
 type RunJobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`         // stack/name
-	Command       []string               `protobuf:"bytes,2,rep,name=command,proto3" json:"command,omitempty"` // instead of the job's own; empty: that
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`                                        // stack/name
+	Command       []string               `protobuf:"bytes,2,rep,name=command,proto3" json:"command,omitempty"`                                // instead of the job's own; empty: that
+	RefuseAbsent  bool                   `protobuf:"varint,3,opt,name=refuse_absent,json=refuseAbsent,proto3" json:"refuse_absent,omitempty"` // refuse the run if it would wait for a node that is down; older engines ignore this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5928,6 +5930,13 @@ func (x *RunJobRequest) GetCommand() []string {
 		return x.Command
 	}
 	return nil
+}
+
+func (x *RunJobRequest) GetRefuseAbsent() bool {
+	if x != nil {
+		return x.RefuseAbsent
+	}
+	return false
 }
 
 type RunJobResponse struct {
@@ -12863,10 +12872,11 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06active\x18\x04 \x01(\v2\x0f.orch.v1.JobRunR\x06active\x123\n" +
 	"\anext_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06nextAt\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12#\n" +
-	"\x04runs\x18\a \x03(\v2\x0f.orch.v1.JobRunR\x04runs\";\n" +
+	"\x04runs\x18\a \x03(\v2\x0f.orch.v1.JobRunR\x04runs\"`\n" +
 	"\rRunJobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
-	"\acommand\x18\x02 \x03(\tR\acommand\"(\n" +
+	"\acommand\x18\x02 \x03(\tR\acommand\x12#\n" +
+	"\rrefuse_absent\x18\x03 \x01(\bR\frefuseAbsent\"(\n" +
 	"\x0eRunJobResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\"$\n" +
 	"\x10CancelJobRequest\x12\x10\n" +

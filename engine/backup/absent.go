@@ -4,6 +4,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/presence"
+	"orch/engine/volume"
 )
 
 // A request for several volumes, or for several copies of one, may go on without those whose node is absent. Such a set
@@ -46,6 +47,7 @@ func (all parts) explainAbsence(v state.View, refusal error) error {
 	if refusal == nil || !isPartlyAbsent {
 		return refusal
 	}
-	return refuse(state.InUse, "%v; a stack is only restored as a whole, so that its volumes match: to restore one "+
-		"that is in reach, such as %s, name it instead of the stack", refusal, present[0].id)
+	explained := refuse(state.InUse, "a stack is only restored as a whole, so that its volumes match (to restore one "+
+		"that is in reach, such as %s, name it instead of the stack): %v", present[0].id, refusal)
+	return volume.Reword(refusal, explained)
 }

@@ -96,8 +96,10 @@ func (s *Server) RunJob(
 			return nil, s.draftError(err)
 		}
 	}
-	if err := checkJobPresence(v, svc); err != nil {
-		return nil, err
+	if r.Msg.RefuseAbsent {
+		if err := checkJobPresence(v, svc); err != nil {
+			return nil, err
+		}
 	}
 	number, err := s.changeRun(ctx, r.Msg.Job, &api.Command{Kind: &api.Command_StartRun{StartRun: &api.StartRun{
 		ServiceId: r.Msg.Job, By: ca.From(ctx).ID, Command: r.Msg.Command,

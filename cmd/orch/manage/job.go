@@ -157,7 +157,8 @@ code.
 A command after -- replaces the job's command for this run; the image's
 entrypoint is kept. The run doesn't affect the stack's release or services that
 wait for the job. Ctrl-C leaves it running. The run is refused if a volume or a
-service that the job needs is only on nodes that are down.`,
+service that the job needs is only on nodes that are down. With --detach, it
+waits for them instead.`,
 		Example: "  orch job run shop/backup\n  orch job run shop/migrate -- migrate status",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash != 1 && len(args) > 1 {
@@ -168,7 +169,8 @@ service that the job needs is only on nodes that are down.`,
 		},
 	}
 	cmd.RunE = clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
-		r, err := clients.Call(cmd.Context(), client.RunJob, &api.RunJobRequest{Job: args[0], Command: args[1:]})
+		request := &api.RunJobRequest{Job: args[0], Command: args[1:], RefuseAbsent: !detach}
+		r, err := clients.Call(cmd.Context(), client.RunJob, request)
 		if err != nil {
 			return err
 		}
