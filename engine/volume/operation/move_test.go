@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/volume/operation"
 )
@@ -154,6 +156,18 @@ func TestTargetIsChosen(t *testing.T) {
 	_, err := c.ask(operation.MoveRequest{})
 	expectError(t, err, `no node can take it: node "n2" is paused`)
 	expectError(t, err, `; node "n3" is down`)
+}
+
+func TestANearlyFullTargetIsChosenLate(t *testing.T) {
+	c := newCluster(t)
+	for _, step := range []struct{ full, want string }{{"n2", "n3"}, {"n3", "n2"}} {
+		facts := proto.CloneOf(c.State.View().Node(step.full).Facts)
+		facts.Runtimes[0].FullFolders = []string{"/var/lib/docker"}
+		c.setNode(&api.SetNode{Id: step.full, Facts: facts})
+		if s, err := c.ask(operation.MoveRequest{}); err != nil || s.Operation.Target != step.want {
+			t.Fatalf("got %v, %v; want a move to %s", s, err, step.want)
+		}
+	}
 }
 
 func TestAskingAgain(t *testing.T) {

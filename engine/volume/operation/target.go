@@ -49,7 +49,8 @@ type nodeRequest struct {
 	avoided   []string // they are the last choice, even if one of them is preferred
 }
 
-// firstFit returns a node that check accepts: a requested one, or else the least busy one.
+// firstFit returns a node that check accepts: a requested one, or else the least busy one. A disk that is nearly full
+// may still have enough room, so its node comes late, but isn't ruled out.
 func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api.Node, error) {
 	if want.required != "" {
 		n := v.Node(want.required)
@@ -63,7 +64,7 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 	}
 	var reasons []string
 	var alternative string
-	var lastChoice *api.Node
+	var nearlyFull, lastChoice *api.Node
 	for id := range v.NodesByLoad() {
 		n := v.Node(id)
 		if n == nil {
@@ -77,14 +78,16 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		switch {
 		case err == nil && slices.Contains(want.avoided, id):
 			lastChoice = cmp.Or(lastChoice, n)
+		case err == nil && hasNearlyFullDisk(n):
+			nearlyFull = cmp.Or(nearlyFull, n)
 		case err == nil:
 			return n, nil
 		case !errors.Is(err, errSource):
 			reasons = append(reasons, err.Error())
 		}
 	}
-	if lastChoice != nil {
-		return lastChoice, nil
+	if n := cmp.Or(nearlyFull, lastChoice); n != nil {
+		return n, nil
 	}
 	if len(reasons) == 0 {
 		return nil, errors.New("the cluster has no other node")
@@ -97,6 +100,10 @@ func firstFit(v state.View, want nodeRequest, check func(*api.Node) error) (*api
 		reasons = append(reasons, alternative)
 	}
 	return nil, fmt.Errorf("no node can take it: %s", strings.Join(reasons, "; "))
+}
+
+func hasNearlyFullDisk(n *api.Node) bool {
+	return slices.ContainsFunc(n.Facts.GetRuntimes(), func(r *api.RuntimeFacts) bool { return len(r.FullFolders) > 0 })
 }
 
 // checkTarget returns why a node can't take the rows and the tasks of a group from another node, or nil.
