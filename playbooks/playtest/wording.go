@@ -49,6 +49,12 @@ var rewordings = []struct {
 		"$1 have the other replicas fill an empty one with `orch volume abandon --replicas --node $2`"},
 	{"has a backup", regexp.MustCompile(`; volume "([^"]+)" has a backup`), "; if the data is gone for good, " +
 		"`orch volume recover $1` brings it back from its backup, so try that before you abandon it"},
+	{"was removed", regexp.MustCompile(`(cannot move volume "([^"]+)": .*; let the node join again), ` + orImport),
+		"$1, restore a backup with `orch volume import`, or give the data up with `orch volume abandon $2`"},
+	{"is missing", regexp.MustCompile(`("([^"]+)"(?:: it|, which) is missing on node \S+ put it back), ` + orImport),
+		"$1, restore a backup with `orch volume import`, or give it up with `orch volume abandon $2`"},
+	{"in the trash", regexp.MustCompile(`^volume "([^"]+)" is in the trash$`),
+		"$0; `orch volume undelete $1` brings it back"},
 	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},
@@ -56,6 +62,7 @@ var rewordings = []struct {
 
 const (
 	awaitsOperator = "waits for an operator: orch rollout "
+	orImport       = "or load an archive with `orch volume import`"
 	toBeHealthy    = ` to (?:become|stay) healthy`
 	beforeDuration = `(?:its timeout of |(?:could not start|didn't finish|wasn't ready) within |no heartbeat for |` +
 		`gave up after waiting for |max_pause \(|--max-stop |pauses for |(?:is|are) healthy for |` +

@@ -31,3 +31,21 @@ func TestAMissedSignalKeepsItsWording(t *testing.T) {
 		assert.EqualValues(t, late+released, releasedText(late+today))
 	}
 }
+
+func TestRefusedMovesKeepTheirWording(t *testing.T) {
+	const (
+		removed = `cannot move volume "s/a": its node "n1" was removed; let the node join again, `
+		missing = `cannot move volume "s/a": it is missing on node "n1"; put it back, `
+		tied    = `cannot move volume "s/a": it is tied to "s/b", which is missing on node "n1"; put it back, `
+		trashed = `volume "s/a" is in the trash`
+		restore = "restore a backup with `orch volume import`, or "
+	)
+	for today, released := range map[string]string{
+		removed + orImport: removed + restore + "give the data up with `orch volume abandon s/a`",
+		missing + orImport: missing + restore + "give it up with `orch volume abandon s/a`",
+		tied + orImport:    tied + restore + "give it up with `orch volume abandon s/b`",
+		trashed:            trashed + "; `orch volume undelete s/a` brings it back",
+	} {
+		assert.EqualValues(t, released, releasedText(today))
+	}
+}
