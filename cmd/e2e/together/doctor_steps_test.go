@@ -20,3 +20,11 @@ func TestADrainWithoutATargetNamesWhatComesFirst(t *testing.T) {
 		"orch node activate n3", "orch doctor => `orch node drain n2 --volumes`", "orch node drain n2 --volumes",
 	})
 }
+
+func TestAStartIsOnlyAdvisedWhileItsPortIsFree(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop port=8001", "orch stack stop shop", "deploy team-app port=8001",
+		"orch service restart shop/web => stop the other stack before",
+		"orch stack stop team-app", "orch service restart shop/web => `orch stack start shop`", "orch stack start shop",
+	})
+}

@@ -127,6 +127,10 @@ func CheckStarted(v state.View, service string) error {
 	if !v.Stack(stack).GetStopped() {
 		return nil
 	}
+	if !canStart(v, stack) {
+		return refusal(Blocked, fmt.Errorf("stack %q is stopped, and its ports or routes conflict with another "+
+			"stack's: deploy it with other ones, or stop the other stack before you start this one", stack))
+	}
 	return refusal(Blocked, fmt.Errorf("stack %q is stopped: `orch stack start %s` starts it", stack, stack))
 }
 

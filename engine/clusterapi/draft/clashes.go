@@ -16,14 +16,27 @@ import (
 // CheckClaims refuses the ports and routes that another stack has or reserves. A stack has none while it is
 // stopped. A conflict that already exists is left to doctor, so that it can't block a rollback.
 func CheckClaims(ctx context.Context, v state.View, next *api.StackSpec, keepStopped bool) error {
+	mayChange := func(stack string) bool { return access.MayChange(v, ca.From(ctx), stack) == nil }
+	return checkClaimsFor(mayChange, v, next, keepStopped)
+}
+
+// canStart reports whether the ports and routes of a stopped stack are still free.
+func canStart(v state.View, stack string) bool {
+	const keepStopped = false
+	mayChange := func(string) bool { return false } // it only decides how a conflict is worded
+	next := &api.StackSpec{Name: stack, Services: v.PossibleSpecs(stack)}
+	return checkClaimsFor(mayChange, v, next, keepStopped) == nil
+}
+
+// checkClaimsFor is CheckClaims for a caller who may change certain stacks.
+func checkClaimsFor(mayChange func(stack string) bool, v state.View, next *api.StackSpec, keepStopped bool) error {
 	claiming := filter(next.Services, claimsRouteOrPort)
 	st := v.Stack(next.Name)
 	staysStopped := keepStopped && st.GetStopped() && !st.Removed // a release always starts a stack that it revives
 	if len(claiming) == 0 || staysStopped {
 		return nil
 	}
-	c := &claimCheck{next: next, reported: map[conflictKey]bool{}}
-	c.mayChange = func(stack string) bool { return access.MayChange(v, ca.From(ctx), stack) == nil }
+	c := &claimCheck{next: next, reported: map[conflictKey]bool{}, mayChange: mayChange}
 	// A stopped stack claims nothing, so all of its conflicts count as new when it starts.
 	if !st.GetStopped() {
 		c.running = presentSpecs(v, next.Name)
