@@ -22,6 +22,9 @@ func Explain(v state.View, release *api.Release, reason *api.Phrase) *api.Phrase
 	if ids := rewoundVolumes(v, release); len(ids) > 0 {
 		reason = phrase.DataWentBack(strings.Join(ids, ", "), reason)
 	}
+	if v.Stack(release.Stack).GetStableRelease() == 0 {
+		return reason // no release has worked, so the rollback that DataStayed advises has nothing to return to
+	}
 	if ids := volumesWithNewData(v, release); len(ids) > 0 {
 		reason = phrase.DataStayed(strings.Join(ids, ", "), release.Stack, reason)
 	}
