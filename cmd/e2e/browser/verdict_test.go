@@ -40,7 +40,7 @@ func TestVerdictsOnHosts(t *testing.T) {
 	e2e.Must(t, restore.Start())
 	p.shows("Cancel the restore")
 	p.shows("0 of 5 ready")
-	p.reads("#verdict .bad", "db: waiting for the restore")
+	p.reads("#verdict .bad", `db: the restore of volume "notes/data" is waiting for notes/db.1 to stop`)
 	p.inspect("stack-restore")
 	p.tour([]stop{{"overview-restore", "/", "notes"}, {"", "/stack/notes", "Cancel the restore"}})
 	killDatabase(t, doomed)

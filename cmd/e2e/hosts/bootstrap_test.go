@@ -289,8 +289,12 @@ func TestBootstrapRejoinsARemovedHost(t *testing.T) {
 	o.run(0, "bootstrap", "-F", o.ssh, inventory)
 	for _, again := range [][]string{{"--join", "orch", "hosts.failed.txt"}, {inventory}} {
 		e2e.Must(t, lost.Crash())
-		e2e.Says(t, o.run(2, "bootstrap", "-F", o.ssh, inventory), "the cluster gets 3 engines, including n3",
-			"orch context add orch-ssh ssh://"+set.Hosts[0].Addr)
+		out := o.run(2, "bootstrap", "-F", o.ssh, inventory)
+		e2e.Says(t, out, "the cluster gets 3 engines, including n3")
+		// Until the leader has noticed the crash, a firewall could be the cause as well.
+		if !strings.Contains(out, "engine n3 responds neither to this machine nor to the cluster") {
+			e2e.Says(t, out, "orch context add orch-ssh ssh://"+set.Hosts[0].Addr)
+		}
 		o.run(0, "node", "rm", "n3", "--force", "--yes")
 		e2e.Must(t, lost.Boot(t.Context()))
 		e2e.Says(t, o.run(0, append([]string{"bootstrap", "-F", o.ssh}, again...)...), `admit it as engine "n3"`)
