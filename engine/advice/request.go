@@ -1,13 +1,11 @@
 package advice
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/backup"
-	"orch/engine/spec"
 	"orch/engine/state"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
@@ -69,12 +67,6 @@ func Move(v state.View, row *api.Volume, to *api.Node) Request {
 		started, err := operation.Move(t.view, r, t.now)
 		if err != nil {
 			return err
-		}
-		// The handler accepts this, as the runtime may come back. Until then, it can't stop the tasks for the move.
-		// A disk that only takes no writes is different: a move rescues its data.
-		runtime := spec.Runtime(t.view.Node(row.NodeId), row.Runtime)
-		if runtime.GetError() != "" && !runtime.Unwritable {
-			return fmt.Errorf("node %q can't use the runtime %s of volume %q", row.NodeName, row.Runtime, row.Id)
 		}
 		t.markLeaving(started)
 		if started.Change == nil {

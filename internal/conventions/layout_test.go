@@ -121,7 +121,6 @@ var may = map[string][]string{
 	},
 
 	"engine/advice": {
-		"engine/spec",
 		"engine/api", "engine/state", "engine/backup", "engine/volume", "engine/volume/drain",
 		"engine/volume/operation", "engine/volume/place", "internal/shellwords",
 	},

@@ -12,6 +12,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/engine/state/presence"
 	"orch/engine/volume"
 )
 
@@ -164,6 +165,19 @@ func checkSource(v state.View, g group, asked *api.Volume) error {
 	if u := g.globalUser(); u != nil { // only a volume can tie such a slot to a group, so it has one
 		return fmt.Errorf("the global service %s uses %q on node %q, and stays there",
 			u.svc.Id, u.volumes[0], source.Name)
+	}
+	return checkReadable(v, g, source)
+}
+
+// checkReadable returns an error if the runtime that has a group's data doesn't respond, so that it can't be copied.
+func checkReadable(v state.View, g group, source *api.Node) error {
+	for _, row := range g.rows {
+		if spec.Runtime(source, row.Runtime).GetUnwritable() {
+			continue // a move rescues the data from a disk that only takes no writes
+		}
+		if absence := presence.Check(v, source.Id, presence.Need{Runtime: row.Runtime}); absence != nil {
+			return fmt.Errorf("%s; try again when that is repaired", absence)
+		}
 	}
 	return nil
 }

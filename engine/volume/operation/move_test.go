@@ -80,6 +80,9 @@ func TestMoveIsRefused(t *testing.T) {
 		"target down":      {before: node(&api.SetNode{Id: "n2", Status: api.NodeDown}), want: `node "n2" is down`},
 		"source down":      {before: node(&api.SetNode{Id: "n1", Status: api.NodeDown}), want: `node "n1" is down`},
 		"target drained":   {before: node(&api.SetNode{Id: "n2", Availability: api.NodeDrain}), want: "is drained"},
+		"no Docker on the source": {
+			before: func(c *cluster) { c.must(c.DockerStops("n1")) }, want: `node "n1" can't use runtime`,
+		},
 		"an old agent": {
 			before: node(&api.SetNode{Id: "n2", Facts: &api.NodeFacts{CommandSet: 10}}), want: "runs an older orch",
 		},
@@ -214,4 +217,12 @@ func TestAFailedCheckOnlyPurgesWhatTheTargetHasClaimed(t *testing.T) {
 			t.Errorf("with the mark %q, the rows are:\n%s", mark, c.ShowVolumes())
 		}
 	}
+}
+
+func TestAVolumeMayLeaveADiskThatTakesNoWrites(t *testing.T) {
+	c := newCluster(t)
+	docker := &api.RuntimeFacts{Name: api.RuntimeDocker, Error: "its disk takes no writes", Unwritable: true}
+	facts := &api.NodeFacts{CommandSet: api.CommandSet, Runtimes: []*api.RuntimeFacts{docker}}
+	c.setNode(&api.SetNode{Id: "n1", Facts: facts})
+	c.move()
 }

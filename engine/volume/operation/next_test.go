@@ -342,6 +342,26 @@ func TestJobs(t *testing.T) {
 	c.expectTasks("db.1#2 on n2", "dump.1#2 on n2")
 }
 
+// A migration doesn't mount the volume, but needs the database that does.
+func TestAMoveWaitsForTheJobOfARelease(t *testing.T) {
+	c := newCluster(t)
+	c.stack.Services = append(c.stack.Services, with(service("migrate"), once))
+	c.release()
+	c.control()
+	c.obey()
+	c.move()
+	c.until(api.VolumeCopy)
+	for range 2 {
+		c.work(pass(time.Second))
+		c.lead()
+	}
+	c.expectWait("waiting until job task shop/migrate.1#1 has ended")
+	c.expectFree("db.1 migrate.1")
+	c.report("migrate.1#1", api.TaskState_TASK_STATE_COMPLETE)
+	c.until("")
+	c.expectOutcome(api.OutcomeSucceeded, "")
+}
+
 func TestScheduledRunWaitsForTheCommit(t *testing.T) {
 	c := newCluster(t, service("db", "data"), with(service("dump", "data"), nightly))
 	due := c.Plan().Wake["shop/dump"]
