@@ -15,7 +15,7 @@ import (
 // version are removed instead.
 func (s *step) adopt(op *api.Op) {
 	group := s.groupOf(op.Group)
-	if len(group) == 0 {
+	if len(group) == 0 && !s.isScaledToZero() {
 		s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
 		return
 	}

@@ -25,11 +25,20 @@ func (s *step) groupOf(name string) []*api.Slot {
 	return filter(s.surgeSlots(), func(slot *api.Slot) bool { return slot.Group == name })
 }
 
+// isScaledToZero reports whether an operator wants no tasks of the service. Its surges are then empty, which is no
+// fault of the new version.
+func (s *step) isScaledToZero() bool {
+	return s.svc.Spec.Mode == api.ModeReplicated && state.Replicas(s.svc) == 0 && !state.IsAsleep(s.svc)
+}
+
 // resizeSurge brings a surge to its count: extra tasks of the new version, for which no serving task has to stop.
 // Existing ones stay. The op stays open until there are free slots for all.
 func (s *step) resizeSurge(op *api.Op) {
 	existing := s.groupOf(op.Group)
 	want := s.fitSurgeToPresent(int(op.Count), existing)
+	if s.isScaledToZero() {
+		want = 0
+	}
 	inOtherSurges := len(s.surgeSlots()) - len(existing)
 	if why := s.whySurgeIsRefused(inOtherSurges + want); why != "" {
 		s.refuse(op, why)

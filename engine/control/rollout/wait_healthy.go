@@ -18,7 +18,7 @@ import (
 func (s *step) beginWaitHealthy(op *api.Op) {
 	if op.Group != "" {
 		op.Slots = append(op.Slots, ids(s.groupOf(op.Group))...)
-		if len(op.Slots) == 0 {
+		if len(op.Slots) == 0 && !s.isScaledToZero() {
 			s.refuse(op, fmt.Sprintf("no surge %q", op.Group))
 			return
 		}
