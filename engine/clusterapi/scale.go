@@ -46,6 +46,9 @@ func (s *Server) ScaleService(
 		// Scale takes one service and a map of further ones, which may include it.
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
 		d, err := s.drafts().Scale(ctx, id, counts[id], counts)
+		if err == nil {
+			err = s.drafts().CheckNewReplicas(ctx, d)
+		}
 		if err != nil {
 			return nil, s.draftError(err)
 		}

@@ -66,9 +66,13 @@ func (b *Builder) CheckPresence(ctx context.Context, d *Draft) error {
 		return err
 	}
 	if why := rolloutNeedingAbsent(v, plan); why != "" {
-		return refusal(Blocked, fmt.Errorf("nothing was changed: %s: try again when the node is back in service", why))
+		return refuseForAbsence(why)
 	}
-	return nil
+	return b.CheckNewReplicas(ctx, d)
+}
+
+func refuseForAbsence(why string) error {
+	return refusal(Blocked, fmt.Errorf("nothing was changed: %s: try again when the node is back in service", why))
 }
 
 // CheckPresenceForRotation is like CheckPresence for all stacks that are about to get a secret's value.

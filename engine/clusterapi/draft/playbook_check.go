@@ -33,7 +33,14 @@ func (b *Builder) Check(ctx context.Context, d *Draft, req *api.ApplyRequest) er
 	if err := refuseUnreachable(d); err != nil {
 		return err
 	}
-	return b.refuseHopeless(ctx, d)
+	if err := b.refuseHopeless(ctx, d); err != nil {
+		return err
+	}
+	why, err := b.newReplicaNeedingAbsent(ctx, d)
+	if why == "" {
+		return err
+	}
+	return refusal(Blocked, fmt.Errorf("nothing was changed: %s: --force deploys it anyway", why))
 }
 
 // checkSpecOfPlan refuses a draft that has another spec or base than the plan that req carries out, if there is one.
