@@ -16,14 +16,14 @@ import (
 type StackGoal func(previous Standing, s *api.StackStatus, now time.Time) Standing
 
 // Released is the goal that the release in a status has succeeded, and that all services run what it declares.
-func Released(_ Standing, s *api.StackStatus, now time.Time) Standing {
+func Released(_ Standing, s *api.StackStatus, _ time.Time) Standing {
 	out := Standing{Result: resultOf(s.Converged, s.Failed), Stack: s, Reason: s.Reason}
 	for _, svc := range s.Services {
 		standing := standingAsReported(svc)
 		standing.Reason = OwnReason(s, svc)
 		out.Services = append(out.Services, standing)
 	}
-	return out.giveUpOnDownNodes(now)
+	return out
 }
 
 // RunsAsDeclared is the goal that one service runs what is declared, whatever has become of its stack's release.
@@ -36,7 +36,7 @@ func Started(previous Standing, s *api.StackStatus, now time.Time) (out Standing
 	hadFailed := first.Outcome == api.OutcomeRolledBack || first.Outcome == api.OutcomeFailed
 	isOvertaken := s.Release != first.Release || s.Stopped || s.Removed // by another command, since the start
 	if hadFailed && !isOvertaken {
-		out = startedAfterFailure(s).giveUpOnDownNodes(now)
+		out = startedAfterFailure(s)
 	} else {
 		out = Released(previous, s, now)
 	}
@@ -94,7 +94,7 @@ func (p Pins) Reached(previous Standing, s *api.StackStatus, now time.Time) Stan
 		out.Result = out.Result.and(standing.Result)
 		out.Services[i] = standing
 	}
-	return out.giveUpOnDownNodes(now)
+	return out
 }
 
 // apartFromPins returns the standing of the request before its pinned services are judged.

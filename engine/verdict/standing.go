@@ -45,10 +45,13 @@ type Standing struct {
 	// TasksOnly means that the goal isn't about the stack's release, whose phase and outcome then mustn't be shown.
 	TasksOnly bool
 	Reason    string // of the result, or a note on it; it may quote a task
+	// AbsentNodes says which service waits for which node, if that is why the goal has failed.
+	AbsentNodes []string
 
 	// What goals pass on from one status to the next.
 	first      *api.StackStatus
 	readySince map[string]time.Time // by the name of a service
+	heldSince  time.Time            // since when it only waits for absent nodes
 }
 
 // ServiceStanding is how far one service has got toward a goal.

@@ -5,6 +5,7 @@ import "testing"
 // A release goes on without an absent node and names it, or is refused at once.
 func TestReleasesWithAnAbsentNode(t *testing.T) {
 	const needsDB = ` => error: nothing was changed: .* it needs db.1, but node "n2" `
+	const lacksDB = ` => (?s)error: .*Release \d has succeeded, but service db is waiting for node "n2"`
 	for name, script := range map[string][]string{
 		"a global service": {
 			"deploy shop global", "wait 2m", "down n2", "wait 2m",
@@ -26,10 +27,25 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 			"orch service restart shop/web" + needsDB + "is down",
 			"orch secret rotate shop/password" + needsDB + "is down",
 			"deploy shop db global migrate upgrade" + needsDB + "is down",
+			"orch service scale shop/web=3" + needsDB + "is down",
+			"orch service restart shop/monitor" + lacksDB,
+			"orch service restart shop/monitor --timeout 90s => error: .*did not converge within",
 		},
 		"a database without Docker": {
-			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "stop-docker n2", "wait 2m",
+			"deploy shop db global", "wait 2m", "orch volume move shop/data n2", "stop-docker n2", "wait 2m",
 			"orch service restart shop/db" + needsDB + "can't use runtime",
+			"orch service restart shop/monitor" + lacksDB,
+		},
+		"more replicas with a constraint": {
+			"deploy shop ssd", "wait 2m", "down n2", "wait 2m",
+			`orch service scale shop/web=3 => error: nothing was changed: .*"n2" is down, and no other node fits`,
+		},
+		"more replicas": {
+			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "orch service scale shop/db=0",
+			"down n2", "wait 2m",
+			"orch service scale shop/db=1" + needsDB + "is down",
+			"deploy shop db" + needsDB + "is down",
+			"orch service scale shop/web=3 => Converged",
 		},
 		"a replica that the release doesn't change": {
 			"deploy shop members", "wait 2m", "down n2", "wait 2m",

@@ -72,17 +72,16 @@ const (
 	endsWell      ending = "succeeds"
 	endsAtOnce    ending = "is refused at once"
 	endsInPart    ending = "names what it leaves out first, and does the rest"
+	endsInOutage  ending = "does its work, and names a service that is down"
 	endsInFailure ending = "fails later"
 	endsNever     ending = "keeps waiting"
 )
 
 var partialBackup = regexp.MustCompile(`(?s)^orch: cannot back up .* is down.* is complete.* is incomplete`)
 
-// knownFaults are the commands that don't keep the rule yet, with how they end instead.
-var knownFaults = map[string]ending{
-	"orch service scale shop/db=2 while n2 is down":      endsNever,     // the new replica waits for the volume's node
-	"orch service scale shop/web=0 while a canary waits": endsInFailure, // the promotion is rolled back
-}
+// outageAfterRelease is how a command ends whose release has succeeded while another service has no task.
+var outageAfterRelease = regexp.MustCompile(
+	`(?s)did not converge:.*, 0 of [1-9] ready.*\nRelease \d+ has succeeded, but service \w+ is waiting for node "n\d"`)
 
 // endingOf runs a command, and waits for the release that it has started.
 func (c *cluster) endingOf(line string) (ending, string) {
@@ -115,6 +114,8 @@ func (c *cluster) endingOf(line string) (ending, string) {
 		return endsAtOnce, output
 	case err != nil && partialBackup.MatchString(output):
 		return endsInPart, output
+	case err != nil && outageAfterRelease.MatchString(output):
+		return endsInOutage, output
 	case err != nil:
 		return endsInFailure, output
 	case took >= patience && !asksToPromote:
@@ -179,11 +180,7 @@ func TestKnownTroubleMakesNoCommandFailLate(t *testing.T) {
 	for name, trouble := range troubles {
 		t.Run(name, func(t *testing.T) {
 			for _, got := range tryEach(t, trouble, everyCommand()...) {
-				if fault, isKnown := knownFaults[got.line+" while "+name]; isKnown {
-					require.Equal(t, fault, got.ending, "update knownFaults for `%s`", got.line)
-					continue
-				}
-				if slices.Contains([]ending{endsWell, endsAtOnce, endsInPart}, got.ending) {
+				if slices.Contains([]ending{endsWell, endsAtOnce, endsInPart, endsInOutage}, got.ending) {
 					continue
 				}
 				if healthy := tryEach(t, nil, got.line)[0]; got.ending != healthy.ending {

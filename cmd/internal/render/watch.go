@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/clients"
 	"orch/cmd/internal/term"
@@ -20,6 +22,14 @@ import (
 
 // portsTimeout is how long the check of a converged stack's ports may take as a whole.
 const portsTimeout = 15 * time.Second
+
+// GoalOf returns a goal as a command waits for it. Only an explicit --timeout makes it keep waiting for absent nodes.
+func GoalOf(cmd *cobra.Command, goal verdict.StackGoal) verdict.StackGoal {
+	if cmd.Flags().Changed("timeout") {
+		return goal
+	}
+	return verdict.GiveUpOnAbsentNodes(goal)
+}
 
 // WatchStack prints the progress of a stack, or of one of its releases (0: the newest), until it has met a goal. It
 // returns an error with the reasons if the goal has failed, or isn't met within the timeout (0: none).
@@ -59,7 +69,11 @@ func WatchStack(
 		return err
 	case last.Result == verdict.GoalFailed:
 		p.printFailed(last.Stack)
-		return cli.Exit(1, failureText(last, "orch: stack "+stack+" did not converge:"))
+		text := failureText(last, "orch: stack "+stack+" did not converge:")
+		if len(last.AbsentNodes) > 0 {
+			text += "\n" + absentNodesText(last)
+		}
+		return cli.Exit(1, text)
 	}
 	ctx, cancel := context.WithTimeout(ctx, portsTimeout)
 	defer cancel()
@@ -67,6 +81,16 @@ func WatchStack(
 	checkPorts(ctx, client, last.Stack)
 	p.printConverged(last)
 	return nil
+}
+
+// absentNodesText returns what a command has achieved before it gave up on absent nodes.
+func absentNodesText(s verdict.Standing) string {
+	done := "The change is saved"
+	if !s.TasksOnly && s.Stack.Outcome == api.OutcomeSucceeded {
+		done = fmt.Sprintf("Release %d has succeeded", s.Stack.Release)
+	}
+	return fmt.Sprintf("%s, but %s.\nThe cluster keeps waiting: `orch doctor` says what you can do.",
+		done, term.Line(strings.Join(s.AbsentNodes, ", and ")))
 }
 
 // awaitedRelease returns the number of the release that a standing is about, or 0.

@@ -294,7 +294,8 @@ func (o *runOptions) deploy(
 			applied.Release, applied.Stack)
 		return nil
 	}
-	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, verdict.Released, o.timeout, progress)
+	goal := render.GoalOf(cmd, verdict.Released)
+	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, goal, o.timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))
 		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Stack)

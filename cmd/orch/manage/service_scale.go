@@ -136,7 +136,8 @@ func scaleStack(
 	if r.Stopped {
 		return reportStopped(cmd, r.Stack)
 	}
-	return render.WatchStack(cmd.Context(), client, r.Stack, pins.Release, pins.Reached, timeout, progress)
+	goal := render.GoalOf(cmd, pins.Reached)
+	return render.WatchStack(cmd.Context(), client, r.Stack, pins.Release, goal, timeout, progress)
 }
 
 // autoscaledOf returns the services with autoscale among ids, by name. With auto, any other one is an error: an engine

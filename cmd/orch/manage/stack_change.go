@@ -46,7 +46,8 @@ func stackStart() *cobra.Command {
 			}
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
 			progress.Place = cli.Place(cmd)
-			return render.WatchStack(cmd.Context(), client, args[0], 0, verdict.Started, timeout, progress)
+			goal := render.GoalOf(cmd, verdict.Started)
+			return render.WatchStack(cmd.Context(), client, args[0], 0, goal, timeout, progress)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)
@@ -203,7 +204,8 @@ func follow(cmd *cobra.Command, client clients.Cluster, r *api.ApplyResponse, ti
 	if r.Stopped {
 		return reportStopped(cmd, r.Stack)
 	}
-	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, verdict.Released, timeout, progress)
+	goal := render.GoalOf(cmd, verdict.Released)
+	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, goal, timeout, progress)
 }
 
 func reportStopped(cmd *cobra.Command, stack string) error {

@@ -14,7 +14,7 @@ import (
 )
 
 // A service that lacks a task because of an absent node hasn't converged, and its status says so. But neither a release
-// nor a client that follows one waits for that node.
+// nor a client that follows one waits for that node, as long as the service has other tasks.
 
 // AbsentSlots has the absent nodes that a service's slots wait for, by slot id.
 type AbsentSlots map[string]*presence.Absence
@@ -73,6 +73,9 @@ func convergeWithoutAbsent(v state.View, s *api.StackStatus, now time.Time) {
 	for _, current := range s.Services {
 		if current.Converged {
 			continue
+		}
+		if current.Ready == 0 {
+			return // a command must not report success while a service is down
 		}
 		svc := v.Service(spec.ServiceID(s.Stack, current.Name))
 		absent := findAbsent(v, svc)
