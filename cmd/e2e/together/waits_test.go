@@ -43,3 +43,10 @@ func TestCommandsWaitForTheirEffects(t *testing.T) {
 		t.Run(name, func(t *testing.T) { expectAll(t, script) })
 	}
 }
+
+func TestAStartDoesNotWaitForTheGlobalTaskOfADeadNode(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop global", "down n3", "wait 3m", "orch stack stop shop",
+		`orch stack start shop => (?s)Converged.*node "n3" is down`,
+	})
+}

@@ -17,7 +17,13 @@ func Release(v state.View, stack string, number uint64, now time.Time) *api.Stac
 
 // NarrowToRelease changes the result of Stack into the result of Release, and returns it.
 func NarrowToRelease(v state.View, s *api.StackStatus, number uint64, now time.Time) *api.StackStatus {
-	if s == nil || number == 0 {
+	if s == nil {
+		return nil
+	}
+	if number == 0 { // as for a start, which doesn't wait for absent nodes either
+		if !s.Stopped && !s.Removed {
+			convergeWithoutAbsent(v, s, now)
+		}
 		return s
 	}
 	r := v.Release(s.Stack, number)
