@@ -13,6 +13,7 @@ import (
 	"orch/engine/control/reconcile"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
+	"orch/engine/state/presence"
 )
 
 const (
@@ -32,11 +33,11 @@ func (s *Server) GetNodeCleanup(
 	if err != nil {
 		return nil, err
 	}
-	if n.Status != api.NodeUp {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is down", n.Name))
-	}
 	if err := checkDrainCanFinish(v, n); err != nil {
 		return nil, connect.NewError(connect.CodeAborted, err)
+	}
+	if n.Status != api.NodeUp {
+		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("node %s is down", n.Name))
 	}
 	if s.Nodes == nil || state.AgentSet(n) < reportsCleanupSet {
 		return nil, connect.NewError(connect.CodeUnimplemented,
@@ -58,8 +59,13 @@ func (s *Server) GetNodeCleanup(
 
 // checkDrainCanFinish returns an error if a task on a node can neither leave it nor stop.
 func checkDrainCanFinish(v state.View, n *api.Node) error {
+	isAbsent := presence.Check(v, n.Id, presence.Need{}) != nil
 	for _, t := range v.TasksOn(n.Id) {
-		if state.Wanted(t) && phrase.IsNeverSpared(phrase.ReasonOf(t.Wait)) {
+		reason := phrase.ReasonOf(t.Wait)
+		isNeverSpared := state.Wanted(t) && phrase.IsNeverSpared(reason)
+		// The task is tied to its node, and only that node could confirm that it has stopped.
+		awaitsReturn := isAbsent && state.Live(t) && phrase.ObstacleOf(reason).Cause == api.CauseNodeDown
+		if isNeverSpared || awaitsReturn {
 			return fmt.Errorf("the drain can't finish, as task %s stays: %s", t.Id, phrase.Reason(t.Wait))
 		}
 	}

@@ -39,7 +39,7 @@ var troubles = map[string][]string{
 var spreadNames = strings.NewReplacer(
 	"--as VOLUME", "--as shop/copy", "VOLUME {|NODE|NODE", "shop/data {|n1|n1", pastTimes, "1s", " --detach", "",
 	"PLAYBOOK", spreadShop+" tag=3", "STACK", "shop", "SERVICE", "shop/{web|db|monitor}", "ROLLOUT", "shop/web",
-	"VOLUME", "shop/data", "COPY", "shop/data", "NODE", "n2",
+	"VOLUME", "shop/data", "COPY", "shop/data", "NODE", "n2", "drain --stop", "drain --stop --wait",
 )
 
 // everyCommand returns the commands of all steps, with each of their choices.

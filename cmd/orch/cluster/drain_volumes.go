@@ -56,7 +56,7 @@ func reportVolumesLeft(cmd *cobra.Command, client clients.Cluster, n *api.Node, 
 		}
 	}
 	list += "\n" + wayToMoveVolumes(cmd.Context(), client, n)
-	if heldUp {
+	if heldUp && n.Status == api.NodeUp {
 		list += fmt.Sprintf("\n`orch node drain %s --stop` stops the tasks instead, as for a reboot.", n.Name)
 	}
 	switch {

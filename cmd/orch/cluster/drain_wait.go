@@ -88,7 +88,8 @@ func observeDrain(ctx context.Context, client clients.Cluster, n *api.Node) drai
 	if err != nil {
 		return drainStatus{pending: clients.Explain(err)}
 	}
-	if left != "" && n.DrainStops {
+	mayBeStuck := n.DrainStops || n.Status == api.NodeDown
+	if left != "" && mayBeStuck {
 		// The waits of tasks only arrive as text, so the engine has to say whether one of them is final.
 		_, err := clients.Call(ctx, client.GetNodeCleanup, &api.GetNodeCleanupRequest{Node: n.Id})
 		if connect.CodeOf(err) == connect.CodeAborted {
