@@ -21,6 +21,7 @@ func describePlan(
 	out := &Restoration{Started: started}
 	for i, row := range started.Rows {
 		run := started.Runs[i] // each row has one
+		out.warnIfRepeated(v.Volume(row.Key()), run)
 		if run.Replay != nil {
 			if !keepsConfirmedPromise(run.Replay, row.Id, r) {
 				return nil, planChanged(r.Volume)

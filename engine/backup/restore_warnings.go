@@ -45,6 +45,24 @@ func (r *Restoration) warnAboutBackup(v state.View, row *api.Volume, b *api.Back
 	}
 }
 
+// warnIfRepeated warns if a row's last restore has given it the same data as a run would. That isn't refused, because
+// some stacks are reset to one backup again and again. row may be nil.
+func (r *Restoration) warnIfRepeated(row *api.Volume, run *api.BackupRun) {
+	last := row.GetOperation()
+	if last.GetKind() != api.OperationRestore || last.Outcome != api.OutcomeSucceeded {
+		return
+	}
+	if row.Missing || row.NodeId != run.NodeId || last.Generation != row.Generation {
+		return // that data is lost, or an undelete has replaced it
+	}
+	had := cmp.Or(last.Replay.GetUntil(), last.TakenAt)
+	wanted := cmp.Or(run.Replay.GetPromised(), run.Backup.GetTakenAt())
+	if had.AsTime().Equal(wanted.AsTime()) {
+		r.warn(fmt.Sprintf("%s was already restored to this time, at %s; doing it again drops what was written since",
+			row.Id, formatTime(last.EndedAt.AsTime())))
+	}
+}
+
 func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
 	text := fmt.Sprintf("backup %s of %s FAILED its check: %s", b.ShortID(), b.Subject, b.Check.Error)
 	verified := first(Listed(v, b.Subject), func(other *api.Backup) bool {

@@ -114,6 +114,11 @@ func refuseAmbiguous(copies []*api.Volume) error {
 // findTrashed returns the rows in the trash that a request names. Several are only meant if they went there together.
 func findTrashed(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 	found, err := Find(v, r)
+	copies := v.Copies(r.Volume)
+	hasOnlyLiveCopies := len(copies) > 0 && !slices.ContainsFunc(copies, (*api.Volume).InTrash)
+	if err != nil && hasOnlyLiveCopies { // as after a purge; the error would point to the data in use
+		return nil, refuse(state.NotFound, "volume %q has no copy left in the trash", r.Volume)
+	}
 	if err != nil {
 		return nil, err
 	}
