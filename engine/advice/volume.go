@@ -3,10 +3,12 @@ package advice
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"orch/engine/api"
 	"orch/engine/volume"
 	"orch/engine/volume/drain"
+	"orch/internal/shellwords"
 )
 
 // SetVolumeAdvice fills in the advice of a status that has a row and a problem.
@@ -76,9 +78,11 @@ func (t Trial) forOrphan(row *api.Volume) []*api.AdviceStep {
 	r := t.requestFor(row)
 	undelete := t.Offer(Undelete(r), "returns to that copy, without what was written since")
 	purge := t.Offer(changeCopy("purge", r, volume.Purge).discarding(), "deletes it")
+	// A node often comes back with several orphans, and each needs a file of its own.
+	file := strings.ReplaceAll(row.Id, "/", "-") + "-" + row.NodeName + ".tar"
 	return slices.Concat(
-		manual("first save its files with `orch volume export %s old.tar --node %s --generation %d`",
-			row.Id, row.NodeName, row.Generation),
+		manual("first save its files with `orch volume export %s %s --node %s --generation %d`",
+			shellwords.Quote(row.Id), shellwords.Quote(file), row.NodeName, row.Generation),
 		If("if you prefer its data", undelete...),
 		If("if you don't need it", purge...),
 	)

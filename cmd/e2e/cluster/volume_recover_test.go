@@ -58,7 +58,8 @@ stack("shop", services = [db])`
 
 	f.start("n2")
 	f.eventually("the old task has stopped", func() bool { return running() == 1 })
-	f.doctor("n1").Finds(`node "n2" is back with an orphaned copy`, "`orch volume export shop/data old.tar --node n2",
+	f.doctor("n1").Finds(`node "n2" is back with an orphaned copy`,
+		"`orch volume export shop/data shop-data-n2.tar --node n2",
 		"`orch volume undelete shop/data --node n2")
 	e2e.Says(t, f.on("n1", "volume", "ls", "--trash"), "n2", "purged by hand", "orphaned")
 	f.hasStarted(2)

@@ -50,7 +50,10 @@ func (ev *Evidence) nodeDown(n *api.Node) Finding {
 		return f // the cluster accepts no command
 	}
 	tried := ev.NodeAdvice[n.Id]
-	f = f.withSteps(tried.GetSteps()...)
+	if len(tried.GetSteps()) > 0 {
+		f.Steps = []*api.AdviceStep{{Effect: f.Advice}} // bringing the node back is the only step that loses nothing
+		f = f.withSteps(tried.Steps...)
+	}
 	mayBeLost := drain.MayBeLost(n, ev.Now)
 	hasVolumes := slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool { return v.Row.NodeId == n.Id })
 	switch {
