@@ -130,7 +130,7 @@ func (c *checks) enginePort(f *Facts) {
 		return
 	}
 	c.fail(fmt.Sprintf("port %d is taken, and not by orch", c.o.Port),
-		"stop that program, or choose another port with --port")
+		"stop that program, or choose another port with --port; if orch was only just starting or stopping, try again")
 }
 
 // docker checks that Docker answers on a host, or that --install-docker can make it.

@@ -148,8 +148,8 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	lost := max(v.WrittenUntil.AsTime().Sub(v.Backup.TakenAt.AsTime()), 0).Round(time.Second)
 	for _, status := range m.Volumes {
 		if status.Id == v.Id && status.HistoryOf != "" {
-			return fmt.Sprintf("%s of the history of %s, until %s; this doesn't change the database",
-				span.Format(lost), status.HistoryOf, zonedTime(v.WrittenUntil))
+			return fmt.Sprintf("%s of the history of %s, until %s, and the time since then unless it can catch up; "+
+				"this doesn't change the database", span.Format(lost), status.HistoryOf, zonedTime(v.WrittenUntil))
 		}
 	}
 	op := m.Volumes[0].Row.Operation
