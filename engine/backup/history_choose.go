@@ -171,10 +171,16 @@ func (h *history) toTimeInSpans(r *api.RestoreVolumeRequest, dump *api.Backup) r
 	// A span may reach a little further than it says, so its end could include the mistake that is to be undone.
 	end := previous.To.AsTime()
 	mayPassTime := at.Before(end.Add(historyLag))
-	if mayPassTime || !meansPresentData(h.v, h.db.row, r) {
+	if mayPassTime || h.mayCatchUpTo(previous, at) || !meansPresentData(h.v, h.db.row, r) {
 		return replayChoice{Content: h.fromNewest(h.replayUntil(previous.Id, end.Add(-time.Microsecond)))}
 	}
 	return h.toEnd(r)
+}
+
+// mayCatchUpTo reports whether the newest span is only behind its database, which may have commits from after a time.
+// If those arrive before the capture, a replay to the end has them too.
+func (h *history) mayCatchUpTo(newest *api.HistorySpan, at time.Time) bool {
+	return at.Before(h.now) && !h.db.needsRecovery(h.v) && newest == h.spanOfPresentData()
 }
 
 // toTimeBetween handles a time before a span. previous is nil if that is the oldest one.

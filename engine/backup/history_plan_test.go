@@ -304,3 +304,19 @@ func TestADumpJustAfterASpanOnlyWinsOnceTheReplayHasFallenShort(t *testing.T) {
 	w.pass(2 * time.Minute)
 	require.Equal(t, dump.Id, w.accepted(w.Restore(recoveryOf(data))).Volumes[0].Backup.Id)
 }
+
+func TestAHistoryThatIsBehindIsNotReplayedPastTheTime(t *testing.T) {
+	w := journaledBlog(t)
+	behind := w.spanAgo("s", 80, 5) // it catches up before the capture
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(2)}
+	plan := w.accepted(w.planWithSpans(r, behind))
+	require.Contains(t, plan.Warnings[0], "only known to reach")
+	require.NotNil(t, plan.Volumes[0].Replay.Until)
+	require.WithinDuration(t, behind.To.AsTime(), plan.Volumes[0].Replay.Until.AsTime(), time.Millisecond)
+
+	// Nothing more can arrive from a lost database, so all of its last commits count.
+	w.loseNodesOf(data)
+	r = recoveryOf(data)
+	r.At = w.minutesAgo(2)
+	require.Nil(t, w.accepted(w.planWithSpans(r, behind)).Volumes[0].Replay.Until)
+}
