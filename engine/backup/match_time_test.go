@@ -8,6 +8,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/backup"
+	"orch/engine/simulate"
 	"orch/engine/volume"
 )
 
@@ -74,4 +75,19 @@ func TestASmallMismatchIsNotWorthManyCommits(t *testing.T) {
 	_, warnings := w.plan(recoveryOf(data))
 	require.Regexp(t, "14s older than the database.*comes back", warnings)
 	require.NotRegexp(t, "--backup", warnings)
+}
+
+func TestAMoveDoesNotReplaceTheFilesOfATime(t *testing.T) {
+	w := journaledBlog(t)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(1)}
+	w.must(w.Move(simulate.Move{Volume: uploads, To: "d"}))
+	w.pass(5 * time.Minute)
+	const kept = "app/uploads keeps its present data"
+	require.Regexp(t, kept, w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 0))).Warnings)
+
+	// A row only records its last operation.
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: uploads}))
+	w.must(w.Cancel(uploads))
+	w.pass(time.Minute)
+	require.Regexp(t, kept, w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 0))).Warnings)
 }

@@ -18,7 +18,7 @@ func replacedAt(v state.View, row *api.Volume) (at time.Time) {
 	if row.GetChosenAt() == nil || proto.Equal(row.ChosenAt, row.CreatedAt) {
 		return time.Time{}
 	}
-	if !wasChosenWithSameData(row) {
+	if !wasChosenWithSameData(row) && !wasChosenByEarlierMove(v, row) {
 		return row.ChosenAt.AsTime()
 	}
 	// The time is overwritten, but undeletes are on record, and data that was replaced stays in the trash for two days.
@@ -57,6 +57,17 @@ func wasChosenWithSameData(row *api.Volume) bool {
 	}
 	isDuringOperation := row.Busy() || !chosenAt.After(op.EndedAt.AsTime())
 	return isDuringOperation && (op.Kind == api.OperationMove || !op.Committed())
+}
+
+// commitSkew is how far apart one commit may date a row and the copy that it has put into the trash.
+const commitSkew = time.Minute
+
+// wasChosenByEarlierMove reports whether a row's ChosenAt comes from a move that is no longer its last operation, as
+// after a backup that stops its tasks. Only the source of that move shows this, for as long as it is in the trash.
+func wasChosenByEarlierMove(v state.View, row *api.Volume) bool {
+	return slices.ContainsFunc(v.Copies(row.Id), func(old *api.Volume) bool {
+		return isLeftByMove(old) && row.ChosenAt.AsTime().Sub(old.Trash.At.AsTime()).Abs() < commitSkew
+	})
 }
 
 // rivalOfUndelete returns the copy that went to the trash when a row last came out of it, or nil. row may be nil.
