@@ -96,6 +96,21 @@ func (p *part) isContinuedSince(v state.View, at time.Time) bool {
 	return p.hasData() && !replacedAt(v, p.row).After(at)
 }
 
+// hasGotBackDataOf reports whether an undelete has brought back the data that a part had at a time, as when an operator
+// reverses a restore to try another time.
+func (p *part) hasGotBackDataOf(v state.View, at time.Time) bool {
+	stays := p.row.GetTrashStays()
+	hasReturnedSince := len(stays) > 0 && stays[len(stays)-1].To.AsTime().After(at)
+	wasInTrash := slices.ContainsFunc(stays, func(s *api.TrashStay) bool { return isDuringStay(at, s) })
+	if !p.hasData() || !hasReturnedSince || wasInTrash {
+		return false
+	}
+	// Only a backup shows that this generation had its data by then.
+	return p.newestKept(v, func(b *api.Backup) bool {
+		return b.Generation == p.row.Generation && isSinceCreation(b, p.row) && takenAt(b).Before(at)
+	}) != nil
+}
+
 // chooseFilesFor gives a part the data that should have the most of the files which existed at a time.
 func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time.Time) {
 	before, after := p.backupsAround(v, r, at)
@@ -107,7 +122,7 @@ func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time
 		p.chosen = after
 		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
 			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))
-		wasReplaced := replacedAt(v, p.row).After(at)
+		wasReplaced := replacedAt(v, p.row).After(at) && !p.hasGotBackDataOf(v, at)
 		isOldCopyKnown := replacedCopyAt(v, p.row, at) != nil
 		if wasReplaced && !isOldCopyKnown {
 			p.note("the data of %s was replaced after %s, so that backup may be of other data than was in use then, "+
@@ -138,7 +153,8 @@ func hasLostFiles(before, after *api.Backup) bool {
 
 // canKeepDataFor reports whether a part's present data can stand for its data at a time.
 func (p *part) canKeepDataFor(v state.View, at time.Time) bool {
-	return p.isContinuedSince(v, at) && !p.row.Missing
+	hasDataOfThatTime := p.isContinuedSince(v, at) || p.hasGotBackDataOf(v, at)
+	return hasDataOfThatTime && !p.row.Missing
 }
 
 // isInConfirmedPlan reports whether an operator has confirmed a plan with a backup, which may be nil.

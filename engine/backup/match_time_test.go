@@ -91,3 +91,18 @@ func TestAMoveDoesNotReplaceTheFilesOfATime(t *testing.T) {
 	w.pass(time.Minute)
 	require.Regexp(t, kept, w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 0))).Warnings)
 }
+
+func TestUndeletedFilesStillFitTheTimeBeforeTheirRestore(t *testing.T) {
+	w := journaledBlog(t)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(1)}
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(50)})) // the wrong time
+	w.pass(5 * time.Minute)
+	spans := []*api.HistorySpan{w.spanAgo("s", 80, 5), w.spanAgo("undone", 4, 0)}
+	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
+	require.Regexp(t, "app/uploads keeps its present data", w.accepted(w.planWithSpans(r, spans...)).Warnings)
+
+	w.pass(time.Minute)
+	warnings := w.accepted(w.planWithSpans(r, spans...)).Warnings
+	require.Regexp(t, "app/uploads gets its first backup after", warnings)
+	require.NotRegexp(t, "may be of other data", warnings)
+}
