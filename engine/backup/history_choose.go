@@ -212,8 +212,13 @@ func (h *history) toForgottenTime(at time.Time) replayChoice {
 func (h *history) toTimeInBackups(r *api.RestoreVolumeRequest) replayChoice {
 	at := r.At.AsTime()
 	latestEnd := span.Earlier(h.latestPossibleEnd(), lastWriteAt(h.v, h.db.row, h.now))
-	if at.After(latestEnd) {
+	if at.After(latestEnd) && meansPresentData(h.v, h.db.row, r) {
 		return h.toEstimatedEnd()
+	}
+	// The operator wants data that a restore has since replaced, so repeating that restore would go too far back.
+	if at.After(latestEnd) {
+		replay := &api.Replay{History: h.id, Promised: timestamppb.New(h.estimatedEnd())}
+		return replayChoice{Content: h.fromNewest(replay), isEstimate: true}
 	}
 	isRecent := h.backupCovering(at) == nil && h.readableUntil().Sub(at) < maxLookBack
 	if isRecent && h.existedAt(at) {

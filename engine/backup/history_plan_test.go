@@ -320,3 +320,17 @@ func TestAHistoryThatIsBehindIsNotReplayedPastTheTime(t *testing.T) {
 	r.At = w.minutesAgo(2)
 	require.Nil(t, w.accepted(w.planWithSpans(r, behind)).Volumes[0].Replay.Until)
 }
+
+func TestATimeBeforeARestoreGetsAllThatALostHistoryHas(t *testing.T) {
+	w := journaledBlog(t)
+	w.loseNodesOf(journal)
+	lastBackup := backup.Unexpired(w.view(), journal)[0]
+	w.pass(10 * time.Minute)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(5)}
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(25)})) // too early
+	w.pass(10 * time.Minute)
+	planned := w.accepted(w.Restore(r)).Volumes[0]
+	require.WithinDuration(t, lastBackup.TakenAt.AsTime(), planned.Backup.TakenAt.AsTime(), time.Minute)
+	w.pass(10 * time.Minute)
+	require.Equal(t, api.OutcomeSucceeded, w.view().CopyOn(data, planned.Node).Operation.Outcome)
+}
