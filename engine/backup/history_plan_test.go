@@ -334,3 +334,13 @@ func TestATimeBeforeARestoreGetsAllThatALostHistoryHas(t *testing.T) {
 	w.pass(10 * time.Minute)
 	require.Equal(t, api.OutcomeSucceeded, w.view().CopyOn(data, planned.Node).Operation.Outcome)
 }
+
+func TestFilesThatGetTheSameBackupForAnotherTimeAreNotSaidToRepeatIt(t *testing.T) {
+	w := journaledBlog(t)
+	r := &api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(40)}
+	w.accepted(w.Restore(&api.RestoreVolumeRequest{Volume: "app", At: w.minutesAgo(50)}))
+	w.pass(5 * time.Minute)
+	warnings := w.accepted(w.planWithSpans(r, w.spanAgo("s", 80, 5))).Warnings
+	require.NotRegexp(t, "to this time", warnings)
+	require.Regexp(t, "app/uploads was already restored from this backup", warnings)
+}

@@ -57,10 +57,15 @@ func (r *Restoration) warnIfRepeated(row *api.Volume, run *api.BackupRun) {
 	}
 	had := cmp.Or(last.Replay.GetUntil(), last.TakenAt)
 	wanted := cmp.Or(run.Replay.GetPromised(), run.Backup.GetTakenAt())
-	if had.AsTime().Equal(wanted.AsTime()) {
-		r.warn(fmt.Sprintf("%s was already restored to this time, at %s; doing it again drops what was written since",
-			row.Id, formatTime(last.EndedAt.AsTime())))
+	if !had.AsTime().Equal(wanted.AsTime()) {
+		return
 	}
+	how := "to this time"
+	if run.Replay == nil {
+		how = "from this backup" // files get the same one for many times
+	}
+	r.warn(fmt.Sprintf("%s was already restored %s, at %s; doing it again drops what was written since",
+		row.Id, how, formatTime(last.EndedAt.AsTime())))
 }
 
 func (r *Restoration) warnAboutRefuted(v state.View, b *api.Backup) {
