@@ -61,7 +61,8 @@ func (c choice) chooseAll(rows []*api.Volume) (handovers []handover, err error) 
 	for _, row := range databases {
 		if !isNodeUp(c.view, row.NodeId) {
 			return nil, refuse(state.InUse, "volume %q is on node %q, which is down, so the whole stack would stop "+
-				"and wait for it: bring the node back first, or use `orch volume restore %s --at TIME`",
+				"and wait for it: bring the node back first; if it is gone for good, recover its volumes as "+
+				"`orch doctor` says, and then use `orch volume restore %s --at TIME`",
 				row.Id, row.NodeName, row.Stack())
 		}
 		deadline := timestamppb.New(c.now.Add(pauseStopTimeout))
