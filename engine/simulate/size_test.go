@@ -3,6 +3,7 @@ package simulate_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -66,4 +67,33 @@ func TestLargeStacksCostLinearly(t *testing.T) {
 	manyPlan, manyDiagnosis := measure(100)
 	require.LessOrEqual(t, manyPlan, 12*fewPlan)
 	require.LessOrEqual(t, manyDiagnosis, 12*fewDiagnosis)
+}
+
+// The rollout of a global service allocates in proportion to the nodes, also if half of them are down.
+func TestAbsentNodesCostLinearly(t *testing.T) {
+	measure := func(nodes int) float64 {
+		w := simulate.New()
+		w.Strategy = simtest.Rolling{}
+		name := func(i int) string { return fmt.Sprintf("n%04d", i) }
+		for i := range nodes {
+			require.NoError(t, w.NodeUp(&api.Node{Id: name(i)}))
+		}
+		release := uint64(0)
+		deploy := func() {
+			release++
+			_, err := w.Apply(&api.StackSpec{Name: "app", Services: []*api.ServiceSpec{{
+				Name: "web", Mode: api.ModeGlobal, Update: &api.RolloutPolicy{Parallelism: "100%"},
+				Task: &api.TaskSpec{Runtime: api.RuntimeDocker, Image: fmt.Sprint("web:", release)},
+			}}}, "run")
+			require.NoError(t, err)
+			require.NoError(t, w.Advance(time.Minute))
+			require.Equal(t, api.OutcomeSucceeded, w.State.View().Release("app", release).Outcome)
+		}
+		deploy()
+		for i := range nodes / 2 {
+			require.NoError(t, w.NodeDown(name(i)))
+		}
+		return testing.AllocsPerRun(1, deploy)
+	}
+	require.LessOrEqual(t, measure(400), 12*measure(40))
 }

@@ -23,10 +23,34 @@ func (s *step) absenceOf(slot *api.Slot) *presence.Absence {
 
 func (s *step) isPresent(slot *api.Slot) bool { return s.absenceOf(slot) == nil }
 
+// attendance counts the slots of a global service by what has become of their nodes.
+type attendance struct {
+	present int         // regular slots on nodes that are present
+	working int         // slots on such nodes in which the target version serves, or has run to its end
+	lost    []*api.Slot // see isLost
+}
+
+// attendance reads all slots on first use. Each slot on an absent node needs it, and there may be thousands.
+func (s *step) attendance() *attendance {
+	if s.attended != nil {
+		return s.attended
+	}
+	works := func(slot *api.Slot) bool {
+		return s.isPresent(slot) && (s.serves(slot, s.target()) || s.hasCompleted(slot.Id))
+	}
+	all := slices.Concat(s.regularSlots(), s.surgeSlots())
+	s.attended = &attendance{
+		present: len(filter(s.regularSlots(), s.isPresent)),
+		working: len(filter(all, works)),
+		lost:    filter(all, s.isLost),
+	}
+	return s.attended
+}
+
 // takesPart reports whether the rollout updates a slot. If all nodes are absent, all slots take part, so that the
 // rollout waits for a node instead of succeeding with a version that has never run.
 func (s *step) takesPart(slot *api.Slot) bool {
-	return s.isPresent(slot) || !slices.ContainsFunc(s.regularSlots(), s.isPresent)
+	return s.isPresent(slot) || s.attendance().present == 0
 }
 
 func (s *step) participants() []*api.Slot { return filter(s.regularSlots(), s.takesPart) }
@@ -43,7 +67,7 @@ func (s *step) isLeftOut(slot *api.Slot) bool {
 	case s.isLost(slot):
 		// One loss passes for a coincidence if the version works elsewhere. Otherwise the node has until the wait's
 		// timeout to return, or the version would take down one node after the other.
-		return len(s.lostSlots()) == 1 && s.countWorking() > 0
+		return len(s.attendance().lost) == 1 && s.attendance().working > 0
 	}
 	return true
 }
@@ -73,26 +97,14 @@ func (s *step) isLost(slot *api.Slot) bool {
 	})
 }
 
-func (s *step) lostSlots() []*api.Slot {
-	return filter(slices.Concat(s.regularSlots(), s.surgeSlots()), s.isLost)
-}
-
-// countWorking returns in how many slots on present nodes the target version serves, or has run to its end.
-func (s *step) countWorking() int {
-	works := func(slot *api.Slot) bool {
-		return s.isPresent(slot) && (s.serves(slot, s.target()) || s.hasCompleted(slot.Id))
-	}
-	return len(filter(slices.Concat(s.regularSlots(), s.surgeSlots()), works))
-}
-
 // addLostNodes is like addCrashLoops for a version that takes its nodes down just after `monitor`. It gets the blame
 // once it has lost several nodes, and at least half of those that have it.
 func (s *step) addLostNodes(failed map[string]string) {
 	if !s.isGlobal() {
 		return
 	}
-	lost := s.lostSlots()
-	if len(lost) < 2 || len(lost) < s.countWorking() {
+	lost := s.attendance().lost
+	if len(lost) < 2 || len(lost) < s.attendance().working {
 		return
 	}
 	for _, slot := range lost {
@@ -144,8 +156,7 @@ func (s *step) moveSurge(op *api.Op) {
 // awaitProof returns one more wait if nodes are absent and the target version works on none of the others, or nil. When
 // nodes come and go, each wait so far may have left its slots out.
 func (s *step) awaitProof() *api.Op {
-	present := filter(s.regularSlots(), s.isPresent)
-	if len(present) == len(s.regularSlots()) || s.countWorking() > 0 {
+	if !s.isGlobal() || s.attendance().present == len(s.regularSlots()) || s.attendance().working > 0 {
 		return nil
 	}
 	unproven := filter(s.participants(), func(slot *api.Slot) bool {

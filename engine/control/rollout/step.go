@@ -135,14 +135,15 @@ func AwaitsItsTurn(v state.View, r *api.Rollout) bool {
 
 // step is the working set of one call of Step.
 type step struct {
-	view    state.View
-	rollout *api.Rollout
-	svc     *api.Service
-	world   World
-	loaded  *slotLists // the cache of lists
-	now     time.Time
-	hours   map[string]*hours.Hours // a cache of parsed hours, by Op.During; nil for invalid ones
-	out     *api.RolloutAdvance     // the change that Step returns
+	view     state.View
+	rollout  *api.Rollout
+	svc      *api.Service
+	world    World
+	loaded   *slotLists  // the cache of lists
+	attended *attendance // the cache of attendance
+	now      time.Time
+	hours    map[string]*hours.Hours // a cache of parsed hours, by Op.During; nil for invalid ones
+	out      *api.RolloutAdvance     // the change that Step returns
 }
 
 func (s *step) openOp() *api.Op {
