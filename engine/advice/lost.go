@@ -9,6 +9,7 @@ import (
 
 const (
 	ifLost       = "if the data is lost"
+	ifGone       = "if it is gone for good"
 	refillEffect = "lets the other replicas fill an empty volume (add a node unless one is spare)"
 )
 

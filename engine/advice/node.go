@@ -14,6 +14,8 @@ import (
 func (t Trial) ForNode(n *api.Node) []*api.AdviceStep {
 	isDrained := n.Availability == api.NodeDrain
 	switch {
+	case n.Status == api.NodeDown && t.isMassOutage():
+		return t.inMassOutage(n)
 	case drain.MayBeLost(n, t.now):
 		return t.WithoutNode(n)
 	case n.Status == api.NodeDown && !isDrained: // a drained one is probably rebooting
@@ -22,6 +24,20 @@ func (t Trial) ForNode(n *api.Node) []*api.AdviceStep {
 		return t.FinishDrain(n)
 	}
 	return nil
+}
+
+// maxDownNodes is how many nodes may be down for their recoveries to be tried. Each lost volume looks for a new node
+// among all of them, so the cost grows with the square of the outage, and the leader pays it in each examination.
+const maxDownNodes = 100
+
+func (t Trial) isMassOutage() bool { return t.view.NodesDown() > maxDownNodes }
+
+// inMassOutage leaves the trials for a node that is down to the refusal of its removal.
+func (t Trial) inMassOutage(n *api.Node) []*api.AdviceStep {
+	if !drain.MayBeLost(n, t.now) {
+		return nil
+	}
+	return If(ifGone, manual("`orch node rm %s` removes it, or says how to bring its data back first", n.Name)...)
 }
 
 // FinishDrain returns how the volumes of a node get to other nodes, or what is in their way.
@@ -42,13 +58,12 @@ func (t Trial) earlyRecovery(n *api.Node) []*api.AdviceStep {
 
 // WithoutNode returns how to do without a node that is down: its data comes back elsewhere, and then it is removed.
 func (t Trial) WithoutNode(n *api.Node) []*api.AdviceStep {
-	const condition = "if it is gone for good"
 	steps, later, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
 	if refusal != nil {
 		// Only --abandon-volumes would remove the node now, and that would give up data that can still come back.
-		return If(condition, append(steps, obstacle(refusal))...)
+		return If(ifGone, append(steps, obstacle(refusal))...)
 	}
-	return If(condition, append(steps, later.removal(n))...)
+	return If(ifGone, append(steps, later.removal(n))...)
 }
 
 func (t Trial) removal(n *api.Node) *api.AdviceStep {

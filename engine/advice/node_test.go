@@ -1,6 +1,7 @@
 package advice_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -166,4 +167,23 @@ func TestOtherAdviceIsNoNewEvent(t *testing.T) {
 	require.Regexp(t, "stranded.*orch volume recover", warnings.Next(s.State.View(), s.Now))
 	s.set("b", api.NodePause)
 	require.NotRegexp(t, "stranded", warnings.Next(s.State.View(), s.Now))
+}
+
+func TestNoRecoveryIsTriedWhileManyNodesAreDown(t *testing.T) {
+	s := newShop(t, "data")
+	for i := range 100 {
+		id := fmt.Sprint("n", i)
+		require.NoError(t, s.NodeUp(&api.Node{Id: id}))
+		require.NoError(t, s.NodeDown(id))
+	}
+	s.then(s.NodeDown("a"))
+	require.Empty(t, s.adviceForA())
+	s.then(s.Advance(5 * time.Minute))
+	require.Equal(t, "if it is gone for good, `orch node rm a` removes it, or says how to bring its data back first",
+		s.adviceForA())
+
+	v := s.State.View()
+	status := &api.VolumeStatus{Row: v.Copies("shop/data")[0], Condition: api.VolumeUnreachable}
+	advice.On(v, s.Now).SetVolumeAdvice(status)
+	require.Regexp(t, "^bring node a back.*; if it is gone for good, `orch doctor` says [^`]*$", status.Advice)
 }

@@ -55,7 +55,7 @@ func (t Trial) BeforeRemoval(n *api.Node) []*api.AdviceStep {
 	if refusal != nil {
 		steps = append(steps, obstacle(refusal))
 	}
-	return If("if it is gone for good", steps...)
+	return If(ifGone, steps...)
 }
 
 // evacuate lists the ways to get the data off a node that is up. It names one volume of each kind as an example.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"orch/engine/api"
-	"orch/engine/volume/operation"
 )
 
 // OnceFixed is the condition of a step that repeats what has failed. A trial can't tell whether it would fail again.
@@ -19,7 +18,7 @@ func (t Trial) Retry(row *api.Volume) *api.Advice {
 		return nil
 	}
 	var steps []*api.AdviceStep
-	replayed := t.replayedRow(op)
+	replayed := t.replayedRow(row)
 	switch {
 	case replayed != nil:
 		// Only the history's node knows how far it reaches, so a refusal here proves nothing.
@@ -92,10 +91,10 @@ func (t Trial) sameDestination(row *api.Volume) *api.RestoreVolumeRequest {
 	return r
 }
 
-// replayedRow returns the row that an operation fills from its history, or nil.
-func (t Trial) replayedRow(op *api.VolumeOperation) *api.Volume {
-	for _, row := range operation.Rows(t.view, op.Id) {
-		if row.Operation.Replay != nil {
+// replayedRow returns the row that the operation of another one fills from its history, or nil.
+func (t Trial) replayedRow(other *api.Volume) *api.Volume {
+	for _, row := range t.view.VolumesOf(other.Stack()) {
+		if row.Operation.GetId() == other.Operation.Id && row.Operation.Replay != nil {
 			return row
 		}
 	}

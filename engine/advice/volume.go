@@ -18,7 +18,7 @@ func (t Trial) SetVolumeAdvice(status *api.VolumeStatus) {
 	// Giving up the data is only suggested once its node has been down for longer than a reboot takes.
 	if status.Condition == api.VolumeUnreachable && drain.MayBeLost(t.view.Node(row.NodeId), t.now) {
 		status.SafeAdvice = Text(status.Steps...)
-		status.Steps = append(status.Steps, t.IfLost(row)...)
+		status.Steps = append(status.Steps, t.ifNodeIsGone(row)...)
 	}
 	status.Advice = Text(status.Steps...)
 	status.AdviceCode = api.AdviceManual
@@ -26,6 +26,14 @@ func (t Trial) SetVolumeAdvice(status *api.VolumeStatus) {
 	if slices.ContainsFunc(status.Steps, func(s *api.AdviceStep) bool { return s.Command == recovery.command }) {
 		status.AdviceCode = api.AdviceRecoverVolume
 	}
+}
+
+// ifNodeIsGone is IfLost for a row whose node is down.
+func (t Trial) ifNodeIsGone(row *api.Volume) []*api.AdviceStep {
+	if t.isMassOutage() {
+		return If(ifGone, Manual("`orch doctor` says how to do without it"))
+	}
+	return t.IfLost(row)
 }
 
 // ForVolume returns the steps for the problem that volume.Diagnose finds with a row, if any. For a node that is down,
