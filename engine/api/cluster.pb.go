@@ -5206,6 +5206,7 @@ type ScaleServiceRequest struct {
 	Replicas      int32                  `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	Also          map[string]int32       `protobuf:"bytes,3,rep,name=also,proto3" json:"also,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // replicas of other services of the stack, in the same release
 	Auto          bool                   `protobuf:"varint,4,opt,name=auto,proto3" json:"auto,omitempty"`                                                                           // instead of setting counts, let autoscale decide them again
+	RefuseAbsent  bool                   `protobuf:"varint,5,opt,name=refuse_absent,json=refuseAbsent,proto3" json:"refuse_absent,omitempty"`                                       // refuse new replicas that would wait for an absent node; older engines ignore this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5264,6 +5265,13 @@ func (x *ScaleServiceRequest) GetAlso() map[string]int32 {
 func (x *ScaleServiceRequest) GetAuto() bool {
 	if x != nil {
 		return x.Auto
+	}
+	return false
+}
+
+func (x *ScaleServiceRequest) GetRefuseAbsent() bool {
+	if x != nil {
+		return x.RefuseAbsent
 	}
 	return false
 }
@@ -12822,12 +12830,13 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
-	"\x04pace\x18\x05 \x01(\tR\x04pace\"\xd4\x01\n" +
+	"\x04pace\x18\x05 \x01(\tR\x04pace\"\xf9\x01\n" +
 	"\x13ScaleServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\x05R\breplicas\x12:\n" +
 	"\x04also\x18\x03 \x03(\v2&.orch.v1.ScaleServiceRequest.AlsoEntryR\x04also\x12\x12\n" +
-	"\x04auto\x18\x04 \x01(\bR\x04auto\x1a7\n" +
+	"\x04auto\x18\x04 \x01(\bR\x04auto\x12#\n" +
+	"\rrefuse_absent\x18\x05 \x01(\bR\frefuseAbsent\x1a7\n" +
 	"\tAlsoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"G\n" +

@@ -46,7 +46,7 @@ func (s *Server) ScaleService(
 		// Scale takes one service and a map of further ones, which may include it.
 		id := slices.Min(slices.Collect(maps.Keys(counts)))
 		d, err := s.drafts().Scale(ctx, id, counts[id], counts)
-		if err == nil {
+		if err == nil && r.Msg.RefuseAbsent {
 			err = s.drafts().CheckNewReplicas(ctx, d)
 		}
 		if err != nil {

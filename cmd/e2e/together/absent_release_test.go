@@ -47,6 +47,11 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 			"deploy shop db" + needsDB + "is down",
 			"orch service scale shop/web=3 => Converged",
 		},
+		"more replicas during a reboot": {
+			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "down n2", "wait 20s",
+			"orch service scale shop/web=3" + needsDB + "is down",
+			"orch service scale shop/web=3 --timeout 10m & => release 2", "up n2", "wait 2m", "orch status shop => 3/3",
+		},
 		"a replica that the release doesn't change": {
 			"deploy shop members", "wait 2m", "down n2", "wait 2m",
 			`orch service restart shop/web => (?s)Converged.*member.*"n2" is down`,

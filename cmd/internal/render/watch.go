@@ -23,9 +23,12 @@ import (
 // portsTimeout is how long the check of a converged stack's ports may take as a whole.
 const portsTimeout = 15 * time.Second
 
-// GoalOf returns a goal as a command waits for it. Only an explicit --timeout makes it keep waiting for absent nodes.
+// WaitsForAbsentNodes reports whether a command keeps waiting for absent nodes. Only an explicit --timeout does that.
+func WaitsForAbsentNodes(cmd *cobra.Command) bool { return cmd.Flags().Changed("timeout") }
+
+// GoalOf returns a goal as a command waits for it.
 func GoalOf(cmd *cobra.Command, goal verdict.StackGoal) verdict.StackGoal {
-	if cmd.Flags().Changed("timeout") {
+	if WaitsForAbsentNodes(cmd) {
 		return goal
 	}
 	return verdict.GiveUpOnAbsentNodes(goal)

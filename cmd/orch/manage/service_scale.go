@@ -104,6 +104,7 @@ func scaleStack(
 	if err != nil {
 		return err
 	}
+	request.RefuseAbsent = !render.WaitsForAbsentNodes(cmd)
 	r, err := clients.Call(cmd.Context(), client.ScaleService, request)
 	if err != nil {
 		return err
