@@ -1,17 +1,37 @@
 package bootstrap
 
 import (
-	"fmt"
+	"errors"
 
 	"orch/internal/shellwords"
 )
+
+// wrongFolderError says that a host has orch in other folders than the run.
+type wrongFolderError struct {
+	problem string
+	flags   string // they select the host's folders
+}
+
+func (e wrongFolderError) Error() string { return e.problem + "\n  use " + e.flags }
+
+// missingFlags returns the flags that the errors of all failed hosts ask for, or "" if they differ.
+func (r *run) missingFlags() (flags string) {
+	for _, h := range r.failures() {
+		wrong, ok := errors.AsType[wrongFolderError](r.failed[h])
+		if !ok || (flags != "" && flags != wrong.flags) {
+			return ""
+		}
+		flags = wrong.flags
+	}
+	return flags
+}
 
 // checkDataDir returns an error that names the flags to add if the host's node has another data folder than the run.
 func (f *Facts) checkDataDir(o *Options) error {
 	if !f.isInstalledElsewhere(o) {
 		return nil
 	}
-	return fmt.Errorf("%s\n  use %s", f.describeElsewhere(), f.flagsFor(f.Elsewhere))
+	return wrongFolderError{f.describeElsewhere(), f.flagsFor(f.Elsewhere)}
 }
 
 // isInstalledElsewhere reports whether the node in Elsewhere is the one that a run would affect, and not a second one
@@ -37,7 +57,7 @@ func (f *Facts) checkBinDir(o *Options) error {
 	if f.Unit != "" && f.Binary != "" {
 		return nil // any copy of orch can stop the tasks, and the unit is always in the same place
 	}
-	return fmt.Errorf("its orch is installed in %s\n  use --bin-dir %s", f.OtherBinDir, shellwords.Quote(f.OtherBinDir))
+	return wrongFolderError{"its orch is installed in " + f.OtherBinDir, "--bin-dir " + shellwords.Quote(f.OtherBinDir)}
 }
 
 func (f *Facts) describeElsewhere() string {

@@ -62,6 +62,21 @@ func TestResetAcceptsItsOwnFolders(t *testing.T) {
 	}
 }
 
+func TestResetReturnsTheFlagsThatAllFailedHostsLack(t *testing.T) {
+	otherBinDir := nodeHere + "supervisor=b\nservice_dir=/var/lib/orch\nother_bin_dir=/opt/bin"
+	for flags, probes := range map[string][]string{
+		"--data-dir /opt/data": {serviceElsewhere, serviceElsewhere},
+		"--bin-dir /opt/bin":   {otherBinDir},
+		"":                     {serviceElsewhere, otherBinDir},
+	} {
+		o, _ := world(t, probes...)
+		r, err := Reset(t.Context(), *o)
+		require.NoError(t, err)
+		require.NotEmpty(t, r.Failed)
+		require.Equal(t, flags, r.MissingFlags)
+	}
+}
+
 func TestUpgradeNamesForgottenFolders(t *testing.T) {
 	o, log := world(t, serviceElsewhere, "binary=a")
 	_, err := Upgrade(t.Context(), *o)

@@ -48,6 +48,7 @@ func Reset(ctx context.Context, o Options) (*Result, error) {
 	each(ctx, 1, engines, resetHost)
 	if !o.DryRun {
 		result.Failed = r.failures()
+		result.MissingFlags = r.missingFlags()
 	}
 	return result, ctx.Err()
 }

@@ -19,6 +19,9 @@ type Result struct {
 	Cluster   string     // its name; empty if it could not be created
 	Left      []string   // ids of the clusters that engines have left, after Reset
 	Rehearsal bool       // they have left a rehearsal, whose id is that of the real cluster
+
+	// MissingFlags are the flags without which Reset has refused all hosts in Failed, as they are typed in a shell.
+	MissingFlags string
 }
 
 // HostPlan has the steps for a host.

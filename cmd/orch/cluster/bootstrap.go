@@ -356,6 +356,9 @@ func (f *bootstrapFlags) retryCommand(cmd *cobra.Command, r *bootstrap.Result) s
 			retry += " " + formatFlag(flag)
 		}
 	})
+	if r.MissingFlags != "" { // they come last, as they may override an earlier value
+		retry += " " + r.MissingFlags
+	}
 	return retry + " " + failedFile
 }
 

@@ -48,3 +48,9 @@ func TestTheRetryKeepsAllFlags(t *testing.T) {
 	require.Equal(t, "bootstrap --join prod --accept-new --ssh-config 'my config' hosts.failed.txt",
 		f.retryCommand(cmd, &bootstrap.Result{Cluster: "prod"}))
 }
+
+func TestTheRetryOfARefusedResetHasTheMissingFlags(t *testing.T) {
+	cmd, f := &cobra.Command{Use: "bootstrap"}, &bootstrapFlags{reset: true}
+	require.Equal(t, "bootstrap --reset --data-dir /opt/data hosts.failed.txt",
+		f.retryCommand(cmd, &bootstrap.Result{MissingFlags: "--data-dir /opt/data"}))
+}
