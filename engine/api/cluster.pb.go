@@ -4206,7 +4206,7 @@ type VolumeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volumes       []*Volume              `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`     // the rows that were changed, as they are now
 	Forgotten     []*Volume              `protobuf:"bytes,2,rep,name=forgotten,proto3" json:"forgotten,omitempty"` // the rows that were deleted, as they were
-	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`     // undelete: that a service can't run on the copy's node, and the way out; may be empty
+	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`     // undelete: that a service can't run on the copy's node; adopt: which copies stay; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -44,7 +44,11 @@ func (s *Server) AdoptVolume(
 		}
 		return c, mayAdopt(ctx, v, c.GetPut())
 	}
-	return respond(s.commitDecision(ctx, r.Msg, adopt))
+	out, err := s.commitDecision(ctx, r.Msg, adopt)
+	if err == nil && r.Msg.Only && len(out.Volumes) > 0 {
+		out.Warning = volume.MergeWarning(s.Store.View(), out.Volumes[0])
+	}
+	return respond(out, err)
 }
 
 // AbandonVolume gives up data that is missing or out of reach.

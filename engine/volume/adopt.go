@@ -2,11 +2,13 @@ package volume
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"orch/engine/api"
 	"orch/engine/state"
+	"orch/internal/prose"
 )
 
 // Adopt makes a copy the data of its volume: one that is unowned, outdated after a restore, or one of several. For a
@@ -52,6 +54,23 @@ func (c choice) adopt(named *api.Volume) (*api.ChangeVolumes, error) {
 		}
 	}
 	return c.change(), nil
+}
+
+// MergeWarning names the copies that stay in use although a row was adopted as the only one, or returns "". It gives
+// the same result before and after the adoption.
+func MergeWarning(v state.View, adopted *api.Volume) string {
+	keepsCopy := func(slot string) bool { return isGlobalSlot(v, slot) && state.IsRegular(v.Slot(slot)) }
+	var nodes []string
+	for _, other := range otherLiveCopies(v, adopted) {
+		if other.NodeId != adopted.NodeId && !needsOperator(other) && slices.ContainsFunc(other.Slots, keepsCopy) {
+			nodes = append(nodes, other.NodeName)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the copy on %s doesn't become the only one, because a global service keeps using its own on %s",
+		adopted.NodeName, prose.FirstFew(nodes))
 }
 
 // takeOwnership turns an unowned row into an adopted one, which is assumed to have data until its node reports.

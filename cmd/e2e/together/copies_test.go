@@ -33,3 +33,10 @@ func TestOneCopyStaysOne(t *testing.T) {
 	})
 	require.NoError(t, c.fault)
 }
+
+func TestAnAdoptionNamesTheCopiesThatAGlobalServiceKeeps(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop global global-data", "wait 2m",
+		"orch volume adopt shop/metrics --node n1 --only => global service keeps using its own on n2.*n3",
+	})
+}

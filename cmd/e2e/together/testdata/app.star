@@ -92,7 +92,13 @@ members = service(
     mounts = [mount(copy, "/data")],
     update = rollout(min_available = 2),
 )
-monitor = service("monitor", image = image, mode = "global", resources = resources(memory_limit = "64Mi"))
+monitor = service(
+    "monitor",
+    image = image,
+    mode = "global",
+    resources = resources(memory_limit = "64Mi"),
+    mounts = _on("global-data", [mount(volume("metrics"), "/data")], []),
+)
 
 stack(
     name,
