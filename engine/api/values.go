@@ -633,6 +633,7 @@ const (
 	CauseNodeDown    = "node_down"
 	CauseNodeStopped = "node_stopped" // its node is drained with --stop
 	CauseNodeFaulty  = "node_faulty"  // its node is up, but can't start or observe it
+	CauseNodePaused  = "node_paused"  // the only node that can run it is paused or drained
 	CauseNoNode      = "no_node"
 	CauseData        = "data" // a volume is missing, or needs an operator's decision
 	CauseDependency  = "dependency"

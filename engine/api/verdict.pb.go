@@ -158,8 +158,8 @@ func (x *ChangeVerdict) GetCause() *VerdictCause {
 type VerdictCause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// first_start | starting | operation | task_failing | task_unready | task_slow | node_down | node_stopped |
-	// node_faulty | no_node | data | dependency | unreachable | symptom | role_vacant | run_failed | idle | stopped |
-	// removed | no_replicas | release | rollback | reload | tasks | signal | paused | unknown
+	// node_faulty | node_paused | no_node | data | dependency | unreachable | symptom | role_vacant | run_failed |
+	// idle | stopped | removed | no_replicas | release | rollback | reload | tasks | signal | paused | unknown
 	Code          string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`             // it may quote a task, so it has to be escaped
 	Service       string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`       // in a stack's verdict: name of the service that decides it, if one does

@@ -93,7 +93,7 @@ func (s service) explainObstacle(own fact, slotTasks []*api.Task) fact {
 	switch own.cause.Code {
 	case api.CauseDependency, api.CauseRelease:
 		return cmp.Or(s.blameWait(own.cause.Text, own.since), own)
-	case api.CauseNoNode:
+	case api.CauseNoNode, api.CauseNodePaused:
 		// The slot did fit on the node of its previous task, and will again once that is back.
 		if why, isOut := nodeOutage(s.formerNode(slotTasks), own.cause.Text); isOut {
 			return fact{why.cause, own.since}

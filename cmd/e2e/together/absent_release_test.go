@@ -36,6 +36,17 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 			"orch service restart shop/db" + needsDB + "can't use runtime",
 			"orch service restart shop/monitor" + lacksDB,
 		},
+		"a rollback whose database is down": {
+			"deploy shop db global", "wait 2m", "orch volume move shop/data n2", "deploy shop db global tag=2",
+			"wait 3m", "down n2", "wait 2m",
+			`orch rollback shop => (?s)error: .*The rollback has begun, but service web is waiting for node "n2"`,
+			"orch rollout ls => shop/monitor .*succeeded",
+			"up n2", "wait 3m", "orch rollout ls => shop/web .*succeeded",
+		},
+		"a start on a paused node": {
+			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "orch stack stop shop", "orch node pause n2",
+			`orch stack start shop => (?s)error: .*is paused.*service db is waiting for node "n2"`,
+		},
 		"more replicas with a constraint": {
 			"deploy shop ssd", "wait 2m", "down n2", "wait 2m",
 			`orch service scale shop/web=3 => error: nothing was changed: .*"n2" is down, and no other node fits`,

@@ -88,12 +88,20 @@ func WatchStack(
 
 // absentNodesText returns what a command has achieved before it gave up on absent nodes.
 func absentNodesText(s verdict.Standing) string {
-	done := "The change is saved"
-	if !s.TasksOnly && s.Stack.Outcome == api.OutcomeSucceeded {
-		done = fmt.Sprintf("Release %d has succeeded", s.Stack.Release)
-	}
 	return fmt.Sprintf("%s, but %s.\nThe cluster keeps waiting: `orch doctor` says what you can do.",
-		done, term.Line(strings.Join(s.AbsentNodes, ", and ")))
+		achievement(s), term.Line(strings.Join(s.AbsentNodes, ", and ")))
+}
+
+func achievement(s verdict.Standing) string {
+	switch {
+	case s.TasksOnly:
+		return "The change is saved"
+	case s.Stack.Outcome == api.OutcomeSucceeded:
+		return fmt.Sprintf("Release %d has succeeded", s.Stack.Release)
+	case s.Stack.Outcome == "": // a command only gives up on a release in progress if that is a rollback
+		return "The rollback has begun"
+	}
+	return fmt.Sprintf("Release %d has ended", s.Stack.Release)
 }
 
 // awaitedRelease returns the number of the release that a standing is about, or 0.

@@ -118,7 +118,8 @@ func (ev *Evidence) hasFailedLongAfter(service, dependency Subject) bool {
 // isUnrelatedMisfit reports whether a task doesn't fit on a node that is up, as for lack of memory. No other problem of
 // that node explains this.
 func (ev *Evidence) isUnrelatedMisfit(cause *api.VerdictCause) bool {
-	return cause.Code == api.CauseNoNode && ev.nodeNamed(cause.Node).GetStatus() == api.NodeUp
+	isMisfit := cause.Code == api.CauseNoNode || cause.Code == api.CauseNodePaused
+	return isMisfit && ev.nodeNamed(cause.Node).GetStatus() == api.NodeUp
 }
 
 // stoppedNodes returns a finding for each node that is drained with --stop, if only that explains some other findings.

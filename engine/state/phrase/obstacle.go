@@ -59,6 +59,8 @@ func causeOfMisfit(why *api.Phrase) string {
 		return api.CauseNodeStopped
 	case CannotUseRuntime("", "").Code:
 		return api.CauseNodeFaulty
+	case IsPaused.Code, IsDrained.Code:
+		return api.CauseNodePaused
 	default:
 		return api.CauseNoNode
 	}

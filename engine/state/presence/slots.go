@@ -30,7 +30,9 @@ func OfSlot(v state.View, svc *api.Service, slot *api.Slot) *Absence {
 	return OfLastNode(v, svc, slot)
 }
 
-var obstaclesOfNodes = []string{api.CauseNodeDown, api.CauseNodeFaulty, api.CauseNodeStopped, api.CauseNoNode}
+var obstaclesOfNodes = []string{
+	api.CauseNodeDown, api.CauseNodeFaulty, api.CauseNodeStopped, api.CauseNodePaused, api.CauseNoNode,
+}
 
 // OfGlobalSlot returns why the node of a global service's slot can't run a version now, or nil. It is nil for other
 // services.
