@@ -100,7 +100,6 @@ func (s *service) lacksOnlyRoom(slot *api.Slot, t *api.Task) bool {
 
 // isWorthStoppingForRoom reports whether a successor could use a task's room, or nothing is lost by stopping the task.
 func (s *service) isWorthStoppingForRoom(t *api.Task) bool {
-	need := presence.Need{Runtime: s.svc.Spec.Task.Runtime, NewTasks: s.isGlobal()}
-	canStartThere := presence.Check(s.view, t.NodeId, need) == nil
+	canStartThere := presence.Check(s.view, t.NodeId, presence.ToStart(s.svc.Spec)) == nil
 	return canStartThere || !s.isServing(t)
 }
