@@ -1891,6 +1891,7 @@ type ServiceStatus struct {
 	Change        *ChangeVerdict `protobuf:"bytes,36,opt,name=change,proto3" json:"change,omitempty"`
 	UnlikeCompose bool           `protobuf:"varint,37,opt,name=unlike_compose,json=unlikeCompose,proto3" json:"unlike_compose,omitempty"` // it waits for a health check that Compose would ignore; `reason` ends with that hint
 	RolloutAdvice *Advice        `protobuf:"bytes,38,opt,name=rollout_advice,json=rolloutAdvice,proto3" json:"rollout_advice,omitempty"`  // for a rollout that needs an operator; older engines send none
+	AwaitingNodes int32          `protobuf:"varint,39,opt,name=awaiting_nodes,json=awaitingNodes,proto3" json:"awaiting_nodes,omitempty"` // slots that can't get the task that they need until an absent node returns
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2189,6 +2190,13 @@ func (x *ServiceStatus) GetRolloutAdvice() *Advice {
 		return x.RolloutAdvice
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetAwaitingNodes() int32 {
+	if x != nil {
+		return x.AwaitingNodes
+	}
+	return 0
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -12528,7 +12536,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"failed_log\x18\x0f \x01(\tR\tfailedLog\x12.\n" +
 	"\x06health\x18\x10 \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
-	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xfc\v\n" +
+	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xa3\f\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -12570,7 +12578,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06health\x18# \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
 	"\x06change\x18$ \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\x12%\n" +
 	"\x0eunlike_compose\x18% \x01(\bR\runlikeCompose\x126\n" +
-	"\x0erollout_advice\x18& \x01(\v2\x0f.orch.v1.AdviceR\rrolloutAdvice\x1a<\n" +
+	"\x0erollout_advice\x18& \x01(\v2\x0f.orch.v1.AdviceR\rrolloutAdvice\x12%\n" +
+	"\x0eawaiting_nodes\x18' \x01(\x05R\rawaitingNodes\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

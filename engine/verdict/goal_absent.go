@@ -79,6 +79,11 @@ func (s Standing) waitsForNodes() (waits []nodeWait) {
 		if !isAbsence {
 			return nil
 		}
+		// Such a service converges without its absent nodes, but its tasks on the others may still start or stop.
+		hasOtherNodes := 0 < svc.Status.AwaitingNodes && svc.Status.AwaitingNodes < svc.Status.Want
+		if hasOtherNodes && !s.TasksOnly {
+			continue
+		}
 		waits = append(waits, nodeWait{svc.Status.Name, why})
 	}
 	return waits

@@ -29,7 +29,7 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 			"deploy shop db global migrate upgrade" + needsDB + "is down",
 			"orch service scale shop/web=3" + needsDB + "is down",
 			"orch service restart shop/monitor" + lacksDB,
-			"orch service restart shop/monitor --timeout 90s => error: .*did not converge within",
+			"orch service restart shop/monitor --timeout 90s => error: (?s).*did not converge within.*has succeeded",
 		},
 		"a database without Docker": {
 			"deploy shop db global", "wait 2m", "orch volume move shop/data n2", "stop-docker n2", "wait 2m",
@@ -42,6 +42,13 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 			`orch rollback shop => (?s)error: .*The rollback has begun, but service web is waiting for node "n2"`,
 			"orch rollout ls => shop/monitor .*succeeded",
 			"up n2", "wait 3m", "orch rollout ls => shop/web .*succeeded",
+		},
+		"a rollback on a paused node": {
+			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "deploy shop db upgrade", "wait 3m",
+			"orch node pause n2",
+			`orch rollback shop => (?s)error: .*The rollback has begun, but service db is waiting for node "n2"`,
+			`orch status shop => db +1/1`,
+			"orch node activate n2", "wait 3m", "orch rollout ls => shop/db .*succeeded",
 		},
 		"a start on a paused node": {
 			"deploy shop db", "wait 2m", "orch volume move shop/data n2", "orch stack stop shop", "orch node pause n2",

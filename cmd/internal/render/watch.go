@@ -135,6 +135,10 @@ func followText(standing verdict.Standing) string {
 	if standing.TasksOnly {
 		return fmt.Sprintf("The cluster keeps trying: `orch ps %s` shows the tasks", s.Stack)
 	}
+	if s.Outcome == api.OutcomeSucceeded {
+		return fmt.Sprintf("Release %d has succeeded, and the cluster keeps trying: `orch ps %s` shows the tasks",
+			s.Release, s.Stack)
+	}
 	text := fmt.Sprintf("Release %d continues in the cluster: `orch ps %s` shows its tasks", s.Release, s.Stack)
 	for _, svc := range s.Services {
 		if svc.Rollout != nil && svc.Rollout.Outcome == "" {

@@ -21,6 +21,9 @@ func Service(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus {
 	s.Conflicts = conflicts(v, svc)
 	s.Roles = s.roles()
 	s.RolloutAdvice = s.rolloutAdvice()
+	if !s.Converged {
+		s.AwaitingNodes = int32(len(findAbsent(v, svc)))
+	}
 	s.Maintenance = s.inMaintenance()
 	staleWarning, staleNotes := s.staleFiles()
 	s.Problems = append(s.problems(), staleNotes...)
