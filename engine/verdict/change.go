@@ -211,7 +211,24 @@ func (s service) changeOfOperation(row *api.Volume) *api.ChangeVerdict {
 		cause.Text += ": " + phrase.Reason(op.Wait)
 		return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, health.Since)})
 	}
+	// A restore of the stack also waits for the services that it has paused, and one of those may be unable to start.
+	if op.Step == api.VolumeStart && op.Wait != nil {
+		if other, otherHealth := s.findService(s.pausedBy(op), hasFault); other != nil {
+			cause.Text += ": " + phrase.Reason(op.Wait)
+			return newChange(api.ChangeBlocked, fact{cause, later(op.Wait.Since, otherHealth.Since)})
+		}
+	}
 	return newChange(api.ChangeProgressing, fact{cause, op.StartedAt})
+}
+
+// pausedBy returns the other services that an operation pauses.
+func (s service) pausedBy(op *api.VolumeOperation) (all []*api.Service) {
+	for _, id := range op.Pauses {
+		if other := s.view.Service(id); other != nil && id != s.row.Id {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // tasksAffectedBy returns the tasks of the slots that an operation stops, and of the services that it pauses.

@@ -101,7 +101,9 @@ func (s service) whyNotServing(slot *api.Slot, tasks []*api.Task) fact {
 	}
 	for _, t := range tasks {
 		if node := s.returnedNode(t); node != nil {
-			return s.starting(fmt.Sprintf("node %q has just come back", node.Name), t.Wait.Since)
+			// The wait may be older than the outage, as on a node that was being drained.
+			since := later(t.Wait.Since, node.LastOutage.GetBeganAt())
+			return s.starting(fmt.Sprintf("node %q has just come back", node.Name), since)
 		}
 	}
 	latest := state.Latest(tasks)
