@@ -61,7 +61,7 @@ func (t Trial) WithoutNode(n *api.Node) []*api.AdviceStep {
 	steps, later, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
 	if refusal != nil {
 		// Only --abandon-volumes would remove the node now, and that would give up data that can still come back.
-		return If(ifGone, append(steps, obstacle(refusal))...)
+		return If(ifGone, append(steps, t.obstacle(refusal))...)
 	}
 	return If(ifGone, append(steps, later.removal(n))...)
 }

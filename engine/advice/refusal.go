@@ -42,8 +42,37 @@ func (t Trial) forRefusal(r *volume.Refusal) []*api.AdviceStep {
 		return t.Offer(RemoveVolume(row.Id, row.NodeName), "moves it to the trash")
 	case volume.NoBackup:
 		return []*api.AdviceStep{t.OfferOrExplain(RunBackup(r.Subject, ""), "makes one")}
+	case volume.HoldsUpRecovery, volume.AwaitsPromotion, volume.AwaitsRollout:
+		return t.prerequisite(r)
 	}
 	return nil
+}
+
+// prerequisite returns the command after which a refused request can be repeated, if there is one that works now.
+func (t Trial) prerequisite(r *volume.Refusal) []*api.AdviceStep {
+	switch r.Situation {
+	case volume.HoldsUpRecovery:
+		abandon := t.Offer(t.abandon(r.Row), "gives it up, so that the volumes that are tied to it can be recovered")
+		return If("if you can do without "+r.Row.Id+", which has no backup", abandon...)
+	case volume.AwaitsPromotion:
+		promote := t.Offer(Signal(r.Subject, api.SignalPromote), "continues the release that is in the way")
+		return If("if the new version of "+r.Subject+" is good", promote...)
+	case volume.AwaitsRollout:
+		abort := t.Offer(Signal(r.Subject, api.SignalAbort), "ends the release that is in the way")
+		return If("if the rollout of "+r.Subject+" is stuck", abort...)
+	default:
+		return nil // their steps are alternatives to the request
+	}
+}
+
+// obstacle returns the step that must come before a refused request. Most refusals say what that is.
+func (t Trial) obstacle(err error) *api.AdviceStep {
+	if refusal, ok := errors.AsType[*volume.Refusal](err); ok {
+		if steps := t.prerequisite(refusal); len(steps) > 0 {
+			return steps[0]
+		}
+	}
+	return Manual("resolve this first: " + err.Error())
 }
 
 // BeforeRemoval returns how to save the data that keeps a node from being removed.
@@ -53,7 +82,7 @@ func (t Trial) BeforeRemoval(n *api.Node) []*api.AdviceStep {
 	}
 	steps, _, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
 	if refusal != nil {
-		steps = append(steps, obstacle(refusal))
+		steps = append(steps, t.obstacle(refusal))
 	}
 	return If(ifGone, steps...)
 }

@@ -42,7 +42,7 @@ func (t Trial) Retry(row *api.Volume) *api.Advice {
 func (t Trial) repeat(r Request, effect string) []*api.AdviceStep {
 	step, err := t.Try(r, effect)
 	if err != nil {
-		return []*api.AdviceStep{obstacle(err)}
+		return []*api.AdviceStep{t.obstacle(err)}
 	}
 	return If(OnceFixed, step)
 }
@@ -122,7 +122,7 @@ func (t Trial) AddBackupSteps(st *api.BackupStatus) {
 	}
 	step, err := t.Try(request, "")
 	if err != nil {
-		st.Steps = []*api.AdviceStep{obstacle(err)}
+		st.Steps = []*api.AdviceStep{t.obstacle(err)}
 		st.Advice = Text(st.Steps...)
 		st.AdviceCode = api.AdviceManual
 		return

@@ -37,7 +37,7 @@ func (t Trial) bringTogether(row, other *api.Volume) *api.AdviceStep {
 func (t Trial) KeepOnly(row *api.Volume) []*api.AdviceStep {
 	steps, err := t.merge(row)
 	if err != nil {
-		return []*api.AdviceStep{obstacle(err)}
+		return []*api.AdviceStep{t.obstacle(err)}
 	}
 	return steps
 }

@@ -9,9 +9,6 @@ import (
 // Manual returns a step that is only text. A command in it that the state can refuse must have a placeholder.
 func Manual(text string) *api.AdviceStep { return &api.AdviceStep{Effect: text} }
 
-// obstacle returns the step that must come before a refused request. Refusals say what that is.
-func obstacle(refusal error) *api.AdviceStep { return Manual("resolve this first: " + refusal.Error()) }
-
 // If gives steps a condition that only the operator can check, such as "if it is gone for good", and returns them.
 func If(condition string, steps ...*api.AdviceStep) []*api.AdviceStep {
 	for _, s := range steps {

@@ -81,7 +81,7 @@ func (t Trial) Offer(r Request, effect string) []*api.AdviceStep {
 func (t Trial) OfferOrExplain(r Request, effect string) *api.AdviceStep {
 	step, err := t.Try(r, effect)
 	if err != nil {
-		return obstacle(err)
+		return t.obstacle(err)
 	}
 	return step
 }

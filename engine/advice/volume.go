@@ -88,9 +88,14 @@ func (t Trial) forOrphan(row *api.Volume) []*api.AdviceStep {
 	purge := t.Offer(changeCopy("purge", r, volume.Purge).discarding(), "deletes it")
 	// A node often comes back with several orphans, and each needs a file of its own.
 	file := strings.ReplaceAll(row.Id, "/", "-") + "-" + row.NodeName + ".tar"
-	return slices.Concat(
-		manual("first save its files with `orch volume export %s %s --node %s --generation %d`",
+	export := &api.AdviceStep{
+		Command: fmt.Sprintf("orch volume export %s %s --node %s --generation %d",
 			shellwords.Quote(row.Id), shellwords.Quote(file), row.NodeName, row.Generation),
+		Effect:    "saves them, so do that first",
+		Condition: "if you may need its files",
+	}
+	return slices.Concat(
+		[]*api.AdviceStep{export},
 		If("if you prefer its data", undelete...),
 		If("if you don't need it", purge...),
 	)

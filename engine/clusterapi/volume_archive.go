@@ -34,7 +34,7 @@ func (s *Server) ImportVolume(
 		}
 		started, err := operation.Import(v, request, time.Now())
 		if err != nil {
-			return nil, withRefusalCode(err)
+			return nil, withRefusalCode(withAdvice(v, err))
 		}
 		// propose checks the grants of the services that mount the volume. This checks those of the volume itself.
 		for _, row := range started.Change.GetPut() {

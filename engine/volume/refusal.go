@@ -17,6 +17,9 @@ const (
 	Trashed                           // all copies of the row's volume are in the trash
 	NotTrashed                        // the request is for a copy in the trash, but the row is not there
 	NoBackup                          // the subject has none yet
+	HoldsUpRecovery                   // the row is lost and has no backup, and tasks need it with the one to recover
+	AwaitsPromotion                   // a release is in the way, and waits until the subject is promoted
+	AwaitsRollout                     // a release is in the way, and the subject's rollout can be aborted
 )
 
 // Refusal is a refusal whose text leaves out the next step. The state could refuse that step too, so package advice
@@ -24,8 +27,8 @@ const (
 type Refusal struct {
 	Err       error
 	Situation Situation
-	Row       *api.Volume // nil with NoBackup
-	Subject   string      // of the backup; only with NoBackup
+	Row       *api.Volume // nil if there is a Subject
+	Subject   string      // of the backup with NoBackup, or else the id of a service
 }
 
 func (r *Refusal) Error() string { return r.Err.Error() }

@@ -53,6 +53,8 @@ var rewordings = []struct {
 		"$1, restore a backup with `orch volume import`, or give the data up with `orch volume abandon $2`"},
 	{"is missing", regexp.MustCompile(`("([^"]+)"(?:: it|, which) is missing on node \S+ put it back), ` + orImport),
 		"$1, restore a backup with `orch volume import`, or give it up with `orch volume abandon $2`"},
+	{"is in progress", regexp.MustCompile(`release \d+ of stack \S+ is in progress; try again when it has ended$`),
+		"$0 (`orch rollout abort` ends a rollout that is stuck)"},
 	{"in the trash", regexp.MustCompile(`^volume "([^"]+)" is in the trash$`),
 		"$0; `orch volume undelete $1` brings it back"},
 	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},

@@ -38,6 +38,7 @@ func TestRefusedMovesKeepTheirWording(t *testing.T) {
 		missing = `cannot move volume "s/a": it is missing on node "n1"; put it back, `
 		tied    = `cannot move volume "s/a": it is tied to "s/b", which is missing on node "n1"; put it back, `
 		trashed = `volume "s/a" is in the trash`
+		busy    = `cannot move volume "s/a": release 2 of stack "s" is in progress; try again when it has ended`
 		restore = "restore a backup with `orch volume import`, or "
 	)
 	for today, released := range map[string]string{
@@ -45,6 +46,7 @@ func TestRefusedMovesKeepTheirWording(t *testing.T) {
 		missing + orImport: missing + restore + "give it up with `orch volume abandon s/a`",
 		tied + orImport:    tied + restore + "give it up with `orch volume abandon s/b`",
 		trashed:            trashed + "; `orch volume undelete s/a` brings it back",
+		busy:               busy + " (`orch rollout abort` ends a rollout that is stuck)",
 	} {
 		assert.EqualValues(t, released, releasedText(today))
 	}

@@ -33,7 +33,7 @@ func TestAReleaseBlocksTheVolumesThatItAffects(t *testing.T) {
 	for _, feature := range []string{"upgrade", "snapshot", "near", "report"} {
 		t.Run(feature, func(t *testing.T) {
 			expectAll(t, append(waitingCanary("", feature),
-				"orch volume move shop/data n3 => error: .*release 2 .* is in progress"))
+				"orch volume move shop/data n3 => error: .*release 2 .* is in progress.*rollout promote shop/web"))
 		})
 	}
 }

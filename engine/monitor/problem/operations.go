@@ -3,8 +3,10 @@ package problem
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
@@ -127,8 +129,8 @@ func (ev *Evidence) withRetry(f Finding, v *api.VolumeStatus) Finding {
 	if len(steps) == 0 {
 		return f
 	}
-	if steps[0].Command == "" {
-		f.Remedy = "" // it would be refused
+	if !strings.HasPrefix(steps[0].Condition, advice.OnceFixed) {
+		f.Remedy = "" // the retry would be refused, and the step is what has to come first
 	}
 	f.Advice = "its data is unchanged"
 	if v.Row.Operation.Kind == api.OperationMove {

@@ -7,6 +7,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/api/volumeop"
 	"orch/engine/state"
+	"orch/engine/volume"
 )
 
 // The reasons to refuse an operation that several kinds have in common.
@@ -76,27 +77,42 @@ func checkNoRelease(v state.View, g group) error {
 	})
 	for _, r := range v.Releases(stack) {
 		if placed && r.Outcome == "" && g.isAffectedBy(v, r) {
-			return fmt.Errorf("release %d of stack %q is in progress; try again when it has ended (%s)",
-				r.Number, stack, adviceIfStuck(v, stack))
+			return withWayPastRelease(v, stack,
+				fmt.Errorf("release %d of stack %q is in progress; try again when it has ended", r.Number, stack))
 		}
 	}
 	if err := checkNoHaltedRollout(v, g); err != nil {
-		return fmt.Errorf("%w (%s)", err, adviceIfStuck(v, stack))
+		return withWayPastRelease(v, stack, err)
 	}
 	return nil
 }
 
-// adviceIfStuck says how to get past a release that doesn't end. An abort only works for a rollout that can go back to
-// another version, so it is no use in a first deployment or during a rollback.
-func adviceIfStuck(v state.View, stack string) string {
+// withWayPastRelease adds to a refusal how to get past a release that doesn't end by itself. An abort only works for a
+// rollout that can go back to another version, so it is no use in a first deployment or during a rollback.
+func withWayPastRelease(v state.View, stack string, err error) error {
+	for _, svc := range v.ServicesOf(stack) {
+		if awaitsPromotion(v.Rollout(svc.RolloutId)) {
+			return &volume.Refusal{Err: err, Situation: volume.AwaitsPromotion, Subject: svc.Id}
+		}
+	}
 	for _, svc := range v.ServicesOf(stack) {
 		r := v.Rollout(svc.RolloutId)
 		canGoBack := r.GetPhase() == api.PhaseForward && r.From != nil && r.FromVersion != r.ToVersion
 		if canGoBack && (r.Outcome == "" || state.Halted(r)) {
-			return "`orch rollout abort` ends a rollout that is stuck"
+			return &volume.Refusal{Err: err, Situation: volume.AwaitsRollout, Subject: svc.Id}
 		}
 	}
-	return fmt.Sprintf("if it is stuck, run `orch stack stop %s` first, and `orch stack start %[1]s` afterward", stack)
+	return fmt.Errorf("%w (if it is stuck, run `orch stack stop %s` first, and `orch stack start %[2]s` afterward)",
+		err, stack)
+}
+
+// awaitsPromotion reports whether a rollout, which may be nil, only goes on once an operator promotes it.
+func awaitsPromotion(r *api.Rollout) bool {
+	if r == nil || r.Outcome != "" || len(r.Journal) == 0 {
+		return false
+	}
+	op := r.Journal[len(r.Journal)-1]
+	return op.Kind == api.OpWaitSignal && op.Text == api.SignalPromote && op.EndedAt == nil
 }
 
 // checkNoHaltedRollout returns which rollout of a group's services waits for an operator, or nil.

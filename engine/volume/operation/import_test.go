@@ -1,10 +1,12 @@
 package operation_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"orch/engine/api"
+	"orch/engine/volume"
 	"orch/engine/volume/operation"
 )
 
@@ -93,7 +95,10 @@ func TestImportOnlyAdvisesAnAbortThatWorks(t *testing.T) {
 	c.release()
 	c.must(c.Advance(time.Second))
 	_, err := c.askImport("shop/data", "")
-	expectError(t, err, "`orch rollout abort`")
+	refusal, _ := errors.AsType[*volume.Refusal](err)
+	if refusal == nil || refusal.Situation != volume.AwaitsRollout || refusal.Subject != "shop/db" {
+		t.Fatalf("got %v, which advises no abort", err)
+	}
 
 	c.must(c.Signal("shop/db", api.SignalAbort))
 	c.must(c.Advance(time.Second))

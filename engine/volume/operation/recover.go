@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -100,17 +101,18 @@ func lostWith(v state.View, row *api.Volume) (lost group, intact *api.Volume) {
 // decide that one of them starts empty.
 func contentsOf(v state.View, g group, contentOf func(*api.Volume) Content) ([]Content, error) {
 	contents := make([]Content, len(g.rows))
-	var lacking, commands []string
+	var lacking []string
+	var firstLacking *api.Volume
 	for i, row := range g.rows {
 		contents[i] = contentOf(row)
 		if contents[i].Backup == nil {
 			lacking = append(lacking, strconv.Quote(row.Id))
-			commands = append(commands, fmt.Sprintf("`orch volume abandon %s --node %s`", row.Id, row.NodeName))
+			firstLacking = cmp.Or(firstLacking, row)
 		}
 	}
 	if len(lacking) > 0 {
-		return nil, fmt.Errorf("its tasks also need %s, of which there is no backup; to start them without that data, "+
-			"run %s first", strings.Join(lacking, ", "), strings.Join(commands, " and "))
+		return nil, volume.HoldsUpRecovery.Refuse(firstLacking,
+			fmt.Errorf("its tasks also need %s, of which there is no backup", strings.Join(lacking, ", ")))
 	}
 	for i, row := range g.rows {
 		// For example, orch only fills managed volumes, and a dump needs a service that loads it.

@@ -189,7 +189,7 @@ func TestRestoreIsRefused(t *testing.T) {
 	_, err = c.askRestore("shop/data", "n2")
 	expectError(t, err, "is down or was removed")
 	_, err = c.askRecover("", "wal", "/srv/x")
-	expectError(t, err, "run `orch volume abandon shop//srv/x --node n1` and `orch volume abandon shop/wal --node n1`")
+	expectError(t, err, `also need "shop//srv/x", "shop/wal", of which there is no backup`)
 }
 
 func TestRecoveryFencesTheLostNode(t *testing.T) {
