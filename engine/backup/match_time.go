@@ -222,8 +222,8 @@ func (p *part) commandToAdd(v state.View, export string) string {
 			return m.Type == api.MountVolume && !m.ReadOnly && api.VolumeID(stack, m.Source) == p.id
 		})
 		if mount != nil && svc.Spec.Mode != api.ModeJob && p.copy == "" {
-			return fmt.Sprintf("`orch volume export %s | orch exec -i %s tar -x --skip-old-files -C %s`",
-				export, svc.Id, mount.Target)
+			return fmt.Sprintf("`orch volume export %s | orch exec -i %s tar -x --skip-old-files -C %s` "+
+				"(which needs GNU tar in the image)", export, svc.Id, mount.Target)
 		}
 	}
 	return fmt.Sprintf("`orch volume export %s files.tar` followed by `orch cp`", export)

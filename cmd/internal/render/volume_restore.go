@@ -158,8 +158,13 @@ func RestoreLoss(v *api.RestoredVolume, m *api.VolumeMove) string {
 	if tasksStillWrite {
 		return span.Format(lost) + " of writes so far, and all that follow until the tasks stop for the switch"
 	}
+	loss := fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost), zonedTime(v.WrittenUntil))
 	if v.Replay != nil {
-		return replayLoss(v)
+		loss = replayLoss(v)
 	}
-	return fmt.Sprintf("%s of writes: all since the backup, until %s", span.Format(lost), zonedTime(v.WrittenUntil))
+	// A node that is only cut off, or whose agent hangs, counts as down while its tasks go on writing.
+	if isRecovery && !m.Volumes[0].Row.Missing {
+		loss += fmt.Sprintf("; if the host of %s still runs, also all that clients have written there since", m.From)
+	}
+	return loss
 }

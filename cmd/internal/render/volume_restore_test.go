@@ -27,6 +27,9 @@ func TestRestorePlanSaysWhatIsLost(t *testing.T) {
 	require.Contains(t, RestoreLoss(v, move), "so far, and all that follow until the tasks stop")
 	move.Volumes[0].Row.Operation.Kind = api.OperationRecover
 	require.Contains(t, RestoreLoss(v, move), "1h35m of writes: all since the backup, until")
+	require.Contains(t, RestoreLoss(v, move), "still runs, also all that clients have written there since")
+	move.Volumes[0].Row.Missing = true
+	require.NotContains(t, RestoreLoss(v, move), "still runs", "the node is up, and has lost the data")
 }
 
 func TestTasksThatDoNotServeAfterARestore(t *testing.T) {
