@@ -101,9 +101,13 @@ func (f *Forwarder) serveThroughLeader(w http.ResponseWriter, r *http.Request) {
 		}
 		// Another leader may take over soon. The request can be repeated if it never arrived, or if it only reads.
 		isRepeatable := isDialError(err) || allowsStale(r)
-		// Sleep returns false once the time to wait for a leader is over.
-		if !isRepeatable || !wake.Sleep(ctx, pause/2+rand.N(pause)) {
-			f.fail(w, r, "the leader, at "+address+", does not answer: "+err.Error())
+		why := "the leader, at " + address + ", does not answer: " + err.Error()
+		if !isRepeatable {
+			f.fail(w, r, why+"; it may have carried out the request, so check that before you repeat it")
+			return
+		}
+		if !wake.Sleep(ctx, pause/2+rand.N(pause)) { // the time to wait for a leader is over
+			f.fail(w, r, why)
 			return
 		}
 	}
