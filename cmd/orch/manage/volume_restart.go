@@ -15,7 +15,7 @@ import (
 	"orch/engine/state"
 )
 
-// oldTasksTimeout is how long the tasks on replaced data may take to stop serving.
+// oldTasksTimeout is how long the tasks on replaced data may take to stop serving, or to be retried.
 const oldTasksTimeout = time.Minute
 
 // awaitRestart waits until the tasks of the copies that a command has replaced serve again. changed has the rows as
@@ -32,13 +32,16 @@ func awaitRestart(cmd *cobra.Command, client clients.Cluster, changed []*api.Vol
 	if len(slots) == 0 {
 		return nil
 	}
-	// Until the old tasks have drained, their services are still healthy. AwaitServices reports any error.
+	// The health of the services is about the replaced data until its tasks have drained, or have been retried.
+	// AwaitServices reports any error.
 	_ = wait.For(cmd.Context(), oldTasksTimeout, 50*time.Millisecond, func(ctx context.Context) bool {
 		r, err := clients.Call(ctx, client.ListTasks, &api.ListTasksRequest{Stack: replaced[0].Stack()})
 		if err != nil {
 			return connect.CodeOf(err) == connect.CodeNotFound // the stack was removed
 		}
-		return !slices.ContainsFunc(r.Tasks, func(t *api.Task) bool { return hasYetToDrain(t, replaced) })
+		return !slices.ContainsFunc(r.Tasks, func(t *api.Task) bool {
+			return hasYetToDrain(t, replaced) || hasYetToRetry(t, replaced)
+		})
 	})
 	services := append(render.ServicesOfSlots(slots), render.UndeletePauses(changed)...)
 	return render.AwaitServices(cmd.Context(), client, services, 0, cmd.ErrOrStderr())
@@ -52,6 +55,16 @@ func hasYetToDrain(t *api.Task, replaced []*api.Volume) bool {
 	isPaused := slices.Contains(render.UndeletePauses(replaced), t.ServiceId)
 	isDraining := state.ServingLevelOf(t, nil) == state.ServingUntilDrained && !t.Unreachable
 	return isDraining && (isPaused || usesAny(t, replaced))
+}
+
+// hasYetToRetry reports whether a task follows failures on copies that were replaced, and isn't ready yet.
+func hasYetToRetry(t *api.Task, replaced []*api.Volume) bool {
+	if !state.Wanted(t) || t.Failures == 0 || state.Ready(t) {
+		return false
+	}
+	return slices.ContainsFunc(replaced, func(row *api.Volume) bool {
+		return slices.Contains(row.Slots, t.SlotId) && t.CreatedAt.AsTime().Before(row.Trash.At.AsTime())
+	})
 }
 
 func usesAny(t *api.Task, rows []*api.Volume) bool {

@@ -2,8 +2,10 @@ package manage
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
 )
@@ -22,4 +24,16 @@ func TestAnUndeleteWaitsForTasksThatDrain(t *testing.T) {
 		task.Drained = true
 		require.False(t, hasYetToDrain(task, replaced), service)
 	}
+}
+
+func TestAnUndeleteWaitsForTheRetryOfATaskThatFailedOnTheReplacedData(t *testing.T) {
+	replacedAt := time.Unix(100, 0)
+	replaced := []*api.Volume{{Slots: []string{"s/db.1"}, Trash: &api.VolumeTrash{At: timestamppb.New(replacedAt)}}}
+	task := &api.Task{
+		SlotId: "s/db.1", Desired: api.TaskDesired_TASK_DESIRED_RUN, Failures: 4,
+		CreatedAt: timestamppb.New(replacedAt.Add(-time.Second)),
+	}
+	require.True(t, hasYetToRetry(task, replaced))
+	task.CreatedAt = timestamppb.New(replacedAt.Add(time.Second))
+	require.False(t, hasYetToRetry(task, replaced), "its predecessor has failed on the undeleted data")
 }
