@@ -63,7 +63,8 @@ func hasYetToRetry(t *api.Task, replaced []*api.Volume) bool {
 		return false
 	}
 	return slices.ContainsFunc(replaced, func(row *api.Volume) bool {
-		return slices.Contains(row.Slots, t.SlotId) && t.CreatedAt.AsTime().Before(row.Trash.At.AsTime())
+		hasRelied := slices.Contains(row.Slots, t.SlotId) || slices.Contains(row.Trash.Pauses, t.ServiceId)
+		return hasRelied && t.CreatedAt.AsTime().Before(row.Trash.At.AsTime())
 	})
 }
 

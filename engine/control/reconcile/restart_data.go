@@ -11,12 +11,14 @@ import (
 // An application may crash on restored data until its restart policy gives up. An undelete has to reverse that too.
 
 // hasFailedOnDiscardedData reports whether a task has failed while it relied on restored data that has since been
-// replaced. Its slot then gets a fresh start.
+// replaced, or has followed such failures and now has to stop. Its slot then gets a fresh start.
 func (s *service) hasFailedOnDiscardedData(t *api.Task) bool {
-	if s.isJob() || t.Status.GetState() != api.TaskState_TASK_STATE_FAILED {
+	hasFailed := t.Status.GetState() == api.TaskState_TASK_STATE_FAILED
+	followsFailures := t.Failures > 0 && !endedByItself(t)
+	if s.isJob() || (!hasFailed && !followsFailures) {
 		return false
 	}
-	failedAt := t.Status.StateSince.AsTime()
+	failedAt := t.Status.GetStateSince().AsTime()
 	return slices.ContainsFunc(s.replaced.get(s.findReplacedCopies), func(row *api.Volume) bool {
 		discardedAt := row.Trash.At.AsTime()
 		switch {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/state/phrase"
 	"orch/engine/volume"
 	"orch/engine/volume/operation"
@@ -141,6 +142,24 @@ func TestAnUndeleteRestartsWhatHasGivenUpOnTheRestoredData(t *testing.T) {
 	c.expectFree("db.1 web.1")
 	c.report("web.1#2", api.TaskState_TASK_STATE_FAILED)
 	c.expectFree("db.1")
+}
+
+// Otherwise the next task would be reported with the error that the discarded data has caused.
+func TestAnUndeleteEndsASeriesOfFailuresOnTheRestoredData(t *testing.T) {
+	c := newCluster(t, service("db", "data")).withBackups()
+	c.start(c.askRestore("shop/data", ""))
+	c.until(api.VolumeStart)
+	for _, task := range []string{"db.1#2", "db.1#3"} {
+		c.report(task, api.TaskState_TASK_STATE_FAILED)
+		c.must(c.Advance(5 * time.Second))
+	}
+	c.obey()
+	failures := func() uint32 { return state.Latest(c.view().TasksIn("shop/db.1")).Failures }
+	require.NotZero(t, failures())
+
+	c.must(c.undelete("shop"))
+	c.obey()
+	require.Zero(t, failures())
 }
 
 func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
