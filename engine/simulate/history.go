@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
+	"orch/engine/state"
 )
 
 // This file simulates the programs behind a spec.History, after the archive of postgres(). A history follows its volume
@@ -73,8 +74,8 @@ func (w *World) recordHistories() {
 	if w.historiesStall {
 		return
 	}
-	written := w.reachableCopies()
 	v := w.State.View()
+	written := w.reachableCopies(v)
 	for id, c := range written {
 		h := v.HistoryIn(id)
 		if h == nil {
@@ -87,12 +88,17 @@ func (w *World) recordHistories() {
 }
 
 // reachableCopies returns the copies that running tasks write to on connected nodes, by the ids of their volumes.
-func (w *World) reachableCopies() map[string]*Copy {
+func (w *World) reachableCopies(v state.View) map[string]*Copy {
 	copies := map[string]*Copy{}
 	for _, node := range sortedKeys(w.agents) {
 		a := w.agents[node]
 		for _, task := range sortedKeys(a.mounts) {
 			if a.isDisconnected || a.actual[task].GetState() != api.TaskState_TASK_STATE_RUNNING {
+				continue
+			}
+			// A node that returns runs its lost tasks until its agent has had a turn. The archive connects by the
+			// service's name, which no longer leads to them.
+			if !state.Live(v.Task(task)) {
 				continue
 			}
 			for _, u := range a.mounts[task] {
