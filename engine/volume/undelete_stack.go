@@ -63,10 +63,13 @@ func recoveryOf(v state.View, orphan *api.Volume) *api.VolumeOperation {
 
 // withoutHistories leaves out the older copies of histories, which lack what has been recorded since.
 func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
+	isHistory := func(row *api.Volume) bool { return v.HistoryIn(row.Id) != nil }
+	hasOtherData := len(filter(rows, isHistory)) < len(rows)
 	isShorter := func(row *api.Volume) bool {
-		// If a restore has taken a history back, the copy in the trash has what that restore has cut off.
-		wasCutOff := phrase.Same(row.Trash.ReasonPhrase, phrase.ReplacedByRestore)
-		return v.HistoryIn(row.Id) != nil && !wasCutOff
+		// An older orch restored a history along with its stack. The copy in the trash has what that restore has cut
+		// off, and belongs to the database that returns.
+		wasCutOff := hasOtherData && phrase.Same(row.Trash.ReasonPhrase, phrase.ReplacedByRestore)
+		return isHistory(row) && !wasCutOff
 	}
 	others := slices.DeleteFunc(slices.Clone(rows), isShorter)
 	for _, history := range filter(rows, isShorter) {

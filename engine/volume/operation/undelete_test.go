@@ -90,7 +90,6 @@ func TestUndeleteOfAStackShortensNoHistory(t *testing.T) {
 
 	c.start(c.askRestore("shop/log", ""))
 	c.until("")
-	c.must(c.undelete("shop"))
 	expectError(t, c.undelete("shop"), "is a history")
 }
 
