@@ -106,6 +106,8 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 	}
 	had := c.onDisk(source.row).Writes
 	has := c.onDisk(row).Writes
+	// The volume has had no data since it was abandoned. As with a backup, its earlier data is better than none.
+	fillsEmptyVolume := op.Kind == api.OperationRecover && len(had) == 0
 	for _, w := range had {
 		if w.By != simulate.ByReplay && w.At.Before(promised) && !slices.Contains(has, w) {
 			c.failf("a replay loses more than its plan says: %s lacks a write of %s from %s", row.Id, w.By, w.At)
@@ -118,7 +120,7 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 		if op.Replay.Until != nil && w.At.After(op.Replay.Until.AsTime()) {
 			c.failf("a replay goes too far: %s has a write of %s from %s", row.Id, w.By, w.At)
 		}
-		if !slices.Contains(had, w) {
+		if !fillsEmptyVolume && !slices.Contains(had, w) {
 			c.failf("a replay brings back discarded data: %s has a write of %s from %s", row.Id, w.By, w.At)
 		}
 	}
