@@ -93,6 +93,21 @@ func TestUndeleteOfAStackShortensNoHistory(t *testing.T) {
 	expectError(t, c.undelete("shop"), "is a history")
 }
 
+func TestUndeleteOfAStackReturnsAHistoryThatWasRestoredWithIt(t *testing.T) {
+	c := newShop(t, 1)
+	var requests []operation.RestoreRequest // as an older orch made them
+	for _, row := range []*api.Volume{c.row("data-1"), c.row("log")} {
+		content := operation.Content{Backup: c.backupOf(row)}
+		requests = append(requests, operation.RestoreRequest{ID: "old", Volume: row.Id, Row: row, Content: content})
+	}
+	c.start(operation.RestoreStack(c.view(), requests, c.Now))
+	c.until("")
+	c.must(c.undelete("shop"))
+	if got := c.row("log").Generation; got != 0 {
+		t.Errorf("the history has generation %d, want 0", got)
+	}
+}
+
 func TestUndeleteOfAStackReversesAllRecoveriesFromANode(t *testing.T) {
 	for gap, want := range map[time.Duration]string{time.Minute: "n1 n1 n2", 48 * time.Hour: "n2 n1 n2"} {
 		c := newShop(t, 1)
