@@ -83,6 +83,11 @@ func (h *history) latestPossibleEnd() time.Time {
 	return readUntil(h.newestGood())
 }
 
+// latestReadableWrite returns the time after which a replay can find no write of the database.
+func (h *history) latestReadableWrite() time.Time {
+	return span.Earlier(h.latestPossibleEnd(), lastWriteAt(h.v, h.db.row, h.now))
+}
+
 // fromNewest returns the content for a replay of the history as it is now, or else of its newest backup.
 func (h *history) fromNewest(replay *api.Replay) operation.Content {
 	newest := h.newestGood()

@@ -10,7 +10,6 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
-	"orch/internal/span"
 )
 
 // This file decides whether a database is replayed from its history, and up to which time.
@@ -81,7 +80,7 @@ func (h *history) newestDump(r *api.RestoreVolumeRequest) *api.Backup {
 // toEnd replays all that the history has of the database's present data.
 func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 	if !h.hasResponded {
-		return h.toEstimatedEnd()
+		return h.toEstimatedEnd(r)
 	}
 	s := h.spanOfPresentData()
 	if s == nil {
@@ -95,14 +94,14 @@ func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 	}
 	// A capture would add nothing, and would wait for the history's own recovery, whose task may need the database.
 	if earlier := h.replayThatFoundEnd(); earlier != nil && !s.To.AsTime().After(earlier.Reached.AsTime()) {
-		return h.toEstimatedEnd()
+		return h.toEstimatedEnd(r)
 	}
 	mayBackupLackEnd := h.readableUntil().Before(s.To.AsTime().Add(historyLag))
 	if !h.canCapture() && mayBackupLackEnd {
-		return h.toEstimatedEnd()
+		return h.toEstimatedEnd(r)
 	}
 	if r.Recover && h.mayHavePassed(s, h.newestDump(r)) {
-		return h.toEstimatedEnd()
+		return h.toEstimatedEnd(r)
 	}
 	return replayChoice{Content: h.fromNewest(&api.Replay{History: h.id, Span: s.Id, Promised: s.To})}
 }
@@ -117,7 +116,7 @@ func (h *history) mayHavePassed(s *api.HistorySpan, dump *api.Backup) bool {
 
 // toEstimatedEnd replays the newest span without knowing it. The promise lies after the end of any discarded data, so
 // a replay of that would fail.
-func (h *history) toEstimatedEnd() replayChoice {
+func (h *history) toEstimatedEnd(r *api.RestoreVolumeRequest) replayChoice {
 	end := h.estimatedEnd()
 	earlier := h.replayThatFoundEnd()
 	if earlier != nil {
@@ -127,8 +126,15 @@ func (h *history) toEstimatedEnd() replayChoice {
 	if rivalOfUndelete(h.v, h.db.row) != nil {
 		margin = taskStopTime
 	}
-	if end.Before(replacedAt(h.v, h.db.row).Add(margin)) {
-		return h.toOrigin()
+	afterDiscarded := replacedAt(h.v, h.db.row).Add(margin)
+	if end.Before(afterDiscarded) {
+		// The estimate for a stopped stack is its last dump, although it may have run for hours after an undelete. A
+		// recovery can find out, because it gets a second plan if the replay falls short.
+		isWorthTrying := r.Recover && earlier == nil && h.latestReadableWrite().After(afterDiscarded)
+		if !isWorthTrying {
+			return h.toOrigin()
+		}
+		end = afterDiscarded
 	}
 	replay := &api.Replay{History: h.id, Promised: timestamppb.New(end)}
 	if earlier != nil {
@@ -211,9 +217,9 @@ func (h *history) toForgottenTime(at time.Time) replayChoice {
 // toTimeInBackups replays to a request's time without knowing the spans.
 func (h *history) toTimeInBackups(r *api.RestoreVolumeRequest) replayChoice {
 	at := r.At.AsTime()
-	latestEnd := span.Earlier(h.latestPossibleEnd(), lastWriteAt(h.v, h.db.row, h.now))
+	latestEnd := h.latestReadableWrite()
 	if at.After(latestEnd) && meansPresentData(h.v, h.db.row, r) {
-		return h.toEstimatedEnd()
+		return h.toEstimatedEnd(r)
 	}
 	// The operator wants data that a restore has since replaced, so repeating that restore would go too far back.
 	if at.After(latestEnd) {

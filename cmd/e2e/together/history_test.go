@@ -29,6 +29,14 @@ func TestAHistoryBringsTheDatabaseBack(t *testing.T) {
 			"orch volume restore shop --at 10m", "wait 2m", "orch volume undelete shop &", "down n2", "wait 2m",
 			"orch volume recover --from n2 => (?s)shop/log.*Recovered shop/data",
 		},
+		"with what it wrote between an undelete and the stop of its stack": {
+			"regret shop", "wait 5m", "orch stack stop shop", "down n2", "wait 2m",
+			"orch volume recover --from n2 => (?s)estimated.*shop/data has every commit", "orch stack start shop",
+		},
+		"from its backup, if it hasn't run since that was restored": {
+			"orch stack stop shop", "orch volume restore shop/data", "wait 5m", "down n2", "wait 2m",
+			"orch volume recover --from n2 => (?s)gets a backup instead.*Recovered shop/data", "orch stack start shop",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			expectAll(t, slices.Concat([]string{
