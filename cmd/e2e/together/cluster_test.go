@@ -90,6 +90,7 @@ func newCluster() *cluster {
 	}
 	c.replays = replays{
 		tenures: map[string][]tenure{}, staleClients: map[string][]string{}, ofStacks: map[string]bool{},
+		starts: map[string][]databaseStart{},
 	}
 	c.oracle, c.before = simtest.NewOracle(c.World), c.State.View()
 	c.Strategy, c.Committed, c.JobsEnd, c.Expires, c.Quick = strategies, c.committed, true, true, true
@@ -187,6 +188,7 @@ func (c *cluster) committed(v state.View, deltas []state.Delta) error {
 		}
 		c.noteOwnKey(v, d)
 		c.noteMovement(d)
+		c.noteDatabaseStart(d)
 		c.checkSwitch(v, d)
 		c.checkClientsHaveStopped(v, d)
 		c.check(c.rows.apply(d))

@@ -20,9 +20,16 @@ type tenure struct {
 	row   *api.Volume
 }
 
+// databaseStart is a time at which a stack's database got ready on a volume.
+type databaseStart struct {
+	at     time.Time
+	volume string // its id
+}
+
 // replays is what the rules remember.
 type replays struct {
-	tenures map[string][]tenure // by id of a volume, oldest first
+	tenures map[string][]tenure        // by id of a volume, oldest first
+	starts  map[string][]databaseStart // by stack, oldest first
 	// staleClients has the tasks that ran when a replay or its reversal switched a database, by the id of its volume.
 	staleClients map[string][]string
 	ofStacks     map[string]bool // the restores of stacks that have committed a replay, by id
@@ -98,6 +105,10 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 		c.replays.ofStacks[op.Id] = true
 	}
 	if op.OfStack || op.Replay.Until != nil {
+		// A release may have given the database another volume since that time.
+		if id := c.databaseVolumeAt(row.Stack(), promised); id != "" && id != row.Id {
+			earlier = c.replays.tenures[id]
+		}
 		for _, t := range earlier {
 			if t.since.Before(promised) {
 				source = t
@@ -124,6 +135,30 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 			c.failf("a replay brings back discarded data: %s has a write of %s from %s", row.Id, w.By, w.At)
 		}
 	}
+}
+
+// noteDatabaseStart remembers the volume on which the first slot of a database is ready.
+func (c *cluster) noteDatabaseStart(d state.Delta) {
+	db, _ := d.After.(*api.Task)
+	if db == nil || !strings.Contains(db.Id, "/db.1#") || !state.Ready(db) {
+		return
+	}
+	for _, u := range c.Mounted()[db.Id] {
+		if u.Kind == api.VolumeManaged {
+			stack := api.StackOfSubject(u.ID)
+			c.replays.starts[stack] = append(c.replays.starts[stack], databaseStart{c.Now, u.ID})
+		}
+	}
+}
+
+// databaseVolumeAt returns the id of the volume on which a stack's database had last started at a time, or "".
+func (c *cluster) databaseVolumeAt(stack string, at time.Time) string {
+	for _, start := range slices.Backward(c.replays.starts[stack]) {
+		if start.at.Before(at) {
+			return start.volume
+		}
+	}
+	return ""
 }
 
 // runningClients returns the ids of the tasks that may have connections to a stack's database.
