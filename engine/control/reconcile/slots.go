@@ -31,6 +31,11 @@ func (s *service) planSlots() {
 		s.converge(slot)
 	}
 	for _, slot := range unwanted {
+		// A pause waits for every task, and starts none. So a task that only stops once others are ready would keep
+		// the whole stack down, and then reach the new data with what it remembers of the old.
+		if s.stopForPause(slot) {
+			continue
+		}
 		if !s.standsIn(slot) { // an adopted twin has to serve until its regular slot has taken over
 			s.vacate(slot)
 		}
