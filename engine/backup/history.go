@@ -168,7 +168,11 @@ func (h *history) spanFromBeforeTrash() *api.HistorySpan {
 	}
 	// A gap also begins a span, so the data may have several.
 	for _, s := range slices.Backward(spans) {
-		beganDuring := func(stay *api.TrashStay) bool { return isDuringStay(s.From.AsTime(), stay) }
+		from := s.From.AsTime()
+		// A span that begins at the very moment of the switch already has the other data.
+		beganDuring := func(stay *api.TrashStay) bool {
+			return isDuringStay(from, stay) || from.Equal(stay.From.AsTime())
+		}
 		if !slices.ContainsFunc(row.TrashStays, beganDuring) {
 			return s
 		}
