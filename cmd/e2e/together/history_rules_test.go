@@ -109,8 +109,8 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 		if id := c.databaseVolumeAt(row.Stack(), promised); id != "" && id != row.Id {
 			earlier = c.replays.tenures[id]
 		}
-		for _, t := range earlier {
-			if t.since.Before(promised) {
+		for i, t := range earlier {
+			if t.since.Before(promised) && !c.isForgottenInterlude(earlier, i) {
 				source = t
 			}
 		}
@@ -135,6 +135,26 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 			c.failf("a replay brings back discarded data: %s has a write of %s from %s", row.Id, w.By, w.At)
 		}
 	}
+}
+
+// isForgottenInterlude reports whether an undelete has reversed the tenure at an index, and the history has nothing of
+// it, as after its own recovery. The history then continues the data that was kept, without a gap.
+func (c *cluster) isForgottenInterlude(tenures []tenure, i int) bool {
+	if i == 0 || i == len(tenures)-1 || !isSameCopy(tenures[i-1].row, tenures[i+1].row) {
+		return false
+	}
+	kept := c.onDisk(tenures[i-1].row).Writes
+	interlude := c.onDisk(tenures[i].row).Writes
+	isOnlyOfInterlude := func(w simulate.Write) bool {
+		return slices.Contains(interlude, w) && !slices.Contains(kept, w)
+	}
+	histories := c.replays.tenures[tenures[i].row.Stack()+"/log"] // not empty, as one of them was replayed
+	for _, s := range c.onDisk(histories[len(histories)-1].row).Spans() {
+		if slices.ContainsFunc(s.Writes, isOnlyOfInterlude) {
+			return false
+		}
+	}
+	return true
 }
 
 // noteDatabaseStart remembers the volume on which the first slot of a database is ready.
