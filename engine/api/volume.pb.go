@@ -447,6 +447,7 @@ type VolumeOrigin struct {
 	// As in the Backup that was restored; unset: the data came from an archive, or from another volume's backup.
 	TakenAt       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
 	Replay        *Replay                `protobuf:"bytes,3,opt,name=replay,proto3" json:"replay,omitempty"` // set if the data came from its history
+	At            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`         // of the operation's commit; Apply sets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -498,6 +499,13 @@ func (x *VolumeOrigin) GetTakenAt() *timestamppb.Timestamp {
 func (x *VolumeOrigin) GetReplay() *Replay {
 	if x != nil {
 		return x.Replay
+	}
+	return nil
+}
+
+func (x *VolumeOrigin) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
 	}
 	return nil
 }
@@ -1555,13 +1563,14 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\vVolumePause\x12$\n" +
 	"\bservices\x18\x01 \x03(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bservices\x12$\n" +
 	"\bstopping\x18\x02 \x01(\bB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bstopping\x12@\n" +
-	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bdeadline\"\xac\x01\n" +
+	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\bdeadline\"\xe2\x01\n" +
 	"\fVolumeOrigin\x12(\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04B\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
 	"generation\x12?\n" +
 	"\btaken_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\atakenAt\x121\n" +
-	"\x06replay\x18\x03 \x01(\v2\x0f.orch.v1.ReplayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\"\x97\x01\n" +
+	"\x06replay\x18\x03 \x01(\v2\x0f.orch.v1.ReplayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06replay\x124\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02at\"\x97\x01\n" +
 	"\vHistorySpan\x12\x18\n" +
 	"\x02id\x18\x01 \x01(\tB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x02id\x128\n" +
 	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x04from\x124\n" +
@@ -1717,41 +1726,42 @@ var file_engine_api_volume_proto_depIdxs = []int32{
 	15, // 9: orch.v1.VolumePause.deadline:type_name -> google.protobuf.Timestamp
 	15, // 10: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
 	5,  // 11: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
-	15, // 12: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
-	15, // 13: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
-	15, // 14: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
-	15, // 15: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
-	15, // 16: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
-	13, // 17: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
-	14, // 18: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
-	15, // 19: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	15, // 20: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	16, // 21: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	8,  // 22: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	15, // 23: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	15, // 24: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	15, // 25: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	17, // 26: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	15, // 27: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	15, // 28: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	18, // 29: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	10, // 30: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	10, // 31: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	16, // 32: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	15, // 33: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	17, // 34: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	15, // 35: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	15, // 36: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	5,  // 37: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
-	17, // 38: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 39: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 40: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	12, // 41: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	15, // 12: orch.v1.VolumeOrigin.at:type_name -> google.protobuf.Timestamp
+	15, // 13: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
+	15, // 14: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
+	15, // 15: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
+	15, // 16: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
+	15, // 17: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
+	13, // 18: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	14, // 19: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	15, // 20: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	15, // 21: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	16, // 22: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	8,  // 23: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	15, // 24: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	15, // 25: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	15, // 26: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	17, // 27: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	15, // 28: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	15, // 29: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	18, // 30: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	10, // 31: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	10, // 32: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	16, // 33: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	15, // 34: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	17, // 35: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	15, // 36: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	15, // 37: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	5,  // 38: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
+	17, // 39: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 40: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 41: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	12, // 42: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }

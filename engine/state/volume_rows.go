@@ -160,6 +160,7 @@ func (w *writer) putVolume(row *api.Volume) (*api.Volume, error) {
 	}
 	w.noteChosen(old, row)
 	w.noteTrashStay(old, row)
+	noteOriginTime(old, row)
 	w.put(volumeTable, row)
 	return old, nil
 }
@@ -206,6 +207,14 @@ func (w *writer) noteTrashStay(old, row *api.Volume) {
 	row.TrashStays = append(row.TrashStays, &api.TrashStay{Generation: row.Generation, From: from, To: row.ChosenAt})
 	if len(row.TrashStays) > maxTrashStays {
 		row.TrashStays = row.TrashStays[1:]
+	}
+}
+
+// noteOriginTime dates the origin that a commit gives to a row, as a move or an undelete will overwrite ChosenAt. old
+// may be nil.
+func noteOriginTime(old, row *api.Volume) {
+	if old != nil && row.Origin != nil && row.Origin.Generation != old.Origin.GetGeneration() {
+		row.Origin.At = row.ChosenAt
 	}
 }
 
