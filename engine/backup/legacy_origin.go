@@ -4,6 +4,7 @@ package backup
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -77,4 +78,18 @@ func legacyOriginOfData(v state.View, row *api.Volume, backups []*api.Backup) *a
 		}
 		return proto.Equal(b.TakenAt, op.GetTakenAt()) // the operation has restored this backup
 	})
+}
+
+// legacyFilledAt returns when a restore, a recovery or an import gave a row its data, or the zero time if that is
+// unknown. It stands for the time in an origin.
+func legacyFilledAt(v state.View, row *api.Volume) time.Time {
+	op := row.Operation
+	replacesData := op.GetKind() != api.OperationMove && op.GetKind() != api.OperationBackup
+	if replacesData && op.Committed() && op.Generation == row.Generation {
+		return row.ChosenAt.AsTime()
+	}
+	if restore := earlierRestore(v, row); restore != nil {
+		return restore.EndedAt.AsTime()
+	}
+	return time.Time{}
 }

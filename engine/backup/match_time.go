@@ -78,37 +78,11 @@ func (p *part) explainEarlierBackup(v state.View, at time.Time) string {
 func (p *part) backupsAround(v state.View, r *api.RestoreVolumeRequest, at time.Time) (before, after *api.Backup) {
 	earlier := filter(p.candidates, func(b *api.Backup) bool { return takenAt(b).Before(at) })
 	later := filter(p.unexpired, func(b *api.Backup) bool { return fitsConfirmedPlan(b, r) })
-	before = preferGood(earlier)
-	// Data that has replaced the volume's since then may come from any other time.
-	if old := replacedCopyAt(v, p.row, at); old != nil {
-		if old.Origin != nil {
-			before = cmp.Or(originOfData(v, old, filter(earlier, isGood)), before)
-		}
-		later = filter(later, func(b *api.Backup) bool { return b.Generation == old.Generation })
-	} else if before != nil && !p.isContinuedSince(v, at) {
-		later = filter(later, func(b *api.Backup) bool { return b.Generation == before.Generation })
-	}
-	return before, oldestSince(later, at)
-}
-
-// isContinuedSince reports whether a part still has the data that it had at a time.
-func (p *part) isContinuedSince(v state.View, at time.Time) bool {
-	return p.hasData() && !replacedAt(v, p.row).After(at)
-}
-
-// hasGotBackDataOf reports whether an undelete has brought back the data that a part had at a time, as when an operator
-// reverses a restore to try another time.
-func (p *part) hasGotBackDataOf(v state.View, at time.Time) bool {
-	stays := p.row.GetTrashStays()
-	hasReturnedSince := len(stays) > 0 && stays[len(stays)-1].To.AsTime().After(at)
-	wasInTrash := slices.ContainsFunc(stays, func(s *api.TrashStay) bool { return isDuringStay(at, s) })
-	if !p.hasData() || !hasReturnedSince || wasInTrash {
-		return false
-	}
-	// Only a backup shows that this generation had its data by then.
-	return p.newestKept(v, func(b *api.Backup) bool {
-		return b.Generation == p.row.Generation && isSinceCreation(b, p.row) && takenAt(b).Before(at)
-	}) != nil
+	// Data that has replaced the volume's, before or after that time, may come from any other time.
+	inUse := p.copiesInUseAt(v, at)
+	before = first(earlier, func(b *api.Backup) bool { return isGood(b) && isContinuedByAny(v, b, inUse) })
+	later = filter(later, func(b *api.Backup) bool { return p.mayContinue(v, b, at) })
+	return cmp.Or(before, preferGood(earlier)), oldestSince(later, at)
 }
 
 // chooseFilesFor gives a part the data that should have the most of the files which existed at a time.
@@ -122,9 +96,7 @@ func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time
 		p.chosen = after
 		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
 			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))
-		wasReplaced := replacedAt(v, p.row).After(at) && !p.hasGotBackDataOf(v, at)
-		isOldCopyKnown := replacedCopyAt(v, p.row, at) != nil
-		if wasReplaced && !isOldCopyKnown {
+		if !isBackupOfAny(v, after, p.copiesInUseAt(v, at)) {
 			p.note("the data of %s was replaced after %s, so that backup may be of other data than was in use then, "+
 				"and lack more files; `orch volume ls --trash` lists the other copies", p.id, formatTime(at))
 		}
@@ -153,8 +125,7 @@ func hasLostFiles(before, after *api.Backup) bool {
 
 // canKeepDataFor reports whether a part's present data can stand for its data at a time.
 func (p *part) canKeepDataFor(v state.View, at time.Time) bool {
-	hasDataOfThatTime := p.isContinuedSince(v, at) || p.hasGotBackDataOf(v, at)
-	return hasDataOfThatTime && !p.row.Missing
+	return p.hasData() && !p.row.Missing && wasInUseAt(v, p.row, at)
 }
 
 // isInConfirmedPlan reports whether an operator has confirmed a plan with a backup, which may be nil.
@@ -184,7 +155,8 @@ func unusedVolumeID(v state.View, wanted string) string {
 
 // adviseAddingWrittenUntil returns the end of a warning: how to add the files of the data that was in use at a time.
 func (p *part) adviseAddingWrittenUntil(v state.View, at time.Time) string {
-	if old := replacedCopyAt(v, p.row, at); old != nil && !old.Missing && !old.Trash.Purge {
+	old := first(p.copiesInUseAt(v, at), func(row *api.Volume) bool { return !row.Missing && !row.Trash.GetPurge() })
+	if old.GetTrash() != nil {
 		return p.adviseAddingCopy(v, old)
 	}
 	return p.adviseAddingReplaced(v)

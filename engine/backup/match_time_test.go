@@ -38,10 +38,9 @@ func TestATimeInUndoneDataGetsNoLaterFilesOfOtherData(t *testing.T) {
 	plan := w.accepted(w.planWithSpans(r, w.spanAgo("undone", 64, 60)))
 	require.Regexp(t, "app/uploads gets its last backup before.*were written.*--generation 1 ", plan.Warnings)
 
-	// Another undelete overwrites the record of when that copy was in use.
 	w.must(w.Act(volume.Undelete, &api.VolumeRequest{Volume: "app"}))
 	plan = w.accepted(w.planWithSpans(r, w.spanAgo("undone", 64, 60)))
-	require.Regexp(t, "may be of other data", plan.Warnings)
+	require.Regexp(t, "app/uploads keeps its present data", plan.Warnings)
 }
 
 func (w world) deleteBackupsOfGeneration(id string, generation uint64) {

@@ -33,22 +33,6 @@ func replacedAt(v state.View, row *api.Volume) (at time.Time) {
 	return at
 }
 
-// replacedCopyAt returns the copy in the trash that was in a row's place at a time. It returns nil if the row still has
-// that data, or if the copy is unknown, as each only records its last period of use. row may be nil.
-func replacedCopyAt(v state.View, row *api.Volume, at time.Time) *api.Volume {
-	if !replacedAt(v, row).After(at) {
-		return nil
-	}
-	isOwnSlot := func(slot string) bool { return slices.Contains(row.Slots, slot) }
-	return first(v.Copies(row.Id), func(old *api.Volume) bool {
-		if old.Trash.GetOperation() == "" || old.Trash.Snapshot != nil {
-			return false
-		}
-		wasInUse := !at.Before(old.ChosenAt.AsTime()) && at.Before(old.Trash.At.AsTime())
-		return wasInUse && slices.ContainsFunc(old.Slots, isOwnSlot)
-	})
-}
-
 // wasChosenWithSameData reports whether a row's ChosenAt comes from a move, or from an operation that was given up.
 func wasChosenWithSameData(row *api.Volume) bool {
 	op, chosenAt := row.Operation, row.ChosenAt.AsTime()
