@@ -133,15 +133,16 @@ func isInConfirmedPlan(b *api.Backup, r *api.RestoreVolumeRequest) bool {
 	return b != nil && hasConfirmedPlan(r) && fitsConfirmedPlan(b, r)
 }
 
-// adviseAdding returns the end of a warning: how to add the files of a backup, which may be nil.
+// adviseAdding returns the end of a warning: how to get the files of a backup back, which may be nil.
 func (p *part) adviseAdding(v state.View, b *api.Backup) string {
 	if b == nil {
 		return ""
 	}
 	other := unusedVolumeID(v, p.id+"-"+b.ShortID())
-	return fmt.Sprintf("; to add those that existed at %s, run `orch volume restore %s --backup %s --as %s` soon, as "+
-		"that backup may expire with the next one, and then %s",
-		formatTime(takenAt(b)), p.id, b.ShortID(), other, p.commandToAdd(v, other))
+	restore := fmt.Sprintf("orch volume restore %s --backup %s", p.id, b.ShortID())
+	return fmt.Sprintf("; its backup of %s may expire with the next one: if the volume was emptied, `%s` brings "+
+		"those files back, but drops all later ones; to only add them, run `%[2]s --as %s` and then %s",
+		formatTime(takenAt(b)), restore, other, p.commandToAdd(v, other))
 }
 
 // unusedVolumeID returns an id, with a number if a volume has it already. A restore would replace that volume's data.

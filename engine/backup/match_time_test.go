@@ -105,3 +105,12 @@ func TestUndeletedFilesStillFitTheTimeBeforeTheirRestore(t *testing.T) {
 	require.Regexp(t, "app/uploads gets its first backup after", warnings)
 	require.NotRegexp(t, "may be of other data", warnings)
 }
+
+func TestThePlanNamesTheRepairOfAnEmptiedVolume(t *testing.T) {
+	for _, steps := range []string{"BACKUP T", "BACKUP T backup"} {
+		w := journaledBlog(t)
+		r, before := w.takeUploadsThrough(steps)
+		_, warnings := w.planFiles(r)
+		require.Regexp(t, "emptied, `orch volume restore app/uploads --backup "+before.ShortID()+"` .*drops", warnings)
+	}
+}
