@@ -17,6 +17,11 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 	if err != nil {
 		return nil, err
 	}
+	if api.IsStackName(r.Volume) {
+		if err := checkNoUndeleteInProgress(v, rows, now); err != nil {
+			return nil, err
+		}
+	}
 	c := choice{edit: newEdit(v, now), by: by}
 	if _, err := c.chooseAll(rows); err != nil {
 		return nil, err

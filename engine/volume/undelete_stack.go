@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
@@ -86,6 +88,29 @@ func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
 		}
 	}
 	return others, nil
+}
+
+// checkNoUndeleteInProgress refuses to bring back rows that an undelete is still replacing. An operator who repeats an
+// interrupted `orch volume undelete STACK` wants it to finish, and would instead apply the restore again.
+func checkNoUndeleteInProgress(v state.View, rows []*api.Volume, now time.Time) error {
+	for _, row := range rows {
+		if slices.ContainsFunc(v.Copies(row.Id), func(c *api.Volume) bool { return isBeingUndeleted(c, now) }) {
+			return refuse(state.InUse, "an undelete of stack %q is in progress, so nothing was changed: `orch ps` "+
+				"shows when its tasks are ready; to reverse that undelete, run `%s`",
+				row.Stack(), UndeleteCommand(v, row))
+		}
+	}
+	return nil
+}
+
+// isBeingUndeleted reports whether services are paused because a row has left the trash. A pause that is overdue
+// doesn't count, as the wait of its tasks then advises `orch volume undelete STACK`.
+func isBeingUndeleted(row *api.Volume, now time.Time) bool {
+	if row.InTrash() || row.Pause == nil || !now.Before(row.Pause.Deadline.AsTime()) {
+		return false
+	}
+	// Otherwise the commit of a restore has chosen the row, and the pause is that restore's.
+	return slices.ContainsFunc(row.TrashStays, func(s *api.TrashStay) bool { return proto.Equal(s.To, row.ChosenAt) })
 }
 
 // UndeleteCommand returns the command that takes exactly this copy out of the trash, with the rest of its operation.

@@ -190,7 +190,7 @@ func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 		require.NotContains(t, warning, "applies a restore again")
 
 		c.must(c.undelete("shop"))
-		plan, err = volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop"}, "ann", c.Now)
+		plan, err = volume.Undelete(c.view(), &api.VolumeRequest{Volume: "shop/data-1"}, "ann", c.Now)
 		c.must(err)
 		require.Contains(t, volume.UndeleteWarning(c.view(), plan.Put), "applies a restore again")
 	}
