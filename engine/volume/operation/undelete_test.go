@@ -160,20 +160,22 @@ func TestAnUndeleteRestartsWhatHasGivenUpOnTheRestoredData(t *testing.T) {
 
 // Otherwise the next task would be reported with the error that the discarded data has caused.
 func TestAnUndeleteEndsASeriesOfFailuresOnTheRestoredData(t *testing.T) {
-	c := newCluster(t, service("db", "data")).withBackups()
-	c.start(c.askRestore("shop/data", ""))
-	c.until(api.VolumeStart)
-	for _, task := range []string{"db.1#2", "db.1#3"} {
-		c.report(task, api.TaskState_TASK_STATE_FAILED)
+	c := newShop(t, 1)
+	c.replayShop()
+	c.until("")
+	latest := func() *api.Task { return state.Latest(c.view().TasksIn("shop/worker.1")) }
+	for range 2 {
+		c.report(strings.TrimPrefix(latest().Id, "shop/"), api.TaskState_TASK_STATE_FAILED)
 		c.must(c.Advance(5 * time.Second))
+		c.obey()
 	}
-	c.obey()
-	failures := func() uint32 { return state.Latest(c.view().TasksIn("shop/db.1")).Failures }
-	require.NotZero(t, failures())
+	require.NotZero(t, latest().Failures)
 
 	c.must(c.undelete("shop"))
+	c.must(c.Advance(time.Second))
 	c.obey()
-	require.Zero(t, failures())
+	c.must(c.Advance(time.Second))
+	require.Zero(t, latest().Failures)
 }
 
 func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
