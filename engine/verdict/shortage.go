@@ -46,7 +46,7 @@ func (s service) countSlots() slotCounts {
 		}
 		c.hasSlowTask = c.hasSlowTask || slices.ContainsFunc(tasks, isSlow)
 		if state.IsRegular(slot) {
-			c.addLoss(sinceLastServed(s.whyNotServing(slot, tasks), tasks))
+			c.addLoss(s.sinceLastServed(s.whyNotServing(slot, tasks), tasks))
 		}
 	}
 	if c.worst.cause == nil { // if it lacks tasks, their slots have yet to be created
@@ -161,7 +161,7 @@ func (s service) whyNoTask() fact {
 
 // sinceLastServed moves the start of a slot's fault to when the slot stopped serving. A replacement may have been
 // waiting or failing for hours while the old task served.
-func sinceLastServed(why fact, tasks []*api.Task) fact {
+func (s service) sinceLastServed(why fact, tasks []*api.Task) fact {
 	latest := state.Latest(tasks)
 	for _, t := range tasks {
 		hasServed := t.Status.GetReadySince() != nil && !state.Live(t)
@@ -170,6 +170,10 @@ func sinceLastServed(why fact, tasks []*api.Task) fact {
 		servedUntilItsEnd := hasServed && !isLost
 		if why.since != nil && servedUntilItsEnd && !isOfCrashLoop {
 			why.since = later(why.since, t.Status.StateSince)
+		}
+		// This task served until its node went down, and hasn't been reported on since that has returned.
+		if node := s.returnedNode(t); why.since != nil && node != nil && t.Status.GetReadySince() != nil {
+			why.since = later(why.since, node.LastOutage.GetBeganAt())
 		}
 	}
 	return why

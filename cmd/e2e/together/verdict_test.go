@@ -17,6 +17,9 @@ import (
 // maxStandstill is how long a stack may count as being on its way while nothing moves.
 const maxStandstill = 4 * time.Minute
 
+// maxStall is that limit while restic runs. Only its stall timeout of five minutes shows that a target is silent.
+const maxStall = 6 * time.Minute
+
 // samples counts the verdicts that were checked, by the index of their entry in verdict.Table.
 var samples = map[int]int{}
 
@@ -150,6 +153,12 @@ func stackOf(id string) string {
 func (c *cluster) checkMovement(id string, v verdict.Verdict) error {
 	standstill := c.Now.Sub(c.movedAt[stackOf(id)])
 	if !c.isAtRest || standstill < maxStandstill {
+		return nil
+	}
+	isReadingBackup := slices.ContainsFunc(c.State.View().BusyVolumes(), func(row *api.Volume) bool {
+		return row.Stack() == stackOf(id) && row.Operation.Step == api.VolumeRestoring
+	})
+	if isReadingBackup && standstill < maxStall {
 		return nil
 	}
 	if v.Change.State == api.ChangeProgressing {
