@@ -94,7 +94,8 @@ func withoutHistories(v state.View, rows []*api.Volume) ([]*api.Volume, error) {
 // interrupted `orch volume undelete STACK` wants it to finish, and would instead apply the restore again.
 func checkNoUndeleteInProgress(v state.View, rows []*api.Volume, now time.Time) error {
 	for _, row := range rows {
-		if slices.ContainsFunc(v.Copies(row.Id), func(c *api.Volume) bool { return isBeingUndeleted(c, now) }) {
+		isInProgress := func(c *api.Volume) bool { return isBeingUndeleted(v, c, row.Trash.GetPauses(), now) }
+		if slices.ContainsFunc(v.Copies(row.Id), isInProgress) {
 			return refuse(state.InUse, "an undelete of stack %q is in progress, so nothing was changed: `orch ps` "+
 				"shows when its tasks are ready; to reverse that undelete, run `%s`",
 				row.Stack(), UndeleteCommand(v, row))
@@ -103,14 +104,32 @@ func checkNoUndeleteInProgress(v state.View, rows []*api.Volume, now time.Time) 
 	return nil
 }
 
-// isBeingUndeleted reports whether services are paused because a row has left the trash. A pause that is overdue
-// doesn't count, as the wait of its tasks then advises `orch volume undelete STACK`.
-func isBeingUndeleted(row *api.Volume, now time.Time) bool {
-	if row.InTrash() || row.Pause == nil || !now.Before(row.Pause.Deadline.AsTime()) {
+// isBeingUndeleted reports whether a row has just left the trash, and the services that were paused for that aren't
+// back yet. A pause that is overdue doesn't count, as the wait of its tasks then advises `orch volume undelete STACK`.
+func isBeingUndeleted(v state.View, row *api.Volume, paused []string, now time.Time) bool {
+	// Otherwise the commit of a restore has chosen the row, and the pause is that restore's.
+	hasLeftTrash := slices.ContainsFunc(row.TrashStays, func(s *api.TrashStay) bool {
+		return proto.Equal(s.To, row.ChosenAt)
+	})
+	if row.InTrash() || !hasLeftTrash {
 		return false
 	}
-	// Otherwise the commit of a restore has chosen the row, and the pause is that restore's.
-	return slices.ContainsFunc(row.TrashStays, func(s *api.TrashStay) bool { return proto.Equal(s.To, row.ChosenAt) })
+	if row.Pause != nil {
+		return now.Before(row.Pause.Deadline.AsTime())
+	}
+	// The pause ends once the database is ready, but an application may take a while longer.
+	isRecent := now.Sub(row.ChosenAt.AsTime()) < pauseStopTimeout
+	return isRecent && slices.ContainsFunc(paused, func(id string) bool { return isStarting(v, id) })
+}
+
+// isStarting reports whether a service has a task that has yet to become ready, and doesn't follow a failure.
+func isStarting(v state.View, service string) bool {
+	if v.Service(service).GetSpec().GetMode() == api.ModeJob {
+		return false
+	}
+	return slices.ContainsFunc(v.TasksOf(service), func(t *api.Task) bool {
+		return state.Wanted(t) && t.Failures == 0 && t.Status.GetReadySince() == nil
+	})
 }
 
 // UndeleteCommand returns the command that takes exactly this copy out of the trash, with the rest of its operation.

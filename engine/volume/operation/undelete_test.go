@@ -178,6 +178,25 @@ func TestAnUndeleteEndsASeriesOfFailuresOnTheRestoredData(t *testing.T) {
 	require.Zero(t, latest().Failures)
 }
 
+func TestAnUndeleteIsInProgressUntilTheApplicationIsReady(t *testing.T) {
+	c := newShop(t, 1)
+	c.replayShop()
+	c.until("")
+	c.must(c.undelete("shop"))
+	for range 10 {
+		if c.view().CopyOn("shop/data-1", "n1").Pause != nil {
+			c.obey()
+		}
+		c.lead()
+	}
+	require.Nil(t, c.view().CopyOn("shop/data-1", "n1").Pause)
+	require.ErrorContains(t, c.undelete("shop"), "is in progress")
+
+	c.obey()
+	c.obey()
+	require.NoError(t, c.undelete("shop"))
+}
+
 func TestAnUndeleteSaysWhatPostgresMayDo(t *testing.T) {
 	for _, instances := range []int32{1, 3} {
 		c := newShop(t, instances)
