@@ -186,7 +186,6 @@ func (s *uploadSite) lose(lost *testhosts.Host) {
 	crashed := time.Now()
 	destroy(s.T, lost)
 
-	// Doctor only names the command after five minutes, as the host may be rebooting. The test doesn't wait for that.
 	s.Doctor(s.Hosts[0]).Finds("node " + lost.Name + ": it has been down")
 	began := time.Now()
 	plan := s.repair("volume", "recover", "--from", lost.Name)
