@@ -56,7 +56,7 @@ func (c *Copy) Spans() []Span {
 	return nil
 }
 
-// flush makes all that a history has recorded part of its Writes, before a backup reads them.
+// flush makes all that a history has recorded part of its Writes, before a backup or a move reads them.
 func (w *World) flush(c *Copy) {
 	if newest := newestWrite(c.Writes); c.recording() != newest.recording {
 		w.write(c, newest.By)

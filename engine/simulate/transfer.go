@@ -115,6 +115,7 @@ func (a *agent) readSource(w *World, row *api.Volume, t *transfer) error {
 	if op.Step == api.VolumeCheck {
 		return nil // it is enough that the source has the volume
 	}
+	w.flush(from)
 	t.content = from.Writes
 	w.agents[op.Source].writeAll(w) // a pass misses what is written while it runs
 	t.result.Sent = t.result.Size
