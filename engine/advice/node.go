@@ -42,6 +42,14 @@ func (t Trial) inMassOutage(n *api.Node) []*api.AdviceStep {
 
 // FinishDrain returns how the volumes of a node get to other nodes, or what is in their way.
 func (t Trial) FinishDrain(n *api.Node) []*api.AdviceStep {
+	// A drain moves one volume after the other, so repeating it would only wait for the same move.
+	for _, row := range t.view.VolumesAt(n.Id) {
+		op := row.GetOperation()
+		isMovingOff := row.Busy() && op.Kind == api.OperationMove && !op.Committed() && op.Source == n.Id
+		if isMovingOff && op.Wait != nil {
+			return manual("resolve this first: the move of %s is waiting, and `orch volume ls` says why", row.Id)
+		}
+	}
 	return []*api.AdviceStep{t.OfferOrExplain(DrainVolumes(n), "moves the volumes with their tasks")}
 }
 
