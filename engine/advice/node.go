@@ -45,7 +45,10 @@ func (t Trial) FinishDrain(n *api.Node) []*api.AdviceStep {
 	// A drain moves one volume after the other, so repeating it would only wait for the same move.
 	for _, row := range t.view.VolumesAt(n.Id) {
 		op := row.GetOperation()
-		isMovingOff := row.Busy() && op.Kind == api.OperationMove && !op.Committed() && op.Source == n.Id
+		if !row.Busy() || op.Committed() {
+			continue
+		}
+		isMovingOff := op.Kind == api.OperationMove && op.Source == n.Id
 		if isMovingOff && op.Wait != nil {
 			return manual("resolve this first: the move of %s is waiting, and `orch volume ls` says why", row.Id)
 		}

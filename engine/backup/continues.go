@@ -91,8 +91,8 @@ func (t *track) mayContinue(v state.View, b *api.Backup, at time.Time) bool {
 	if isBackupOfAny(v, b, t.knownCopies(v)) {
 		return false
 	}
-	// The backup's copy is gone from the trash. It had other data if that of the time is accounted for, which it isn't
-	// by the source of a move.
+	// The backup's copy is gone from the trash. If another copy was in use at the time, the backup has other data.
+	// The source of a move doesn't show that, as the lost copy may have been its target.
 	if slices.ContainsFunc(inUse, func(row *api.Volume) bool { return !isLeftByMove(row) }) {
 		return false
 	}
