@@ -77,7 +77,8 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 	}
 	switch row := row.(type) {
 	case *api.Task:
-		s.taskChanged(row, isDeleted)
+		before, _ := delta.Before.(*api.Task)
+		s.taskChanged(before, row, isDeleted)
 	case *api.Slot:
 		before, _ := delta.Before.(*api.Slot)
 		s.slotChanged(before, row, isDeleted)
@@ -112,7 +113,7 @@ func (s *changeScan) rowChanged(delta state.Delta) {
 	}
 }
 
-func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
+func (s *changeScan) taskChanged(before, t *api.Task, isDeleted bool) {
 	s.markSlot(t.ServiceId, t.SlotId)
 	// While an operation on volumes stops the tasks of its slots, some of them wait for the others.
 	if row := s.view.LastOperationRow(t.SlotId); row.GetOperation().Halts() {
@@ -120,6 +121,11 @@ func (s *changeScan) taskChanged(t *api.Task, isDeleted bool) {
 	}
 	// The room of a task that was scaled away counts as free even before the task has ended (see reclaim.go).
 	if isDeleted || !state.Live(t) || state.IsScaledAway(t) {
+		s.mayHaveRoom = true
+	}
+	// A task that gets a node frees the room that its predecessor has kept for it, perhaps on another node.
+	isNewlyPlaced := before.GetNodeId() == "" && t.NodeId != ""
+	if isNewlyPlaced && t.Attempt > 1 {
 		s.mayHaveRoom = true
 	}
 }

@@ -24,7 +24,9 @@ func roomFilters(r Request) []filter {
 			return nil
 		})
 	}
-	return append(filters, resourceFilter(r), portFilter(r))
+	resources := resourceFilter(r)
+	ports := portFilter(r)
+	return append(filters, resources, ports, keptRoomFilter(r, resources, ports))
 }
 
 func resourceFilter(request Request) filter {

@@ -24,6 +24,7 @@ type Cluster interface {
 	LiveOf(service, node string) int
 	FailuresByNode(service, version string) (failures, hostFaults map[string]int)
 	Version(service, hash string) *api.Version // nil: unknown, takes no room
+	RoomKeeper(slot string) *api.Task          // the ended task that keeps room for the slot, or nil
 }
 
 // candidate is a node with its load.
@@ -39,6 +40,7 @@ type candidate struct {
 	cpus, memory        int64
 	gpus                int
 	ports               map[string][]occupant // by portKey
+	kept                []keptRoom            // comes on top of the above, for most requests
 
 	// The rest is about the request that is being decided (see prepare).
 	serviceTasks int  // live tasks of its service
@@ -100,6 +102,8 @@ func (p *placer) readReservations(c *candidate) {
 	for _, t := range p.cluster.TasksOn(c.Id) {
 		if state.Live(t) {
 			c.reserve(t.Id, p.cluster.Version(t.ServiceId, t.Version).GetTask())
+		} else if p.keepsRoom(t) {
+			c.kept = append(c.kept, keptRoom{t, p.cluster.Version(t.ServiceId, t.Version).GetTask()})
 		}
 	}
 }

@@ -39,6 +39,8 @@ func (l listed) Node(id string) *api.Node {
 
 func (l listed) Size() (nodes, tasks int) { return len(l.nodes), len(l.tasks) }
 
+func (l listed) RoomKeeper(string) *api.Task { return nil }
+
 func (l listed) LiveOn(id string) int { return l.count(state.Live)[id] }
 
 func (l listed) NodesByLoad() iter.Seq[string] {

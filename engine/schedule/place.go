@@ -33,7 +33,7 @@ func (p *placer) placeMatching(requests []Request, out []Decision, matches func(
 			continue
 		}
 		end := start + 1
-		for end < len(requests) && canShareBatch(r, requests[end]) {
+		for end < len(requests) && p.canShareBatch(r, requests[end]) {
 			end++
 		}
 		switch {
@@ -85,6 +85,7 @@ func (p *placer) placeBatch(requests []Request, out []Decision, extra ...filter)
 			p.apartNode[r.Apart.Own] = c.Id
 		}
 		p.addTask(c, r.Service.Id, r.Task.Id, r.Spec)
+		c.useKeptRoom(r.Task.SlotId)
 		queue.reorder()
 	}
 }

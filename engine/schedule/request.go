@@ -122,12 +122,15 @@ type Decision struct {
 func (r Request) goesFirst() bool { return r.IsTied() && r.PinWhy != nil && !r.IsMove }
 
 // canShareBatch reports whether two requests differ in nothing that a filter or a score depends on.
-func canShareBatch(a, b Request) bool {
+func (p *placer) canShareBatch(a, b Request) bool {
 	if a.needsSeveralTries() || b.needsSeveralTries() {
 		return false
 	}
 	if a.Predecessor.Room == RoomFree || b.Predecessor.Room == RoomFree {
 		return false // each gets the room of another task
+	}
+	if p.hasKeptRoom(a) || p.hasKeptRoom(b) {
+		return false // the room is only kept for that slot
 	}
 	// The spec and the networks follow from the version. The last resorts are tried for each request separately.
 	return a.goesFirst() == b.goesFirst() &&

@@ -1,6 +1,7 @@
 package phrase
 
 import (
+	"slices"
 	"time"
 
 	"orch/engine/api"
@@ -94,3 +95,8 @@ var (
 	ReverseHint   = with1[string]("reverse_hint", "to return to the previous data, run `%s`")
 	ReversedBy    = with1[string]("reversed_by", "%s has returned to the previous data")
 )
+
+// IsStopForData reports whether a task's reason to stop is an operation on volumes, or an undelete.
+func IsStopForData(reason *api.Phrase) bool { return slices.Contains(stopsForData, reason.GetCode()) }
+
+var stopsForData = []string{StopsForCopy("", "").Code, StopsForPause("").Code, DataReplaced("").Code}

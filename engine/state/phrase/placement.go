@@ -57,6 +57,9 @@ var (
 	HasNoGPU     = with0("has_no_gpu", "has no GPU", "have no GPU")
 	LacksGPUs    = with1[int]("lacks_gpus", "lacks GPUs (need %s)", "lack GPUs (need %s)")
 	HasPortTaken = with2[string, string]("has_port_taken", "has port %s taken by %s", "have port %s taken by %s")
+	KeepsRoom    = with1[string]("keeps_room",
+		"keeps its room for %s, which was stopped for an operation on volumes and will start again",
+		"keep their room for %s, which was stopped for an operation on volumes and will start again")
 )
 
 // noNodeFits is the only code with a list: each part is why nodes don't fit, and the argument at its position is their
