@@ -160,7 +160,8 @@ var probeFuncs = []*Func{
 		Name: "probe.traffic",
 		Doc: "Checks the new version's traffic, as counted by the cluster's own ingress.\n" +
 			`It covers published ports, and counts requests for protocol "http" and connections for "tcp". The probe ` +
-			"fails if there is too little traffic.",
+			"fails if there is too little traffic. Nodes that are down aren't asked. The probe also fails if a node " +
+			"that is still up doesn't answer, because that node may have had all the traffic.",
 		Params: append([]Param{
 			{Name: "metric", Kind: choice("error_rate", "requests", "p50", "p90", "p99"), Position: true,
 				Doc: "error_rate: the fraction of requests, from 0 to 1, that got a status of 500 or higher or that " +
