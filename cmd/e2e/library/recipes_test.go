@@ -9,8 +9,10 @@ import (
 // The manual imports a dump as the superuser, which its extensions need, and then hands the database over again.
 func TestImportedTablesBelongToTheApplication(t *testing.T) {
 	for format, load := range map[string]string{
-		"plain":  "pg_dump --no-owner --no-acl old | psql shop -1 -v ON_ERROR_STOP=1 -f -",
-		"custom": "pg_dump -Fc old | pg_restore -d shop -1 --no-owner --no-acl",
+		"plain": "pg_dump --no-owner --no-acl old | psql shop -1 -v ON_ERROR_STOP=1 -f -",
+		"custom": `pg_dump -Fc -f shop.dump old
+			pg_restore --no-owner --no-acl -f dump.sql shop.dump
+			psql shop -1 -v ON_ERROR_STOP=1 -f - <dump.sql`,
 	} {
 		t.Run(format, func(t *testing.T) {
 			newSandbox(t).must(`create_server; createdb old
