@@ -149,6 +149,23 @@ func TestReplayWithAnInvalidDatabase(t *testing.T) {
 	require.Contains(t, said, "Database slow was already being dropped")
 }
 
+// The archive only notes a commit of its own every few seconds, so its WAL has commits from after the end of its span.
+func TestReplayBeyondTheEndOfASpan(t *testing.T) {
+	s := newHistorySandbox(t)
+	s.must(`create_server
+		archive_as 1 'query "CREATE TABLE t AS SELECT 1 n"; now >end; query "UPDATE t SET n = 2"
+			now >target; query "UPDATE t SET n = 3"'
+		cp end volume/1/last; now >later`)
+	const reached = "cut -d ' ' -f 2 incoming/" + api.ReplayResultFile
+
+	require.Equal(t, "2", s.must("capture; replay_incoming '' $(cat target); read_incoming postgres"))
+	require.Equal(t, s.must("cat target"), s.must(reached))
+
+	require.Equal(t, "3", s.must("capture; replay_incoming '' $(cat later); read_incoming postgres"))
+	require.Greater(t, s.must(reached), s.must("cat target"))
+	require.Less(t, s.must(reached), s.must("cat later"), "it only claims the time of its last commit")
+}
+
 func TestReplayOfUnusualArchives(t *testing.T) {
 	s := newHistorySandbox(t)
 	s.must(`create_server
@@ -177,8 +194,8 @@ func TestReplayOfUnusualArchives(t *testing.T) {
 		{name: "no intact base", change: "rm 1/base-*/data/global/1262", refusal: "no intact base backup"},
 		{name: "a hole", change: hole, refusal: "Cannot replay history 1 beyond"},
 		{name: "a hole before a time", change: hole, arguments: atTarget, refusal: "Cannot replay history 1 beyond"},
+		{name: "a hole and a late time", change: hole, arguments: "'' $(now)", refusal: "Cannot replay history 1"},
 		{name: "garbage", change: "yes | head -c 1M >1/wal/$(cat ../middle)", refusal: "Cannot replay history 1"},
-		{name: "too late", arguments: "'' $(now)", refusal: "history 1 ends at"},
 		{name: "too early", arguments: "'' 1000000", refusal: "doesn't have 1970-01-01 00:00:01 UTC"},
 		{name: "no time", arguments: "'' soon", refusal: "microseconds"},
 		{name: "a span of another archive", arguments: "1-7-0", refusal: "doesn't have the required history"},

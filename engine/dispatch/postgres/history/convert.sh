@@ -85,10 +85,24 @@ repair_wal() {
 	repair_partials "$ARCHIVE/$number" "$size" || exit
 }
 
+# ends_by N BASE TARGET reports whether a history has no commit after a time. PostgreSQL only stops at such a commit,
+# and fails without one. `last` is a few seconds behind the WAL, so beyond that, only a replay can tell.
+# Deletes: the previous $WORK.
+ends_by() {
+	local number="$1" base="$2" target="$3" last stop_at
+	last=$(last_commit_time "$number") || exit
+	[ "$target" -gt "$last" ] || return 1
+	stop_at=$(format_time "$target") || exit
+	# If it fails for another reason, so does the replay that follows, which then explains that.
+	(replay_once "$number" "$base" '' "--recovery_target_time=$stop_at") 2>/dev/null
+	grep -qs 'recovery ended before configured recovery target was reached' "$WORK/log"
+}
+
 # replay_to_end N BASE starts a server in $WORK with all commits, or exits.
-# Deletes: the base backup, which becomes the server's data.
+# Deletes: the previous $WORK, and the base backup, which becomes the server's data.
 replay_to_end() {
 	local number="$1" base="$2"
+	discard "$WORK" || exit
 	mkdir "$WORK" || exit
 	mv "$base/data" "$WORK/data" || exit
 	recover_work "$number"
@@ -97,16 +111,7 @@ replay_to_end() {
 # replay_to_time N BASE TARGET starts a server in $WORK with the commits up to a time, or exits. That can take several
 # replays, so each gets a copy of the base backup.
 replay_to_time() {
-	local number="$1" base="$2" target="$3" last end
-	last=$(last_commit_time "$number") || exit
-	# PostgreSQL only stops at a commit after its target. Beyond `last`, only a replay shows whether there is one.
-	if [ "$target" -gt "$last" ]; then
-		replay "$number" "$base"
-		end=$(last_replayed_time) || exit
-		[ "$end" -ge "$target" ] || refuse "This backup of the archive doesn't have $(format_time "$target")," \
-			"because history $number ends at $(format_time "$end"): choose an earlier time."
-		[ "$end" != "$target" ] || return 0
-	fi
+	local number="$1" base="$2" target="$3"
 	replay "$number" "$base" "$target"
 	# Without their user or their database, the servers would never become ready.
 	psql -Xq -h "$WORK" -p 5433 -c SELECT >/dev/null || refuse_login
@@ -142,7 +147,8 @@ main() {
 
 	trap 'discard "$WORK"' EXIT
 	trap 'exit 1' HUP INT TERM
-	if [ -z "$target" ]; then
+	# If the history ends before the target, the engine decides whether that is as much as its plan has promised.
+	if [ -z "$target" ] || ends_by "$number" "$base" "$target"; then
 		replay_to_end "$number" "$base"
 		reached=$(last_replayed_time) || exit
 	else
