@@ -22,12 +22,14 @@ var historyFunc = &Func{
 			Doc: `Command that prints a line "ID FROM TO" for each period in which any moment can be restored, ` +
 				"oldest first. It runs in the service's task. A gap ends a span, and so does any replacement of the " +
 				"other volume's data. An ID is one word that no other line has. Once its span is gone, it may only " +
-				"be used again for a later period of the same data."},
+				"be used again for a later period of the same data. TO may be up to ten seconds before the span's " +
+				"last change."},
 		{Name: "replay", Kind: argvKind,
 			Doc: "Command that turns a restored backup of the history into the other volume's data, in place. It " +
 				"runs without networks, and finds the backup where the service mounts the history. It replays the " +
-				"span $" + api.EnvReplaySpan + " up to the time $" + api.EnvReplayUntil + ". An empty time means " +
-				"the span's end. An empty span means the one with that time, or the newest if both are empty. " +
+				"span $" + api.EnvReplaySpan + " up to the time $" + api.EnvReplayUntil + ". If that time is " +
+				"empty or the span ends before it, the command replays the whole span. An empty span means the one " +
+				"with that time, or the newest if both are empty. " +
 				`Finally it writes "ID TIME" to the file ` + api.ReplayResultFile + " at the top of the volume: the " +
 				"span, and the time up to which the data is complete. Without that file, the restore fails."},
 	},

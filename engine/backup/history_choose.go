@@ -10,6 +10,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/state"
 	"orch/engine/volume/operation"
+	"orch/internal/span"
 )
 
 // This file decides whether a database is replayed from its history, and up to which time.
@@ -96,7 +97,7 @@ func (h *history) toEnd(r *api.RestoreVolumeRequest) replayChoice {
 	if earlier := h.replayThatFoundEnd(); earlier != nil && !s.To.AsTime().After(earlier.Reached.AsTime()) {
 		return h.toEstimatedEnd(r)
 	}
-	mayBackupLackEnd := h.readableUntil().Before(s.To.AsTime().Add(historyLag))
+	mayBackupLackEnd := h.readableUntil().Before(lastPossibleCommit(s))
 	if !h.canCapture() && mayBackupLackEnd {
 		return h.toEstimatedEnd(r)
 	}
@@ -153,7 +154,10 @@ func (h *history) toOrigin() replayChoice {
 	if id == "" || isGone {
 		return useDump("%s isn't known to have recorded its present data", h.id)
 	}
-	replay := &api.Replay{History: h.id, Span: id, Until: origin.Replay.Until, Promised: origin.TakenAt}
+	replay := &api.Replay{History: h.id, Span: id, Promised: origin.TakenAt}
+	if origin.Replay.Until != nil {
+		replay.Until = origin.TakenAt // if the span ended before the requested time, it may have grown since
+	}
 	return replayChoice{Content: h.fromNewest(replay)}
 }
 
@@ -174,25 +178,48 @@ func (h *history) toTimeInSpans(r *api.RestoreVolumeRequest, dump *api.Backup) r
 	if previous == nil {
 		return h.toForgottenTime(at)
 	}
-	// A span may reach a little further than it says, so its end could include the mistake that is to be undone.
-	end := previous.To.AsTime()
-	mayPassTime := at.Before(end.Add(historyLag))
-	if mayPassTime || h.mayCatchUpTo(previous, at) || !meansPresentData(h.v, h.db.row, r) {
-		return replayChoice{Content: h.fromNewest(h.replayUntil(previous.Id, end.Add(-time.Microsecond)))}
-	}
-	return h.toEnd(r)
+	return h.toTimeAfter(r, previous)
 }
 
-// mayCatchUpTo reports whether the newest span is only behind its database, which may have commits from after a time.
-// If those arrive before the capture, a replay to the end has them too.
-func (h *history) mayCatchUpTo(newest *api.HistorySpan, at time.Time) bool {
-	return at.Before(h.now) && !h.db.needsRecovery(h.v) && newest == h.spanOfPresentData()
+// toTimeAfter handles a time after the end of the newest span.
+func (h *history) toTimeAfter(r *api.RestoreVolumeRequest, newest *api.HistorySpan) replayChoice {
+	at := r.At.AsTime()
+	if !meansPresentData(h.v, h.db.row, r) {
+		return h.toTimeOrEnd(newest, at) // the span has data that was replaced after that time
+	}
+	if newest != h.spanOfPresentData() {
+		return h.toEnd(r) // all that the history has of the present data is from before that data came into use
+	}
+	if h.db.needsRecovery(h.v) && at.After(lastPossibleCommit(newest)) {
+		return h.toEnd(r) // nothing more can arrive from a lost database
+	}
+	// The span is behind its database. The stack's other volumes are matched to the end that it has now, so the replay
+	// stops there even if the span catches up before the capture.
+	if at.Before(h.now) {
+		return h.toTimeOrEnd(newest, span.Earlier(at, lastPossibleCommit(newest)))
+	}
+	return h.toTimeOrEnd(newest, at) // a time in the near future may pass before the capture
+}
+
+// lastPossibleCommit returns how far a span may reach beyond the end that it names. The archive of postgres() only
+// notes its progress every few seconds, and its last note stays behind when the database stops.
+func lastPossibleCommit(s *api.HistorySpan) time.Time { return s.To.AsTime().Add(historyLag) }
+
+// toTimeOrEnd replays all that a span has up to a time after the end that it names. Only that end is promised.
+func (h *history) toTimeOrEnd(s *api.HistorySpan, at time.Time) replayChoice {
+	replay := h.replayUntil(s.Id, at)
+	replay.Promised = s.To
+	return replayChoice{Content: h.fromNewest(replay)}
 }
 
 // toTimeBetween handles a time before a span. previous is nil if that is the oldest one.
 func (h *history) toTimeBetween(at time.Time, previous, next *api.HistorySpan, dump *api.Backup) replayChoice {
 	if previous == nil {
 		return h.toForgottenTime(at)
+	}
+	lastOfPrevious := h.lastTimeOf(previous, next)
+	if !at.After(lastOfPrevious) {
+		return h.toTimeOrEnd(previous, at)
 	}
 	gap := fmt.Sprintf("%s isn't known to have the times between %s and %s", h.id, formatTime(previous.To.AsTime()),
 		formatTime(next.From.AsTime()))
@@ -202,7 +229,18 @@ func (h *history) toTimeBetween(at time.Time, previous, next *api.HistorySpan, d
 	// A restore may have caused the gap, so the two sides can have quite different data.
 	return replayChoice{refusal: refuse(state.NotFound, "cannot take volume %q to %s: %s; choose a side with "+
 		"`--at %s` or `--at %s`", h.db.id, formatTime(at), gap,
-		formatTime(previous.To.AsTime().Add(-time.Microsecond)), formatTime(next.From.AsTime().Add(time.Second)))}
+		formatTime(lastOfPrevious), formatTime(next.From.AsTime().Add(time.Second)))}
+}
+
+// lastTimeOf returns up to when a time in the gap between two spans stands for the data of the earlier one.
+func (h *history) lastTimeOf(previous, next *api.HistorySpan) time.Time {
+	last := lastPossibleCommit(previous)
+	// A recovery or a restore has ended the gap. Until then, the database had the earlier data, or was down.
+	replaced := replacedAt(h.v, h.db.row)
+	if !replaced.After(next.From.AsTime()) {
+		return span.Later(last, replaced)
+	}
+	return last
 }
 
 // toForgottenTime replays to a time that the history no longer has, from one of its backups.

@@ -312,7 +312,7 @@ func TestAHistoryThatIsBehindIsNotReplayedPastTheTime(t *testing.T) {
 	plan := w.accepted(w.planWithSpans(r, behind))
 	require.Contains(t, plan.Warnings[0], "only known to reach")
 	require.NotNil(t, plan.Volumes[0].Replay.Until)
-	require.WithinDuration(t, behind.To.AsTime(), plan.Volumes[0].Replay.Until.AsTime(), time.Millisecond)
+	require.WithinDuration(t, behind.To.AsTime(), plan.Volumes[0].Replay.Until.AsTime(), 10*time.Second)
 
 	// Nothing more can arrive from a lost database, so all of its last commits count.
 	w.loseNodesOf(data)

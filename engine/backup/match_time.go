@@ -9,6 +9,7 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/span"
 )
 
 // This file chooses the data for the other volumes of a stack whose database is replayed to a time.
@@ -29,7 +30,7 @@ func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
 			continue
 		}
 		if p.hasFilesOf(v, db) {
-			p.chooseFilesFor(v, r, at)
+			p.chooseFilesFor(v, r, at, lastCommitOf(db.replay.Replay))
 			continue
 		}
 		// It may be a database, whose later backups have the mistake that is to be undone.
@@ -40,6 +41,15 @@ func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
 				formatPeriod(takenAt(p.chosen), at), p.explainEarlierBackup(v, at))
 		}
 	}
+}
+
+// lastCommitOf returns a time after which a replay should have no commit. It may get a little further than it promises.
+func lastCommitOf(replay *api.Replay) time.Time {
+	last := replay.Promised.AsTime().Add(historyLag)
+	if replay.Until == nil {
+		return last
+	}
+	return span.Earlier(last, replay.Until.AsTime())
 }
 
 func (p *part) isKnownDatabase(v state.View) bool {
@@ -73,21 +83,24 @@ func (p *part) explainEarlierBackup(v state.View, at time.Time) string {
 	return text
 }
 
-// backupsAround returns a part's last backup before a time, and the first one since then that should have the data
-// which was in use at that time. Both may be nil.
-func (p *part) backupsAround(v state.View, r *api.RestoreVolumeRequest, at time.Time) (before, after *api.Backup) {
+// backupsAround returns a part's last backup before a time, and the first one since lastCommit that should have the
+// data which was in use at that time. Both may be nil.
+func (p *part) backupsAround(
+	v state.View, r *api.RestoreVolumeRequest, at, lastCommit time.Time,
+) (before, after *api.Backup) {
 	earlier := filter(p.candidates, func(b *api.Backup) bool { return takenAt(b).Before(at) })
 	later := filter(p.unexpired, func(b *api.Backup) bool { return fitsConfirmedPlan(b, r) })
 	// Data that has replaced the volume's, before or after that time, may come from any other time.
 	inUse := p.copiesInUseAt(v, at)
 	before = first(earlier, func(b *api.Backup) bool { return isGood(b) && isContinuedByAny(v, b, inUse) })
 	later = filter(later, func(b *api.Backup) bool { return p.mayContinue(v, b, at) })
-	return cmp.Or(before, preferGood(earlier)), oldestSince(later, at)
+	return cmp.Or(before, preferGood(earlier)), oldestSince(later, lastCommit)
 }
 
-// chooseFilesFor gives a part the data that should have the most of the files which existed at a time.
-func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at time.Time) {
-	before, after := p.backupsAround(v, r, at)
+// chooseFilesFor gives a part the data that should have the most of the files which existed at a time. The
+// database may have rows from up to lastCommit, which is at most a few seconds later.
+func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at, lastCommit time.Time) {
+	before, after := p.backupsAround(v, r, at, lastCommit)
 	p.candidates = nil
 	p.isExplained = true
 

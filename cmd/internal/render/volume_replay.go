@@ -28,10 +28,13 @@ func replayedText(v *api.RestoredVolume, node string, m *api.VolumeMove) string 
 
 // ReplayGoal returns up to when a replay is to go.
 func ReplayGoal(r *api.Replay) string {
-	if r.Until != nil {
-		return zonedTime(r.Until)
+	if r.Until == nil {
+		return "its last commit, at " + zonedTime(r.Promised) + " or later"
 	}
-	return "its last commit, at " + zonedTime(r.Promised) + " or later"
+	if r.Promised.AsTime().Before(r.Until.AsTime()) {
+		return "its last commit by " + zonedTime(r.Until) + ", at " + zonedTime(r.Promised) + " or later"
+	}
+	return zonedTime(r.Until)
 }
 
 // ReplaySource returns what a replay reads.
