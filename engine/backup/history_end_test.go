@@ -74,3 +74,10 @@ func TestFilesAreNoOlderThanTheLastCommitsOfASpan(t *testing.T) {
 	plan := w.accepted(w.planWithSpans(restoreTo(old.To.AsTime().Add(3*time.Second)), old, w.spanAgo("new", 5, 0)))
 	require.Regexp(t, "app/uploads keeps its present data", plan.Warnings)
 }
+
+func TestAFutureTimeIsNamedWhenTheDatabaseGetsADump(t *testing.T) {
+	w := journaledBlog(t)
+	plan := w.accepted(w.planWithSpans(restoreTo(w.Now.Add(time.Hour))))
+	require.Nil(t, plan.Volumes[0].Replay)
+	require.Regexp(t, "is in the future", plan.Warnings)
+}

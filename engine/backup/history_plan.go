@@ -35,6 +35,9 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 	case c.Replay == nil:
 		p.chosen = cmp.Or(confirmedDump, newerDump)
 		p.note("%s gets a backup instead of a replay of its history, because %s", p.id, c.whyDump)
+		if at := r.At.AsTime(); at.After(now) {
+			p.note("%s is in the future, so %s only goes to the time of that backup", formatTime(at), p.id)
+		}
 		if len(p.candidates) == 0 {
 			p.refusal = refuse(state.NotFound, "volume %q has no suitable backup, and %s; `orch backup ls %[1]s` "+
 				"lists its backups", p.id, c.whyDump)
