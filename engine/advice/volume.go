@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"orch/engine/api"
+	"orch/engine/backup"
 	"orch/engine/volume"
 	"orch/engine/volume/drain"
 	"orch/internal/shellwords"
@@ -96,9 +97,19 @@ func (t Trial) forOrphan(row *api.Volume) []*api.AdviceStep {
 	}
 	return slices.Concat(
 		[]*api.AdviceStep{export},
+		If("if it only has plain files", t.addFiles(row)...),
 		If("if you prefer its data", undelete...),
 		If("if you don't need it", purge...),
 	)
+}
+
+// addFiles says how a volume gets the files of its orphaned copy, if it is one that has a database's files.
+func (t Trial) addFiles(orphan *api.Volume) []*api.AdviceStep {
+	command := backup.CommandToAddFiles(t.view, orphan)
+	if command == "" {
+		return nil
+	}
+	return manual("%s adds those that the volume lacks, even if they were deleted since", command)
 }
 
 // rejoin says how the data on a removed node comes back to the cluster.

@@ -185,7 +185,7 @@ func (p *part) adviseAddingReplaced(v state.View) string {
 }
 
 func (p *part) adviseAddingCopy(v state.View, row *api.Volume) string {
-	command := p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, row.NodeName, row.Generation))
+	command := p.commandToAddCopy(v, row)
 	switch node := v.Node(row.NodeId); {
 	case node == nil:
 		return ""
@@ -198,6 +198,30 @@ func (p *part) adviseAddingCopy(v state.View, row *api.Volume) string {
 // isReplacedAlready reports whether a part's row has got its new data from an earlier command.
 func (p *part) isReplacedAlready() bool {
 	return p.isRecovered || (p.row.Busy() && p.row.Operation.Committed())
+}
+
+// CommandToAddFiles returns the command that adds the files of a copy in the trash to its volume. It returns "" unless
+// that volume has the files of a database: any other data may be damaged by mixing two of its states.
+func CommandToAddFiles(v state.View, row *api.Volume) string {
+	var all parts
+	for _, t := range withoutHistories(v, declaredByRank(subjectsOf(v, row.Stack()))) {
+		all = append(all, &part{track: t})
+	}
+	files := first(all, func(p *part) bool { return p.id == row.Id })
+	if files == nil {
+		return ""
+	}
+	for _, db := range all {
+		if db.isKnownDatabase(v) && files.hasFilesOf(v, db) {
+			return files.commandToAddCopy(v, row)
+		}
+	}
+	return ""
+}
+
+// commandToAddCopy is commandToAdd for another copy of a part's volume.
+func (p *part) commandToAddCopy(v state.View, row *api.Volume) string {
+	return p.commandToAdd(v, fmt.Sprintf("%s --node %s --generation %d", p.id, row.NodeName, row.Generation))
 }
 
 // commandToAdd returns the command that copies an export's files into a part's volume, and overwrites none.

@@ -1,14 +1,18 @@
 package backup_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"orch/engine/advice"
 	"orch/engine/api"
 	"orch/engine/backup"
 	"orch/engine/simulate"
+	"orch/engine/state"
 	"orch/engine/volume"
 )
 
@@ -112,5 +116,25 @@ func TestThePlanNamesTheRepairOfAnEmptiedVolume(t *testing.T) {
 		r, before := w.takeUploadsThrough(steps)
 		_, warnings := w.planFiles(r)
 		require.Regexp(t, "emptied, `orch volume restore app/uploads --backup "+before.ShortID()+"` .*drops", warnings)
+	}
+}
+
+func TestOnlyTheFilesOfAnOrphanAreAddedBack(t *testing.T) {
+	for id, isFiles := range map[string]bool{uploads: true, data: false, journal: false} {
+		w := journaledBlog(t)
+		node := w.view().Copies(id)[0].NodeId
+		w.loseNodesOf(id)
+		w.pass(time.Minute)
+		w.accepted(w.Restore(recoveryOf(id)))
+		w.pass(5 * time.Minute)
+		w.must(w.NodeUp(&api.Node{Id: node}))
+		w.pass(time.Minute)
+
+		copies := w.view().Copies(id)
+		orphan := copies[slices.IndexFunc(copies, state.IsOrphaned)]
+		text := advice.Text(advice.On(w.view(), w.Now).ForVolume(orphan)...)
+		require.Contains(t, text, "saves them")
+		command := "`orch volume export " + id + " --node " + node + " --generation 0 | orch exec -i "
+		require.Equal(t, isFiles, strings.Contains(text, command), text)
 	}
 }
