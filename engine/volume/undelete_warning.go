@@ -58,10 +58,9 @@ func postgresWarnings(v state.View, row *api.Volume, archive string) (warnings [
 			"`orch volume restore %s --at TIME`", row.Stack()))
 	}
 	// An archive takes the undelete for an accident if it can't find the data's last commit, or has the scripts of
-	// 0.2.0. It then advises to reverse it.
-	return append(warnings, fmt.Sprintf("if `orch doctor` reports afterward that the database has other data, run "+
-		"`orch exec %s/%s pitr dismiss`, because the `pitr restore` that it advises would reverse this undelete",
-		row.Stack(), archive))
+	// 0.2.0. It then advises `pitr restore`, which would reverse the undelete.
+	return append(warnings, fmt.Sprintf("if `orch doctor` then says that the database has other data, run "+
+		"`orch exec %s/%s pitr dismiss`, not `pitr restore`", row.Stack(), archive))
 }
 
 // orphanWarnings names the recovered volumes that stay as they are, although another recovery is reversed.
