@@ -21,8 +21,7 @@ func (t Trial) Retry(row *api.Volume) *api.Advice {
 	replayed := t.replayedRow(row)
 	switch {
 	case replayed != nil:
-		// Only the history's node knows how far it reaches, so a refusal here proves nothing.
-		steps = If(OnceFixed, t.Offer(sameReplay(replayed), "tries again")...)
+		steps = t.retryReplay(replayed)
 	case op.Kind == api.OperationMove:
 		steps = t.retryMove(row)
 	case op.Kind == api.OperationRecover:
@@ -101,12 +100,17 @@ func (t Trial) replayedRow(other *api.Volume) *api.Volume {
 	return nil
 }
 
-func sameReplay(row *api.Volume) Request {
-	replay := row.Operation.Replay
+func (t Trial) retryReplay(row *api.Volume) []*api.AdviceStep {
+	until := row.Operation.Replay.Until
+	same := &api.RestoreVolumeRequest{Volume: row.Id, Recover: true, At: until}
 	if row.Operation.Kind == api.OperationRestore {
-		return Restore(&api.RestoreVolumeRequest{Volume: row.Stack(), At: cmp.Or(replay.Until, replay.Promised)})
+		if until == nil {
+			return nil // the requested time was after the history's end, and isn't stored
+		}
+		same = &api.RestoreVolumeRequest{Volume: row.Stack(), At: until}
 	}
-	return Restore(&api.RestoreVolumeRequest{Volume: row.Id, Recover: true, At: replay.Until})
+	// Only the history's node knows how far it reaches, so a refusal here proves nothing.
+	return If(OnceFixed, t.Offer(Restore(same), "tries again")...)
 }
 
 // AddBackupSteps tries the backup that a status advises, if any. If it would be refused, the advice becomes what is in

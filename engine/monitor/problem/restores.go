@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,16 +76,21 @@ func (ev *Evidence) replayedRow(op *api.VolumeOperation) *api.Volume {
 
 // replayRetryAdvice returns how to repeat a replay that has failed. Its reason names the other ways out.
 func replayRetryAdvice(row *api.Volume) (string, Remedy) {
-	replay := row.Operation.Replay
-	at := " --at " + cmp.Or(replay.Until, replay.Promised).AsTime().Format(time.RFC3339)
-	if row.Operation.Kind == api.OperationRestore {
-		return fmt.Sprintf("its data is unchanged; `orch volume restore %s%s` tries again", row.Stack(), at), ""
+	isRestore := row.Operation.Kind == api.OperationRestore
+	until := row.Operation.Replay.Until
+	switch {
+	case isRestore && until == nil:
+		// The requested time was after the history's end, and isn't stored. The promised time may be much earlier than
+		// that end, so a retry with it would drop commits.
+		return "its data is unchanged; to try again, repeat the restore of " + row.Stack() + " with the same time", ""
+	case until == nil:
+		return fmt.Sprintf("`orch volume recover %s` tries again", row.Id), RemedyRecoverVolume
 	}
-	const advice = "`orch volume recover %s%s` tries again"
-	if replay.Until != nil {
-		return fmt.Sprintf(advice, row.Id, at), "" // the remedy would replay to the end
+	at := until.AsTime().Format(time.RFC3339)
+	if isRestore {
+		return fmt.Sprintf("its data is unchanged; `orch volume restore %s --at %s` tries again", row.Stack(), at), ""
 	}
-	return fmt.Sprintf(advice, row.Id, ""), RemedyRecoverVolume
+	return fmt.Sprintf("`orch volume recover %s --at %s` tries again", row.Id, at), "" // the remedy would go to the end
 }
 
 // isBeingRestored reports whether a restore has begun to stop a service, given by its id, and hasn't ended yet.

@@ -43,6 +43,15 @@ func TestAFailedReplayIsRepeatedAsAReplay(t *testing.T) {
 	require.Equal(t, Critical, f.Severity)
 }
 
+func TestTheRetryOfARestoreToTheEndNamesNoEarlierTime(t *testing.T) {
+	ev, op := withReplay(api.VolumeRestoring)
+	op.Outcome = api.OutcomeFailed
+	op.Replay.Promised = op.Replay.Until
+	op.Replay.Until = nil
+	require.Equal(t, "its data is unchanged; to try again, repeat the restore of shop with the same time",
+		volumeFindings(ev)[0].Advice)
+}
+
 func TestARestoreWhoseTasksAreNotReadyNamesTheWayBack(t *testing.T) {
 	ev, op := withReplay(api.VolumeStart)
 	op.Wait = &api.Wait{Reason: "web.1 fails its check"}
