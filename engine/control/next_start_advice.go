@@ -20,11 +20,17 @@ import (
 // Advice returns what an operator can do for a service whose task waits for a node or a dependency, or "". It only
 // looks at the first such task, which it places in a trial (see trial.go).
 func Advice(v state.View, svc *api.Service, now time.Time) string {
+	return AdviceInPlan(v, v, svc, now)
+}
+
+// AdviceInPlan is like Advice for a service in v, which is a simulation that has started from the state actual.
+func AdviceInPlan(v, actual state.View, svc *api.Service, now time.Time) string {
 	for task := range v.EachTaskOf(svc.Id) {
 		if !state.Wanted(task) || task.NodeId != "" {
 			continue
 		}
 		t := newTrial(v, svc, now)
+		t.actual = actual
 		// If a service that it needs can't start, that has to be solved first.
 		if next := t.startNeeds(svc); next != nil {
 			return next.Advice
@@ -123,7 +129,8 @@ func (t *trial) adviseMove(r schedule.Request, home *place.Home) *api.NextStart 
 	source := t.view.Node(home.Node).GetName()
 	target := t.view.Node(move.Operation.GetTarget())
 	effect := "moves the volume from " + source + " to " + target.GetName()
-	step, err := advice.On(t.view, t.now).Try(advice.Move(t.view, home.Row, target), effect)
+	// In a plan, the volume may only exist because the simulated release has created it.
+	step, err := advice.On(t.actual, t.now).Try(advice.Move(t.actual, home.Row, target), effect)
 	if err != nil {
 		return nil
 	}

@@ -23,6 +23,7 @@ import (
 // trial places the first task of a service, after the tasks of the services that have to wake with it.
 type trial struct {
 	planner
+	actual    state.View // that an operator's command would meet; it differs from view in the simulation of a plan
 	placed    []schedule.Request
 	nodes     map[string]string // where those tasks go, by service id
 	visited   map[string]bool   // by service id
@@ -30,7 +31,7 @@ type trial struct {
 }
 
 func newTrial(v state.View, svc *api.Service, now time.Time) *trial {
-	t := &trial{planner: planner{view: v, now: now}, nodes: map[string]string{}, visited: map[string]bool{}}
+	t := &trial{planner: planner{view: v, now: now}, actual: v, nodes: map[string]string{}, visited: map[string]bool{}}
 	t.protect(svc)
 	return t
 }

@@ -39,7 +39,7 @@ func Ahead(
 ) (rollouts []*api.PlannedRollout, tasks []*api.PlannedTask, after state.View, err error) {
 	w := newPlanWorld(v, s, now)
 	stack := p.Release.Stack
-	forecast := newForecast()
+	forecast := newForecast(v)
 	w.planOnly(stack, func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
 			forecast.note(v, d, w.Now)

@@ -11,14 +11,15 @@ import (
 
 // forecast collects what a plan shows about tasks, from the entries of a simulation.
 type forecast struct {
+	actual      state.View                  // from which the simulation has started
 	tasks       map[string]*api.PlannedTask // the newest task that was created in a slot, by slot id
 	hadDowntime map[string]bool             // by service id: it has lost its last serving task at some time
-	advice      map[string]string           // caches control.Advice, which is expensive, by service id
+	advice      map[string]string           // caches adviceFor, which is expensive, by service id
 }
 
-func newForecast() *forecast {
+func newForecast(actual state.View) *forecast {
 	return &forecast{
-		tasks: map[string]*api.PlannedTask{}, hadDowntime: map[string]bool{}, advice: map[string]string{},
+		actual: actual, tasks: map[string]*api.PlannedTask{}, hadDowntime: map[string]bool{}, advice: map[string]string{},
 	}
 }
 
@@ -84,7 +85,7 @@ func predecessorOf(v state.View, t *api.Task) (id string) {
 // adviceFor returns what an operator could do for a service whose tasks no node fits.
 func (f *forecast) adviceFor(v state.View, service string, now time.Time) string {
 	if _, ok := f.advice[service]; !ok {
-		f.advice[service] = control.Advice(v, v.Service(service), now)
+		f.advice[service] = control.AdviceInPlan(v, f.actual, v.Service(service), now)
 	}
 	return f.advice[service]
 }

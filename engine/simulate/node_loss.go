@@ -22,7 +22,7 @@ func Loss(
 	ctx context.Context, v state.View, node string, s rollout.Strategy, now time.Time,
 ) (tasks []*api.PlannedTask, takes time.Duration, err error) {
 	w := newPlanWorld(v, s, now)
-	forecast := newForecast()
+	forecast := newForecast(v)
 	w.Committed = func(v state.View, deltas []state.Delta) error {
 		for _, d := range deltas {
 			forecast.notePlacement(v, d)
