@@ -23,10 +23,23 @@ func (t Trial) IfLost(row *api.Volume) []*api.AdviceStep {
 		return If(ifLost, t.refill(row))
 	}
 	if !t.view.HasBackup(row.Id) {
-		return If(ifLost, t.OfferOrExplain(t.abandon(row), startsEmpty))
+		return If(ifLost, append(t.tryArchives(row), t.OfferOrExplain(t.abandon(row), startsEmpty))...)
 	}
 	steps := If(ifLost, t.OfferOrExplain(Recover(t.view, row), "brings it back "+t.describeSource(row)))
 	return append(steps, If("if you don't need its backup either", t.Offer(t.abandon(row), startsEmpty)...)...)
+}
+
+// tryArchives returns a step for each lost row that has a history, but no backup. Its recovery can't be tried, because
+// the state doesn't say whether the history has recorded anything. Still, it has to come before the data is given up.
+func (t Trial) tryArchives(rows ...*api.Volume) (steps []*api.AdviceStep) {
+	for _, row := range rows {
+		hasOtherSource := t.view.HasBackup(row.Id) || t.view.CanRefill(row)
+		if !hasOtherSource && t.view.HistoryCopy(row.Id) != nil {
+			steps = append(steps, Manual("the archive of "+row.Id+" may have its data although there is no backup, "+
+				"so try `orch volume recover VOLUME` first"))
+		}
+	}
+	return steps
 }
 
 func (t Trial) refill(row *api.Volume) *api.AdviceStep {

@@ -69,7 +69,8 @@ func (t Trial) earlyRecovery(n *api.Node) []*api.AdviceStep {
 
 // WithoutNode returns how to do without a node that is down: its data comes back elsewhere, and then it is removed.
 func (t Trial) WithoutNode(n *api.Node) []*api.AdviceStep {
-	steps, later, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
+	recoveries, later, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
+	steps := append(t.tryArchives(t.lostOn(n.Id, t.isNeeded)...), recoveries...)
 	if refusal != nil {
 		// Only --abandon-volumes would remove the node now, and that would give up data that can still come back.
 		return If(ifGone, append(steps, t.obstacle(refusal))...)

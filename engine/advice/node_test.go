@@ -12,6 +12,7 @@ import (
 	"orch/engine/control"
 	"orch/engine/monitor/event"
 	"orch/engine/simulate"
+	"orch/engine/simulate/simtest"
 )
 
 // shop is a simulated cluster whose stack has started on node a. Node b has joined later.
@@ -23,7 +24,7 @@ type shop struct {
 
 // newShop has one service for each volume. Only "data" has backups, and "folder" is the host's /srv.
 func newShop(t *testing.T, volumes ...string) shop {
-	s := shop{simulate.New(), t, &api.StackSpec{Name: "shop"}}
+	s := shop{simtest.New(), t, &api.StackSpec{Name: "shop"}}
 	s.then(s.NodeUp(&api.Node{Id: "a"}))
 	s.then(s.AddTarget("offsite", time.Hour))
 	hour := simulate.Duration(time.Hour)
@@ -186,4 +187,14 @@ func TestNoRecoveryIsTriedWhileManyNodesAreDown(t *testing.T) {
 	status := &api.VolumeStatus{Row: v.Copies("shop/data")[0], Condition: api.VolumeUnreachable}
 	advice.On(v, s.Now).SetVolumeAdvice(status)
 	require.Regexp(t, "^bring node a back.*; if it is gone for good, `orch doctor` says [^`]*$", status.Advice)
+}
+
+func TestADrainWaitsForARolloutThatIsInItsWay(t *testing.T) {
+	s := newShop(t, "data")
+	s.Hold("shop/data", api.TaskState_TASK_STATE_RUNNING)
+	s.stack.Services[0].Task.Image = "data:2"
+	s.deploy()
+	s.set("a", api.NodeDrain)
+	require.Regexp(t, "^wait for the rollout of shop/data", s.adviceForA())
+	require.NotContains(t, s.adviceForA(), "abort")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/state"
 	"orch/engine/volume"
 )
 
@@ -68,6 +69,11 @@ func (t Trial) prerequisite(r *volume.Refusal) []*api.AdviceStep {
 // obstacle returns the step that must come before a refused request. Most refusals say what that is.
 func (t Trial) obstacle(err error) *api.AdviceStep {
 	if refusal, ok := errors.AsType[*volume.Refusal](err); ok {
+		// Most rollouts end by themselves. One that is blocked has a finding of its own, which says what to do.
+		if refusal.Situation == volume.AwaitsRollout && !t.isHalted(refusal.Subject) {
+			return Manual("wait for the rollout of " + refusal.Subject + ", which is in the way " +
+				"(`orch rollout inspect " + refusal.Subject + "` shows its progress)")
+		}
 		if steps := t.prerequisite(refusal); len(steps) > 0 {
 			return steps[0]
 		}
@@ -75,12 +81,18 @@ func (t Trial) obstacle(err error) *api.AdviceStep {
 	return Manual("resolve this first: " + err.Error())
 }
 
+// isHalted reports whether the rollout of the service with an id waits for an operator.
+func (t Trial) isHalted(service string) bool {
+	return state.Halted(t.view.Rollout(t.view.Service(service).GetRolloutId()))
+}
+
 // BeforeRemoval returns how to save the data that keeps a node from being removed.
 func (t Trial) BeforeRemoval(n *api.Node) []*api.AdviceStep {
 	if n.Status == api.NodeUp {
 		return t.evacuate(n)
 	}
-	steps, _, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
+	recoveries, _, refusal := t.bringAllBack(n, t.lostOn(n.Id, t.canComeBack))
+	steps := append(t.tryArchives(t.lostOn(n.Id, t.isNeeded)...), recoveries...)
 	if refusal != nil {
 		steps = append(steps, t.obstacle(refusal))
 	}

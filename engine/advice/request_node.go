@@ -124,6 +124,10 @@ func (t *Trial) bringBack(row *api.Volume) error {
 			return nil
 		}
 	}
+	// A history may do without a backup, but only its task knows whether it has recorded anything.
+	if !t.view.HasBackup(row.Id) {
+		return cmp.Or(replicaRefusal, fmt.Errorf("volume %q has no backup", row.Id))
+	}
 	err := Restore(&api.RestoreVolumeRequest{Volume: row.Id, From: row.NodeName, Recover: true}).run(t)
 	if err != nil {
 		return cmp.Or(replicaRefusal, err)

@@ -37,3 +37,10 @@ func TestDoctorNotesARestoreInProgress(t *testing.T) {
 	})
 	require.NoError(t, c.fault)
 }
+
+func TestAnArchiveIsMentionedBeforeItsDatabaseIsGivenUp(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop db backup upgrade history tag=bad", "down n2", "wait 10m",
+		"orch doctor => (?s)archive of shop/data may have.*--abandon-volumes.*error: ",
+	})
+}
