@@ -27,7 +27,7 @@ func (w *writer) putNode(n *api.Node) error {
 	if n.GetId() == "" || n.Name == "" {
 		return refuse(Invalid, "a node needs an id and a name")
 	}
-	if w.removedNode(n.Id) != nil {
+	if w.RemovedNode(n.Id) != nil {
 		return refuse(InUse, "node %s was removed from the cluster: it joins again with a new id", n.Id)
 	}
 	if other := w.NodeNamed(n.Name); other != nil && other.Id != n.Id {
@@ -68,8 +68,8 @@ func (w *writer) joinMesh(n *api.Node) {
 	}
 }
 
-// removedNode returns what the cluster remembers of a removed node, or nil.
-func (v View) removedNode(id string) *api.RemovedNode {
+// RemovedNode returns what the cluster remembers of a removed node, or nil.
+func (v View) RemovedNode(id string) *api.RemovedNode {
 	for _, gone := range v.Cluster().GetRemoved() {
 		if gone.Id == id {
 			return gone
@@ -82,7 +82,7 @@ func (w *writer) removeNode(r *api.RemoveNode) error {
 	n := w.Node(r.GetId())
 	if n == nil {
 		// An operator can still give up the volumes of a node that was removed earlier.
-		if gone := w.removedNode(r.GetId()); gone != nil && r.AbandonVolumes {
+		if gone := w.RemovedNode(r.GetId()); gone != nil && r.AbandonVolumes {
 			return w.abandonVolumes(gone.Id, gone.Name)
 		}
 		return refuse(NotFound, "no node %q", r.GetId())

@@ -164,12 +164,9 @@ func (s service) whyNoTask() fact {
 func (s service) sinceLastServed(why fact, tasks []*api.Task) fact {
 	latest := state.Latest(tasks)
 	for _, t := range tasks {
-		hasServed := t.Status.GetReadySince() != nil && !state.Live(t)
-		isLost := t.Status.GetState() == api.TaskState_TASK_STATE_LOST // it was given up long after its node failed
 		isOfCrashLoop := t.Version == latest.GetVersion() && latest.GetFailures() > 1
-		servedUntilItsEnd := hasServed && !isLost
-		if why.since != nil && servedUntilItsEnd && !isOfCrashLoop {
-			why.since = later(why.since, t.Status.StateSince)
+		if why.since != nil && !isOfCrashLoop {
+			why.since = later(why.since, s.servedUntil(t))
 		}
 		// This task served until its node went down, and hasn't been reported on since that has returned.
 		if node := s.returnedNode(t); why.since != nil && node != nil && t.Status.GetReadySince() != nil {
@@ -177,6 +174,31 @@ func (s service) sinceLastServed(why fact, tasks []*api.Task) fact {
 		}
 	}
 	return why
+}
+
+// servedUntil returns when a task that has ended stopped serving. It returns nil if the task is live or has never
+// served, or if that time is unknown.
+func (s service) servedUntil(t *api.Task) *timestamppb.Timestamp {
+	if t.Status.GetState() == api.TaskState_TASK_STATE_LOST {
+		// It may have been given up long after its node failed. Its status no longer says whether it was ready.
+		failedAt := s.lastFailureOfNode(t.NodeId)
+		if failedAt == nil || t.Status.StartedAt == nil {
+			return nil
+		}
+		return earlier(failedAt, t.Status.StateSince)
+	}
+	if state.Live(t) || t.Status.GetReadySince() == nil {
+		return nil
+	}
+	return t.Status.StateSince
+}
+
+// lastFailureOfNode returns when the node with an id last went down, or was removed while it was up. It may be nil.
+func (s service) lastFailureOfNode(id string) *timestamppb.Timestamp {
+	if gone := s.view.RemovedNode(id); gone != nil {
+		return cmp.Or(gone.DownSince, gone.At)
+	}
+	return s.view.Node(id).GetLastOutage().GetBeganAt()
 }
 
 // outSince returns since when a slot has been waiting for its latest task: that was created, and the others have ended.
