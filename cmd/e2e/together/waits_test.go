@@ -37,7 +37,9 @@ func TestCommandsWaitForTheirEffects(t *testing.T) {
 			"deploy shop db backup", "wait 2m", "orch volume move shop/data n2", "orch backup run shop",
 			"down n2", "wait 10m", "orch volume recover --from n2 => Recovered shop/data",
 			"orch volume recover --from n2 => ^Nothing to recover",
-			"orch volume recover --from typo => error: .*no lost volume",
+			"orch volume recover --from typo => error: there is no node .typo.",
+			"orch volume abandon --replicas --node typo => error: there is no node .typo.",
+			"orch volume recover --from n3 => error: .*no lost volume",
 		},
 	} {
 		t.Run(name, func(t *testing.T) { expectAll(t, script) })

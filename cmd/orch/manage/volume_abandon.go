@@ -73,6 +73,9 @@ func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) err
 	if err != nil {
 		return err
 	}
+	if err := checkNodeIsKnown(cmd.Context(), client, list.Volumes, node); err != nil {
+		return err
+	}
 	lost := slices.DeleteFunc(list.Volumes, func(v *api.VolumeStatus) bool {
 		return !v.Replica || !isLostOn(v, node)
 	})
@@ -116,8 +119,13 @@ func abandonReplicas(cmd *cobra.Command, client clients.Cluster, _ []string) err
 
 // isLostOn reports whether a volume is missing or out of reach on the node with a name or an id.
 func isLostOn(v *api.VolumeStatus, node string) bool {
-	return (v.Node == node || v.Row.GetNodeId() == node) &&
+	return isOnNode(v, node) &&
 		slices.Contains([]string{api.VolumeUnreachable, api.VolumeStranded, api.VolumeMissing}, v.Condition)
+}
+
+// isOnNode reports whether a copy is on the node with a name or id.
+func isOnNode(v *api.VolumeStatus, node string) bool {
+	return v.Node == node || v.Row.GetNodeId() == node
 }
 
 type abandonOptions struct{ force, dryRun bool }

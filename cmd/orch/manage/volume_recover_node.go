@@ -47,7 +47,7 @@ func wasRecovered(ctx context.Context, client clients.Cluster, live []*api.Volum
 	}
 	trash, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true})
 	return err == nil && slices.ContainsFunc(trash.Volumes, func(v *api.VolumeStatus) bool {
-		if v.Node != node && v.Row.GetNodeId() != node {
+		if !isOnNode(v, node) {
 			return false
 		}
 		isRefilled := v.Replica && v.Row.GetTrash().GetOperation() == "" // from its peers, which takes no operation
@@ -72,8 +72,7 @@ func committedRecoveries(
 	trash, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true})
 	for _, v := range trash.GetVolumes() {
 		id := v.Row.GetTrash().GetOperation()
-		isOnNode := v.Node == node || v.Row.GetNodeId() == node
-		if isOnNode && isRunning[id] && !slices.Contains(ids, id) {
+		if isOnNode(v, node) && isRunning[id] && !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}
 	}
@@ -107,6 +106,9 @@ func (o *restoreOptions) planNode(ctx context.Context, client clients.Cluster) (
 	}
 	if len(lost) == 0 && wasRecovered(ctx, client, list.Volumes, o.from) {
 		return n, errRecovered
+	}
+	if err := checkNodeIsKnown(ctx, client, list.Volumes, o.from); err != nil {
+		return n, err
 	}
 	if len(lost) == 0 {
 		return n, fmt.Errorf("node %q has no lost volume that a service needs; `orch volume ls` shows the volumes",

@@ -31,6 +31,21 @@ func isNodeDown(ctx context.Context, client clients.Cluster, node string) bool {
 	})
 }
 
+// checkNodeIsKnown returns an error unless a name or id belongs to a node, or to a removed one that still has volumes.
+func checkNodeIsKnown(ctx context.Context, client clients.Cluster, volumes []*api.VolumeStatus, node string) error {
+	if slices.ContainsFunc(volumes, func(v *api.VolumeStatus) bool { return isOnNode(v, node) }) {
+		return nil
+	}
+	r, err := clients.Call(ctx, client.ListNodes, &api.ListNodesRequest{})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(r.Nodes, func(n *api.Node) bool { return n.Id == node || n.Name == node }) {
+		return fmt.Errorf("there is no node %q; `orch node ls` lists them", node)
+	}
+	return nil
+}
+
 // abandonWhenSafe gives up replicas as soon as the cluster allows that. It returns an error for each one that stays.
 func abandonWhenSafe(ctx context.Context, client clients.Cluster, rows []*api.Volume) (errs []error) {
 	started := time.Now()
