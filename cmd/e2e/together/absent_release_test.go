@@ -79,3 +79,10 @@ func TestReleasesWithAnAbsentNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) { expectAll(t, script) })
 	}
 }
+
+func TestADependencyThatAReleaseDropsIsNotBlamed(t *testing.T) {
+	expectAll(t, []string{
+		"deploy shop db", "down n1", "orch node drain n2",
+		"deploy shop ssd tag=2 => (?s)error: .* node .n2. is drained.*`orch node activate n2`",
+	})
+}

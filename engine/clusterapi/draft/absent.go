@@ -1,10 +1,13 @@
 package draft
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
@@ -65,7 +68,7 @@ func (b *Builder) CheckPresence(ctx context.Context, d *Draft) error {
 	if err != nil {
 		return err
 	}
-	if why := rolloutNeedingAbsent(v, plan); why != "" {
+	if why := d.rolloutNeedingAbsent(v, plan); why != "" {
 		return refuseForAbsence(why)
 	}
 	return b.CheckNewReplicas(ctx, d)
@@ -105,14 +108,14 @@ func hasAbsentNode(v state.View, stack *api.StackSpec) bool {
 }
 
 // rolloutNeedingAbsent returns which rollout of a plan fails for want of an absent node, or "". The plan may be nil.
-func rolloutNeedingAbsent(v state.View, p *api.Plan) string {
+func (d *Draft) rolloutNeedingAbsent(v state.View, p *api.Plan) string {
 	for _, r := range p.GetRollouts() {
 		svc := v.Service(r.Service)
 		failed := firstFailedOp(r)
 		if svc == nil || failed == nil {
 			continue
 		}
-		if why := absenceBehind(v, p, svc, failed); why != "" {
+		if why := d.absenceBehind(v, p, svc, failed); why != "" {
 			return fmt.Sprintf("the rollout of %s would fail, as %s", r.Service, why)
 		}
 	}
@@ -131,15 +134,15 @@ func firstFailedOp(r *api.PlannedRollout) *api.Op {
 }
 
 // absenceBehind returns the absence that explains why an op fails in a plan, or "".
-func absenceBehind(v state.View, p *api.Plan, svc *api.Service, failed *api.Op) string {
+func (d *Draft) absenceBehind(v state.View, p *api.Plan, svc *api.Service, failed *api.Op) string {
 	switch failed.Kind {
 	case api.OpRun:
 		if job := v.Service(spec.ServiceID(svc.Stack, failed.Text)); job != nil {
-			return slotNeedingAbsent(v, p, job, nil)
+			return d.slotNeedingAbsent(v, p, job, nil)
 		}
 		return ""
 	case api.OpWaitHealthy, api.OpSnapshot:
-		return slotNeedingAbsent(v, p, svc, failed.Failed)
+		return d.slotNeedingAbsent(v, p, svc, failed.Failed)
 	default:
 		return ""
 	}
@@ -147,12 +150,12 @@ func absenceBehind(v state.View, p *api.Plan, svc *api.Service, failed *api.Op) 
 
 // slotNeedingAbsent names a slot that holds a service up by waiting for an absent node, or returns "". failed has the
 // ids of the slots that don't become ready in the plan.
-func slotNeedingAbsent(v state.View, p *api.Plan, svc *api.Service, failed []string) string {
+func (d *Draft) slotNeedingAbsent(v state.View, p *api.Plan, svc *api.Service, failed []string) string {
 	unplaced := filter(p.Tasks, func(t *api.PlannedTask) bool {
 		return t.Reason != "" && strings.HasPrefix(t.Slot, svc.Id+".")
 	})
 	if len(unplaced) > 0 {
-		if why := dependencyNeedingAbsent(v, svc); why != "" {
+		if why := dependencyNeedingAbsent(v, d.asReleased(svc)); why != "" {
 			return why
 		}
 	}
@@ -171,6 +174,13 @@ func slotNeedingAbsent(v state.View, p *api.Plan, svc *api.Service, failed []str
 		return "" // it lacks room on the nodes that are present
 	}
 	return firstWaitingSlot(v, svc) // without that one, the others may not stop
+}
+
+// asReleased returns a service with the spec that the draft gives it, which may have other dependencies.
+func (d *Draft) asReleased(svc *api.Service) *api.Service {
+	released := proto.CloneOf(svc)
+	released.Spec = cmp.Or(serviceIn(d.Release, svc.Name), svc.Spec)
+	return released
 }
 
 // dependencyNeedingAbsent names a slot of a dependency that is down until an absent node returns, or returns "".

@@ -54,7 +54,7 @@ func (b *Builder) newReplicaNeedingAbsent(ctx context.Context, d *Draft) (string
 			why := cmp.Or(
 				absenceInWait(after, declared, t.Slot),
 				absenceOfAllFitting(v, declared),
-				dependencyNeedingAbsent(v, svc),
+				dependencyNeedingAbsent(v, d.asReleased(svc)),
 			)
 			if why != "" {
 				return fmt.Sprintf("%s can't be scaled up, as %s", svc.Id, why), nil

@@ -91,7 +91,7 @@ func (b *Builder) refuseHopeless(ctx context.Context, d *Draft) error {
 		return err
 	}
 	why, advice := hopelessRollout(plan)
-	why = cmp.Or(rolloutNeedingAbsent(b.View(), plan), why)
+	why = cmp.Or(d.rolloutNeedingAbsent(b.View(), plan), why)
 	if why == "" {
 		return nil
 	}
