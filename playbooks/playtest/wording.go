@@ -57,6 +57,8 @@ var rewordings = []struct {
 		"$0 (`orch rollout abort` ends a rollout that is stuck)"},
 	{"in the trash", regexp.MustCompile(`^volume "([^"]+)" is in the trash$`),
 		"$0; `orch volume undelete $1` brings it back"},
+	{"last pass", regexp.MustCompile(`, plus the time that they take to start(\), longer than the limit of \S+;)`),
+		"$1 it keeps copying in case the load drops;"},
 	{"to restore", regexp.MustCompile(`ended, to restore the snapshot`), "ended, as the data goes back"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `\d+h)\b`), "${1}0m"},
 	{"", regexp.MustCompile(`(` + beforeDuration + `(\d+h)?\d+m)\b`), "${1}0s"},

@@ -39,6 +39,8 @@ func TestRefusedMovesKeepTheirWording(t *testing.T) {
 		tied    = `cannot move volume "s/a": it is tied to "s/b", which is missing on node "n1"; put it back, `
 		trashed = `volume "s/a" is in the trash`
 		busy    = `cannot move volume "s/a": release 2 of stack "s" is in progress; try again when it has ended`
+		stop    = "the tasks would be stopped for about 41.1s (1.1s for the last pass"
+		tooLong = "), longer than the limit of 20s; "
 		restore = "restore a backup with `orch volume import`, or "
 	)
 	for today, released := range map[string]string{
@@ -47,6 +49,9 @@ func TestRefusedMovesKeepTheirWording(t *testing.T) {
 		tied + orImport:    tied + restore + "give it up with `orch volume abandon s/b`",
 		trashed:            trashed + "; `orch volume undelete s/a` brings it back",
 		busy:               busy + " (`orch rollout abort` ends a rollout that is stuck)",
+
+		stop + ", plus the time that they take to start" + tooLong + "to accept that": stop + tooLong +
+			"it keeps copying in case the load drops; to accept that",
 	} {
 		assert.EqualValues(t, released, releasedText(today))
 	}

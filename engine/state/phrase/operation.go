@@ -21,8 +21,8 @@ var (
 // What an operation on volumes waits for.
 var (
 	StopTooLong = with4[time.Duration, time.Duration, time.Duration, *api.Phrase]("stop_too_long",
-		"the tasks would be stopped for about %s (%s for the last pass), longer than the limit of %s; it keeps "+
-			"copying in case the load drops; %s")
+		"the tasks would be stopped for about %s (%s for the last pass, plus the time that they take to start), "+
+			"longer than the limit of %s; %s")
 	AllowLongerStop = with3[string, string, time.Duration]("allow_longer_stop",
 		"to accept that, run `orch volume move %s %s --max-stop %s`")
 	AwaitsJob      = with1[string]("awaits_job_on_volume", "waiting until job task %s has ended")

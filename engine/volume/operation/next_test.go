@@ -201,8 +201,8 @@ func TestWaitForAShorterStop(t *testing.T) {
 			c.lead()
 		}
 		why := phrase.Reason(c.op().Wait)
-		if !strings.Contains(why, "(25s for the last pass), longer than the limit of 20s") ||
-			!strings.Contains(why, "orch volume move shop/data n2 --max-stop ") {
+		if !strings.Contains(why, "(25s for the last pass, plus the time that they take to start)") ||
+			!strings.Contains(why, "limit of 20s; to accept that, run `orch volume move shop/data n2 --max-stop ") {
 			t.Fatalf("the wait is %q", why)
 		}
 		return c
