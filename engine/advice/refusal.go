@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"orch/engine/api"
+	"orch/engine/api/volumeop"
 	"orch/engine/state"
 	"orch/engine/volume"
 )
@@ -69,16 +70,28 @@ func (t Trial) prerequisite(r *volume.Refusal) []*api.AdviceStep {
 // obstacle returns the step that must come before a refused request. Most refusals say what that is.
 func (t Trial) obstacle(err error) *api.AdviceStep {
 	if refusal, ok := errors.AsType[*volume.Refusal](err); ok {
-		// Most rollouts end by themselves. One that is blocked has a finding of its own, which says what to do.
-		if refusal.Situation == volume.AwaitsRollout && !t.isHalted(refusal.Subject) {
-			return Manual("wait for the rollout of " + refusal.Subject + ", which is in the way " +
-				"(`orch rollout inspect " + refusal.Subject + "` shows its progress)")
+		if step := t.waitFor(refusal); step != nil {
+			return step
 		}
 		if steps := t.prerequisite(refusal); len(steps) > 0 {
 			return steps[0]
 		}
 	}
 	return Manual("resolve this first: " + err.Error())
+}
+
+// waitFor returns a step if a refusal is due to work that usually ends by itself, or nil. If that work is blocked, it
+// has a finding of its own, which says what to do.
+func (t Trial) waitFor(r *volume.Refusal) *api.AdviceStep {
+	switch {
+	case r.Situation == volume.AwaitsRollout && !t.isHalted(r.Subject):
+		return Manual(fmt.Sprintf("wait for the rollout of %s, which is in the way "+
+			"(`orch rollout inspect %[1]s` shows its progress)", r.Subject))
+	case r.Situation == volume.AwaitsOperation:
+		return Manual(fmt.Sprintf("wait for the %s of %s, which is in the way (`orch volume ls` shows its progress)",
+			volumeop.Of(r.Row.Operation).Noun, r.Row.Id))
+	}
+	return nil
 }
 
 // isHalted reports whether the rollout of the service with an id waits for an operator.

@@ -20,6 +20,7 @@ const (
 	HoldsUpRecovery                   // the row is lost and has no backup, and tasks need it with the one to recover
 	AwaitsPromotion                   // a release is in the way, and waits until the subject is promoted
 	AwaitsRollout                     // a release is in the way, and the subject's rollout can be aborted
+	AwaitsOperation                   // the row's operation is in the way, and can be cancelled
 )
 
 // Refusal is a refusal whose text leaves out the next step. The state could refuse that step too, so package advice

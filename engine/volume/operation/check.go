@@ -55,8 +55,9 @@ func checkIdle(v state.View, g group) error {
 			return fmt.Errorf("the %s of %q is still monitoring its tasks; try again when it has ended",
 				kind.Noun, row.Id)
 		default:
-			return fmt.Errorf("the %s of %q to node %q is in progress; wait for it, or run `%s`",
+			err := fmt.Errorf("the %s of %q to node %q is in progress; wait for it, or run `%s`",
 				kind.Noun, row.Id, v.Node(row.Operation.Target).GetName(), volumeop.CancelCommand(row))
+			return volume.AwaitsOperation.Refuse(row, err)
 		}
 	}
 	return nil
