@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"fmt"
 	"time"
 
 	"orch/engine/api"
@@ -24,9 +25,21 @@ func Undelete(v state.View, r *api.VolumeRequest, by string, now time.Time) (*ap
 	}
 	c := choice{edit: newEdit(v, now), by: by}
 	if _, err := c.chooseAll(rows); err != nil {
-		return nil, err
+		return nil, withWayPastMissing(v, rows, err)
 	}
 	return c.change(), nil
+}
+
+// withWayPastMissing adds to the refusal of an undelete how to do without one of its rows whose data is gone. The rows
+// of an operation only return together, so that one would otherwise keep all the others in the trash.
+func withWayPastMissing(v state.View, rows []*api.Volume, err error) error {
+	missing := filter(rows, (*api.Volume).GetMissing)
+	if len(missing) == 0 || len(missing) == len(rows) {
+		return err
+	}
+	row := missing[0]
+	return fmt.Errorf("%w; to bring back the other volumes without the missing copy of %[2]s, run "+
+		"`orch volume purge %[2]s %[3]s` and try again", err, row.Id, flagsOf(row, v.Copies(row.Id)))
 }
 
 // findUndeletable returns the rows that a request to undelete means. It names either a volume or a whole stack.

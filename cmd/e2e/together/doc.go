@@ -8,7 +8,8 @@
 //   - No task starts on empty data, and no copy is deleted early.
 //   - No command on a stack shortens a history. A replay loses no more than its plan says, and brings back no discarded
 //     data. No client of the database runs across the restore of its stack, or across the reversal.
-//   - One command reverses the restore of a stack, even if its tasks don't become ready.
+//   - One command reverses the restore of a stack, even if its tasks don't become ready. If the data of a replaced copy
+//     is gone, the refusal says how to do without that one.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.
 //   - Each of doctor's steps is accepted, after those that come before it. One without a condition changes its finding.
 //     Its advice names no other command that the state can refuse.

@@ -1,6 +1,7 @@
 package together
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -214,6 +215,9 @@ func (c *cluster) checkClientsHaveStopped(v state.View, d state.Delta) {
 	}
 }
 
+// purgeOfMissing matches the advice of an undelete that is refused because the data of one of its copies is gone.
+var purgeOfMissing = regexp.MustCompile("without the missing copy .*`(orch volume purge [^`]+)`")
+
 // regret restores a stack to a time at which its application doesn't start, and checks that one command reverses that.
 func (c *cluster) regret(stack string) {
 	c.advance(time.Minute)
@@ -239,6 +243,13 @@ func (c *cluster) regret(stack string) {
 		return
 	}
 	output, _ := c.run("orch volume undelete " + stack)
+	// A copy whose data is gone can't return, so the operator has to agree to do without it.
+	for range before.Volumes() {
+		if purge := purgeOfMissing.FindStringSubmatch(output); purge != nil {
+			_, _ = c.run(purge[1]) // if it fails, the undelete does too
+			output, _ = c.run("orch volume undelete " + stack)
+		}
+	}
 	for _, old := range replaced {
 		isBack := func(row *api.Volume) bool { return !row.InTrash() && isSameCopy(row, old) }
 		if !slices.ContainsFunc(c.State.View().Copies(old.Id), isBack) {
