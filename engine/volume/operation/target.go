@@ -156,29 +156,56 @@ func checkRowFits(v state.View, row *api.Volume, n *api.Node, mayDisplace bool) 
 // checkTasksFit returns why the scheduler would not place the tasks of a group on a node, or nil. It is a trial that
 // stores nothing. All tasks are placed in one call, so that they have to fit together.
 func checkTasksFit(v state.View, g group, n *api.Node) error {
-	var requests []schedule.Request
+	requests := requestsOfArrivingTasks(v, n)
+	arriving := len(requests)
 	for _, slot := range g.slots() {
 		u := g.users[slot]
-		t := proto.CloneOf(u.task) // a sample on the group's present node; see sampleTasks
-		t.NodeId = n.Id
+		r := u.requestFor(v, n)
 		// The names can't be compared if the old node was removed, as they may depend on its name and labels.
-		if v.Node(u.task.NodeId) != nil && !slices.EqualFunc(v.TaskData(t), v.TaskData(u.task), sameName) {
+		if v.Node(u.task.NodeId) != nil && !slices.EqualFunc(v.TaskData(r.Task), v.TaskData(u.task), sameName) {
 			return fmt.Errorf("%s would mount other data on node %q, as its name depends on the node", slot, n.Name)
 		}
-		requests = append(requests, schedule.Request{
-			Task: t, Service: u.svc, Pin: n.Id,
-			Spec:             cmp.Or(v.Version(t.ServiceId, t.Version).GetTask(), u.svc.Spec.Task),
-			Stack:            v.Release(u.svc.Stack, u.svc.Release).GetSpec(),
-			Networked:        len(v.AttachedTo(t.ServiceId, t.Version)) > 0,
-			ExternalNetworks: v.ExternalNetworks(t.ServiceId, t.Version),
-		})
+		requests = append(requests, r)
 	}
 	for i, d := range schedule.Place(v, requests) {
-		if d.Node == "" {
+		if i >= arriving && d.Node == "" {
 			return fmt.Errorf("%s can't run there: %s", requests[i].Task.SlotId, phrase.Text(d.Reason))
 		}
 	}
 	return nil
+}
+
+// requestsOfArrivingTasks returns the requests for the tasks of the moves to a node that have only just started. These
+// have yet to prepare their tasks there, so the same room would otherwise be promised twice.
+func requestsOfArrivingTasks(v state.View, n *api.Node) (requests []schedule.Request) {
+	for _, row := range v.BusyVolumes() {
+		op := row.Operation
+		isArriving := op.Kind == api.OperationMove && op.Target == n.Id && op.Step == api.VolumeCheck
+		if !isArriving {
+			continue
+		}
+		if row.Key() != op.Rows[0] {
+			continue // all rows of a move have the same group, which only counts once
+		}
+		g := groupTiedTo(v, row)
+		for _, slot := range g.slots() {
+			requests = append(requests, g.users[slot].requestFor(v, n))
+		}
+	}
+	return requests
+}
+
+// requestFor returns the request that would place the task of a slot on a node.
+func (u *user) requestFor(v state.View, n *api.Node) schedule.Request {
+	t := proto.CloneOf(u.task) // a sample on the group's present node; see sampleTasks
+	t.NodeId = n.Id
+	return schedule.Request{
+		Task: t, Service: u.svc, Pin: n.Id,
+		Spec:             cmp.Or(v.Version(t.ServiceId, t.Version).GetTask(), u.svc.Spec.Task),
+		Stack:            v.Release(u.svc.Stack, u.svc.Release).GetSpec(),
+		Networked:        len(v.AttachedTo(t.ServiceId, t.Version)) > 0,
+		ExternalNetworks: v.ExternalNetworks(t.ServiceId, t.Version),
+	}
 }
 
 func sameName(a, b spec.Data) bool { return a.Name == b.Name }
