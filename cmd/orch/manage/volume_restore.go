@@ -230,7 +230,7 @@ func (o *restoreOptions) follow(cmd *cobra.Command, client clients.Cluster, rest
 		return second.restore(cmd, client, row.Id)
 	}
 	if isText {
-		o.printResult(out, restore)
+		o.printResult(cmd.Context(), client, out, restore)
 	}
 	return render.AwaitRestoredTasks(cmd.Context(), client, restore, cmd.ErrOrStderr())
 }
@@ -250,13 +250,15 @@ func rowThatFellShort(ctx context.Context, client clients.Cluster, failed *api.V
 }
 
 // printResult prints the warnings of a finished recovery or replay, and how to undo a finished restore.
-func (o *restoreOptions) printResult(out io.Writer, restore *api.VolumeRestore) {
+func (o *restoreOptions) printResult(
+	ctx context.Context, client clients.Cluster, out io.Writer, restore *api.VolumeRestore,
+) {
 	if o.recovers || render.HasReplay(restore) { // with --yes, the plan has scrolled by unread
 		for _, warning := range restore.Warnings {
 			fmt.Fprintln(out, "Warning: "+term.Line(warning))
 		}
 	}
-	if !render.ReplacesData(restore) {
+	if !render.ReplacesData(restore) || hasReplacedMissingData(ctx, client, restore) {
 		return
 	}
 	what := "it"
@@ -264,4 +266,13 @@ func (o *restoreOptions) printResult(out io.Writer, restore *api.VolumeRestore) 
 		what = "all of it"
 	}
 	fmt.Fprintf(out, "The old data is in the trash: `%s` brings %s back.\n", render.UndeleteCommand(restore), what)
+}
+
+// hasReplacedMissingData reports whether the data of a copy that a restore has put into the trash is gone. The plan
+// doesn't show that if the node has only noticed it since.
+func hasReplacedMissingData(ctx context.Context, client clients.Cluster, restore *api.VolumeRestore) bool {
+	trash, err := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true})
+	return err == nil && slices.ContainsFunc(trash.Volumes, func(v *api.VolumeStatus) bool {
+		return v.Row.GetTrash().GetOperation() == restore.Move.Operation && v.Row.GetMissing()
+	})
 }
