@@ -19,7 +19,10 @@ type forecast struct {
 
 func newForecast(actual state.View) *forecast {
 	return &forecast{
-		actual: actual, tasks: map[string]*api.PlannedTask{}, hadDowntime: map[string]bool{}, advice: map[string]string{},
+		actual:      actual,
+		tasks:       map[string]*api.PlannedTask{},
+		hadDowntime: map[string]bool{},
+		advice:      map[string]string{},
 	}
 }
 
