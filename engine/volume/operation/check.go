@@ -73,9 +73,7 @@ func checkNoRelease(v state.View, g group) error {
 		return nil // its releases and rollouts replace no tasks
 	}
 	// A release only counts if the group has placed tasks. Otherwise it may be waiting for this very operation.
-	placed := slices.ContainsFunc(g.slots(), func(slot string) bool {
-		return slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode)
-	})
+	placed := g.hasPlacedTasks(v)
 	for _, r := range v.Releases(stack) {
 		if placed && r.Outcome == "" && g.isAffectedBy(v, r) {
 			return withWayPastRelease(v, stack,

@@ -39,6 +39,26 @@ func (g group) isAffectedBy(v state.View, r *api.Release) bool {
 	return false
 }
 
+// hasPlacedTasks reports whether a live task with a node is in one of a group's slots, or mounts one of its rows.
+func (g group) hasPlacedTasks(v state.View) bool {
+	for _, slot := range g.slots() {
+		if slices.ContainsFunc(v.TasksIn(slot), isLiveOnNode) {
+			return true
+		}
+	}
+	// A release may have taken a volume out of a slot whose old task still runs on it. No operation would stop that.
+	for _, row := range g.rows {
+		isRow := func(d spec.Data) bool { return d.Name == row.Name() }
+		for _, t := range v.TasksOn(row.NodeId) {
+			isOfStack := v.Service(t.ServiceId).GetStack() == row.Stack()
+			if isOfStack && state.Live(t) && slices.ContainsFunc(v.TaskData(t), isRow) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // hasService reports whether a slot of the service with this name takes part.
 func (g group) hasService(name string) bool {
 	return slices.ContainsFunc(g.slots(), func(slot string) bool { return g.users[slot].svc.Name == name })
