@@ -45,8 +45,9 @@ func (c *cluster) followOutput(source, command string) {
 		c.failf("a refusal advises what it has refused: %s", command)
 		return
 	}
-	if result == hasSucceeded && !strings.HasPrefix(source, "orch node ") {
-		// Other commands print their progress, whose advice is outdated by their end. Only the last line still holds.
+	printsProgress := result == hasSucceeded && !strings.HasPrefix(source, "orch node ")
+	if printsProgress || result == wasInterrupted {
+		// The advice that a command prints on its way may be outdated by its end. Only the last line still holds.
 		output = output[strings.LastIndex(strings.TrimSpace(output), "\n")+1:]
 	}
 	advisesNow := func(clause string) bool {
