@@ -1,10 +1,12 @@
 package manage
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -49,7 +51,7 @@ track of it.`,
 		if err != nil {
 			return err
 		}
-		printRemoved(cmd.OutOrStdout(), request, r)
+		printRemoved(cmd.OutOrStdout(), request, r, undeleteAdvice(cmd.Context(), client, request))
 		return nil
 	})
 	cmd.Flags().StringVar(&node, "node", "", "only on this `node`")
@@ -57,8 +59,27 @@ track of it.`,
 	return cmd
 }
 
+// undeleteAdvice says how to restore a volume that a request has just removed.
+func undeleteAdvice(ctx context.Context, client clients.Cluster, request *api.RemoveVolumeRequest) string {
+	trash, _ := clients.Call(ctx, client.ListVolumes, &api.ListVolumesRequest{Trash: true}) // older engines have none
+	times := map[time.Time]bool{}
+	for _, v := range trash.GetVolumes() {
+		isNamed := v.Id == request.Volume && (request.Node == "" || isOnNode(v, request.Node))
+		isCandidate := !v.Row.GetTrash().GetPurge() && v.Row.GetTrash().GetSnapshot() == nil
+		if isNamed && isCandidate {
+			times[v.Row.GetTrash().GetAt().AsTime()] = true
+		}
+	}
+	// An undelete never guesses between versions of the data, such as the one that a move has left behind.
+	if len(times) > 1 {
+		return "`orch volume ls --trash` lists it beside its earlier copies, and `orch volume undelete` restores the " +
+			"one that --node and --generation name"
+	}
+	return "`orch volume undelete " + request.Volume + nodeFlag(request.Node) + "` restores it"
+}
+
 // printRemoved prints what has become of a removed volume on each of its nodes.
-func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.RemoveVolumeResponse) {
+func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.RemoveVolumeResponse, advice string) {
 	deleted := r.Deleted
 	trashed := slices.DeleteFunc(slices.Clone(r.Nodes), func(node string) bool {
 		return slices.Contains(r.Deleted, node) || slices.Contains(r.Forgotten, node)
@@ -67,8 +88,8 @@ func printRemoved(out io.Writer, request *api.RemoveVolumeRequest, r *api.Remove
 		deleted, trashed = append(deleted, trashed...), nil
 	}
 	if len(trashed) > 0 {
-		fmt.Fprintf(out, "Volume %s on %s is in the trash %s: `orch volume undelete %[1]s%[4]s` restores it.\n",
-			request.Volume, strings.Join(trashed, ", "), untilText(r.Until), nodeFlag(request.Node))
+		fmt.Fprintf(out, "Volume %s on %s is in the trash %s: %s.\n",
+			request.Volume, strings.Join(trashed, ", "), untilText(r.Until), advice)
 	}
 	if len(deleted) > 0 {
 		fmt.Fprintf(out, "Deleted volume %s on %s.\n", request.Volume, strings.Join(deleted, ", "))
