@@ -78,6 +78,9 @@ func DrainVolumes(n *api.Node) Request {
 		if err := t.apply(&api.Command{Kind: &api.Command_SetNode{SetNode: set}}); err != nil {
 			return err
 		}
+		if err := t.evict(n); err != nil {
+			return err
+		}
 		for _, row := range t.view.VolumesAt(n.Id) {
 			if !drain.IsTiedTo(row, n) || !t.isNeeded(row) || t.isLeaving(row) {
 				continue

@@ -123,6 +123,7 @@ var may = map[string][]string{
 	"engine/advice": {
 		"engine/api", "engine/state", "engine/backup", "engine/volume", "engine/volume/drain",
 		"engine/volume/operation", "engine/volume/place", "internal/shellwords",
+		"engine/schedule", // where a drain's tasks go
 	},
 
 	"engine/volume": {
