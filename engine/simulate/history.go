@@ -23,6 +23,8 @@ type Span struct {
 	ID       string
 	From, To time.Time
 	Writes   []Write // the volume's content at To
+	// filledAt is when a restore or an import gave the volume this data. It is zero for the volume's first data.
+	filledAt time.Time
 }
 
 // recording is the content of a history. It is never changed. Each write to the history's copy refers to the newest
@@ -81,15 +83,33 @@ func (w *World) recordHistories() {
 		if h == nil {
 			continue
 		}
-		if source := written[api.VolumeID(api.StackOfSubject(id), h.Of)]; source != nil {
-			c.record(source.Writes, w.Now)
+		if source, found := written[api.VolumeID(api.StackOfSubject(id), h.Of)]; found {
+			c.record(source.Writes, source.filledAt, w.Now)
 		}
 	}
 }
 
+// writtenCopy is a copy that a task writes to.
+type writtenCopy struct {
+	*Copy
+	filledAt time.Time // as in Span
+}
+
+// whenFilled returns when the copy of a volume that a task uses got its data from a restore or an import, or zero. That
+// copy may be in the trash already.
+func whenFilled(v state.View, t *api.Task, volume string) time.Time {
+	for _, row := range v.Copies(volume) {
+		isUsed := row.NodeId == t.NodeId && row.Generation == t.Generations[volume]
+		if isUsed && row.Origin.GetAt() != nil {
+			return row.Origin.At.AsTime()
+		}
+	}
+	return time.Time{}
+}
+
 // reachableCopies returns the copies that running tasks write to on connected nodes, by the ids of their volumes.
-func (w *World) reachableCopies(v state.View) map[string]*Copy {
-	copies := map[string]*Copy{}
+func (w *World) reachableCopies(v state.View) map[string]writtenCopy {
+	copies := map[string]writtenCopy{}
 	for _, node := range sortedKeys(w.agents) {
 		a := w.agents[node]
 		for _, task := range sortedKeys(a.mounts) {
@@ -103,7 +123,7 @@ func (w *World) reachableCopies(v state.View) map[string]*Copy {
 			}
 			for _, u := range a.mounts[task] {
 				if !u.ReadOnly {
-					copies[u.ID] = u.Copy
+					copies[u.ID] = writtenCopy{u.Copy, whenFilled(v, v.Task(task), u.ID)}
 				}
 			}
 		}
@@ -112,12 +132,13 @@ func (w *World) reachableCopies(v state.View) map[string]*Copy {
 }
 
 // record adds the present content of a volume to its history.
-func (c *Copy) record(content []Write, now time.Time) {
+func (c *Copy) record(content []Write, filledAt, now time.Time) {
 	spans := slices.Clone(c.Spans())
 	ownWrite := newestWrite(c.Writes).Number
-	if len(spans) == 0 || !spans[len(spans)-1].isContinuedBy(content) {
+	if len(spans) == 0 || !spans[len(spans)-1].isContinuedBy(content, filledAt) {
 		// A count alone would repeat after the history itself was restored.
-		spans = append(spans, Span{ID: fmt.Sprintf("%d-%d", len(spans)+1, ownWrite), From: now})
+		id := fmt.Sprintf("%d-%d", len(spans)+1, ownWrite)
+		spans = append(spans, Span{ID: id, From: now, filledAt: filledAt})
 	}
 	newest := &spans[len(spans)-1]
 	newest.To = now
@@ -125,7 +146,11 @@ func (c *Copy) record(content []Write, now time.Time) {
 	c.unflushed = &recording{spans: spans, afterWrite: ownWrite}
 }
 
-func (s Span) isContinuedBy(content []Write) bool {
+func (s Span) isContinuedBy(content []Write, filledAt time.Time) bool {
+	// A database that is loaded from a dump is another one, even if it has all the writes of the span.
+	if !s.filledAt.Equal(filledAt) {
+		return false
+	}
 	n := len(s.Writes)
 	if len(content) < n || newestWrite(content[:n]) != newestWrite(s.Writes) {
 		return false
