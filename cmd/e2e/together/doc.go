@@ -7,7 +7,7 @@
 //   - No two running stacks claim one port or hostname.
 //   - No task starts on empty data, and no copy is deleted early.
 //   - No command on a stack shortens a history. A replay loses no more than its plan says, and brings back no discarded
-//     data. No client of the database runs across the restore of its stack, or across the reversal.
+//     data. No client of the database runs across the restore of its stack or the reversal, unless nobody can stop it.
 //   - One command reverses the restore of a stack, even if its tasks don't become ready. If the data of a replaced copy
 //     is gone, the refusal says how to do without that one.
 //   - A service serves or can be woken. If not, doctor names it, and following doctor's advice ends the problem.

@@ -208,7 +208,9 @@ func (c *cluster) checkClientsHaveStopped(v state.View, d state.Delta) {
 		delete(c.replays.staleClients, u.ID)
 		for _, id := range runningClients(v, api.StackOfSubject(u.ID)) {
 			isKnown, isDown := c.NodeState(v.Node(v.Task(id).NodeId).GetName())
-			if slices.Contains(stale, id) && isKnown && !isDown {
+			// The plan says that a task isn't waited for if nobody can stop it.
+			canBeStopped := isKnown && !isDown && v.Task(id).Status.GetUnobservedSince() == nil
+			if slices.Contains(stale, id) && canBeStopped {
 				c.failf("a client runs across a restore: %s still runs when %s is ready", id, db.Id)
 			}
 		}

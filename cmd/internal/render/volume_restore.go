@@ -97,7 +97,8 @@ func PausesText(services []string) string {
 		return ""
 	}
 	return fmt.Sprintf("These services stop for the switch, and then start again: %s.\n"+
-		"Clients outside the stack aren't stopped, nor are consoles that mount none of these volumes.\n",
+		"Clients outside the stack aren't stopped, nor are consoles that mount none of these volumes.\n"+
+		"A task whose node or runtime is down only stops once that is back.\n",
 		strings.Join(services, ", "))
 }
 
