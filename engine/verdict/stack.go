@@ -16,6 +16,7 @@ import (
 // asleep if none is running. isEstablished says that one of its releases has succeeded.
 func stackHealth(s *api.StackStatus, isEstablished bool) *api.HealthVerdict {
 	var worst *api.HealthVerdict
+	var stuckStart *api.HealthVerdict
 	for _, svc := range s.GetServices() {
 		health := OfService(s, svc).Health
 		if svc.Mode == api.ModeJob && health.State == api.HealthOK {
@@ -31,6 +32,13 @@ func stackHealth(s *api.StackStatus, isEstablished bool) *api.HealthVerdict {
 		if worst == nil || compareHealth(health, worst) > 0 {
 			worst = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
 		}
+		if health.State == api.HealthDown && OfService(s, svc).Change.State == api.ChangeBlocked {
+			stuckStart = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
+		}
+	}
+	// A first start yields to any fault, such as a job's. But if it is blocked, the stack won't come up by itself.
+	if stuckStart != nil && worst.State != api.HealthDown {
+		worst = stuckStart
 	}
 	switch {
 	case s.GetRemoved():

@@ -118,7 +118,8 @@ func (c *cluster) healthOfStack(stack *api.StackStatus) string {
 			continue
 		}
 		isQuietJob := s.Mode == api.ModeJob && s.Health.State == api.HealthOK
-		yieldsToFault := hasFault && s.Health.Cause.GetCode() == api.CauseFirstStart
+		isBlocked := verdict.OfService(stack, s).Change.State == api.ChangeBlocked
+		yieldsToFault := hasFault && s.Health.Cause.GetCode() == api.CauseFirstStart && !isBlocked
 		if !isQuietJob && !yieldsToFault && s.Health.Cause.GetCode() != api.CauseRemoved {
 			has[s.Health.State] = true
 		}
