@@ -67,7 +67,7 @@ func Effective(v state.View, st *api.Stack) *api.StackSpec {
 		}
 	}
 	dropOrphanedBackups(effective)
-	dropInvalidHistories(effective)
+	repairHistories(effective, base)
 	return effective
 }
 
@@ -114,16 +114,21 @@ func dropOrphanedBackups(s *api.StackSpec) {
 	}
 }
 
-// dropInvalidHistories removes the histories that only fit another release. For example, a failed release has updated
-// the archive to record a new volume, but hasn't reached the database that would mount it. The spec would be invalid,
-// which would prevent scaling and restarts.
-func dropInvalidHistories(s *api.StackSpec) {
+// repairHistories replaces the histories that only fit another release. For example, a failed release has updated the
+// archive to record a new volume, but hasn't reached the database that would mount it. The spec would be invalid, which
+// would prevent scaling and restarts. base is the spec of the current release.
+func repairHistories(s, base *api.StackSpec) {
 	for _, vol := range s.Volumes {
-		if spec.WhyHistoryIsInvalid(s, vol) != "" {
-			ordinary := proto.CloneOf(vol)
-			ordinary.History = nil
-			s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{ordinary}, vol.Name)
+		if spec.WhyHistoryIsInvalid(s, vol) == "" {
+			continue
 		}
+		// The earlier declaration comes first, because a restore of the stack would overwrite an ordinary volume.
+		repaired := proto.CloneOf(vol)
+		repaired.History = spec.DeclaredVolume(base, vol.Name).GetHistory()
+		if spec.WhyHistoryIsInvalid(s, repaired) != "" {
+			repaired.History = nil
+		}
+		s.Volumes = withObject(s.Volumes, []*api.VolumeSpec{repaired}, vol.Name)
 	}
 }
 

@@ -28,12 +28,16 @@ func TestARollbackNeedsNoSnapshotOfAHistory(t *testing.T) {
 
 func TestTheEffectiveSpecOnlyHasValidHistories(t *testing.T) {
 	s := recordedStack()
-	dropInvalidHistories(s)
+	repairHistories(s, s)
 	require.Len(t, spec.Histories(s), 1)
 
 	spec.DeclaredVolume(s, "log").History.Of = "of-a-failed-release"
 	effective := &api.StackSpec{Services: s.Services, Volumes: s.Volumes}
-	dropInvalidHistories(effective)
+	repairHistories(effective, recordedStack())
+	require.Equal(t, "data", spec.DeclaredVolume(effective, "log").History.GetOf())
+
+	effective = &api.StackSpec{Services: s.Services, Volumes: s.Volumes}
+	repairHistories(effective, s)
 	require.Empty(t, spec.Histories(effective))
 	require.Len(t, effective.Volumes, 2)
 	require.Len(t, spec.Histories(s), 1, "the stored release must not change")
