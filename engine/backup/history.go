@@ -136,7 +136,11 @@ func (h *history) existedAt(at time.Time) bool {
 // or an undelete, the newest span has the discarded data until the history has begun another one.
 func (h *history) spanOfPresentData() *api.HistorySpan {
 	replaced := replacedAt(h.v, h.db.row)
+	left := h.whenDatabaseLeft()
 	for _, s := range slices.Backward(h.spans) {
+		if !left.IsZero() && !s.From.AsTime().Before(left) {
+			continue // it has recorded the other volume
+		}
 		beganSince := !s.From.AsTime().Before(replaced)
 		hasOutlastedOldTasks := s.To.AsTime().After(replaced.Add(taskStopTime))
 		if beganSince || hasOutlastedOldTasks {

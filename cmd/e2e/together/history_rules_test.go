@@ -102,6 +102,12 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 	source := earlier[len(earlier)-1]
 	if op.Kind == api.OperationRecover {
 		c.replays.recoveries++
+		// Other slots may have later copies of their own.
+		for _, t := range earlier {
+			if t.row.NodeId == op.Source {
+				source = t
+			}
+		}
 	} else {
 		c.replays.ofStacks[op.Id] = true
 	}
