@@ -91,9 +91,18 @@ func (s *service) pruneHistory() {
 				continue
 			}
 			ended++
-			if ended > limit {
+			if ended > limit && !hasServedDuringFailures(t, state.Latest(s.tasks[id])) {
 				s.Changes.DeleteTasks = append(s.Changes.DeleteTasks, t.Id)
 			}
 		}
 	}
+}
+
+// hasServedDuringFailures reports whether an ended task of another version went on serving while its successors failed.
+// Only its end shows when the outage began, so it stays for as long as they keep failing.
+func hasServedDuringFailures(t, latest *api.Task) bool {
+	if latest.FailingSince == nil || t.Version == latest.Version || t.Status.GetReadySince() == nil {
+		return false
+	}
+	return t.Status.StateSince.AsTime().After(latest.FailingSince.AsTime())
 }
