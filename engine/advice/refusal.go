@@ -38,6 +38,8 @@ func (t Trial) forRefusal(r *volume.Refusal) []*api.AdviceStep {
 		return t.Offer(Restore(restore), "replaces its data with a backup")
 	case volume.Lost:
 		return t.IfLost(row)
+	case volume.HasOnlyBackup:
+		return t.Offer(Recover(t.view, row), "restores its backup instead")
 	case volume.Trashed:
 		return []*api.AdviceStep{t.OfferOrExplain(Undelete(&api.VolumeRequest{Volume: row.Id}), "brings it back")}
 	case volume.NotTrashed:

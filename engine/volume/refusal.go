@@ -21,6 +21,7 @@ const (
 	AwaitsPromotion                   // a release is in the way, and waits until the subject is promoted
 	AwaitsRollout                     // a release is in the way, and the subject's rollout can be aborted
 	AwaitsOperation                   // the row's operation is in the way, and can be cancelled
+	HasOnlyBackup                     // the row is a lost replica, and no peer is left that could fill it
 )
 
 // Refusal is a refusal whose text leaves out the next step. The state could refuse that step too, so package advice

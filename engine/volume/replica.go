@@ -36,8 +36,12 @@ func checkReplaceable(v state.View, row *api.Volume, now time.Time) error {
 		return nil // no task would start empty in its place
 	}
 	if !v.HasReadyPeer(row) {
-		return refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
+		err := refuse(state.InUse, "cannot abandon volume %q: its service has no ready replica to fill it from; %s; "+
 			"--force starts it empty anyway", row.Id, wayToAPeer(v, row))
+		if !v.CanRefill(row) && v.HasBackup(row.Id) {
+			return HasOnlyBackup.Refuse(row, err)
+		}
+		return err
 	}
 	// If the node is up and only the data is missing, lostAt is zero, so there is no wait.
 	if down := now.Sub(lostAt(v, row.NodeId)); down < minReplicaDowntime {
@@ -59,8 +63,6 @@ func wayToAPeer(v state.View, row *api.Volume) string {
 			"another is ready"
 	case v.CanRefill(row):
 		return "try again once `orch ps " + stack + "` shows one, unless too few are left for that"
-	case v.HasBackup(row.Id):
-		return "bring another replica back first, or restore the backup with `orch volume recover " + row.Id + "`"
 	}
 	return "bring another replica back first"
 }
