@@ -50,13 +50,16 @@ func (c *cluster) followOutput(source, command string) {
 		// The advice that a command prints on its way may be outdated by its end. Only the last line still holds.
 		output = output[strings.LastIndex(strings.TrimSpace(output), "\n")+1:]
 	}
+	if _, failure, found := strings.Cut(output, "\nerror: "); found && result == hasFailed {
+		output = failure // the same holds for its progress before an error
+	}
 	advisesNow := func(clause string) bool {
 		return slices.Contains(refusableIn(clause), command) && !forLater.MatchString(clause)
 	}
 	if !slices.ContainsFunc(clauseEnd.Split(output, -1), advisesNow) {
 		return
 	}
-	if refusal, result := c.attempt(command); result == wasRefused {
+	if refusal, result := c.attemptAdvice(command); result == wasRefused {
 		c.failf("a command's advice is refused: %s: %s", command, refusal)
 	}
 }
@@ -98,7 +101,7 @@ func (c *cluster) takeSteps(f problem.Finding, steps []*api.AdviceStep) {
 		if s.Command == "" || blank.MatchString(s.Command) || unsimulated.MatchString(s.Command) {
 			return // it takes a person
 		}
-		output, result := c.attempt(s.Command)
+		output, result := c.attemptAdvice(s.Command)
 		if result == wasRefused {
 			c.failf("doctor's step is refused: %s in %s: %s", s.Command, f.Code, output)
 			return
@@ -141,6 +144,19 @@ const (
 	hasFailed                    // after the cluster had accepted it
 	wasInterrupted               // it took longer than the operator's patience
 )
+
+// attemptAdvice is attempt for a command that was advised. A drain moves one volume after the other, and no trial can
+// know what room a release will have taken by the time of a later one.
+func (c *cluster) attemptAdvice(command string) (string, attemptResult) {
+	hadOpenRelease := len(c.State.View().OpenReleases()) > 0
+	output, result := c.attempt(command)
+	if result == wasRefused && hadOpenRelease && laterMoveLacksRoom.MatchString(output) {
+		return output, hasFailed
+	}
+	return output, result
+}
+
+var laterMoveLacksRoom = regexp.MustCompile(`(?s)\nMoved .*cannot move volume [^\n]* lacks memory`)
 
 // attempt runs a command as the admin, and lets no time pass after its end.
 func (c *cluster) attempt(command string) (string, attemptResult) {
