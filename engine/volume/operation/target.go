@@ -175,17 +175,18 @@ func checkTasksFit(v state.View, g group, n *api.Node) error {
 	return nil
 }
 
-// requestsOfArrivingTasks returns the requests for the tasks of the moves to a node that have only just started. These
-// have yet to prepare their tasks there, so the same room would otherwise be promised twice.
+// requestsOfArrivingTasks returns the requests for the tasks of the moves and recoveries to a node that have yet to
+// prepare them there. The same room would otherwise be promised twice.
 func requestsOfArrivingTasks(v state.View, n *api.Node) (requests []schedule.Request) {
 	for _, row := range v.BusyVolumes() {
 		op := row.Operation
-		isArriving := op.Kind == api.OperationMove && op.Target == n.Id && op.Step == api.VolumeCheck
-		if !isArriving {
+		isArriving := op.Target == n.Id && row.NodeId != n.Id
+		isUnprepared := op.Step == api.VolumeCheck || op.Step == api.VolumeRestoring
+		if !isArriving || !isUnprepared {
 			continue
 		}
 		if row.Key() != op.Rows[0] {
-			continue // all rows of a move have the same group, which only counts once
+			continue // all rows of an operation have the same group, which only counts once
 		}
 		g := groupTiedTo(v, row)
 		for _, slot := range g.slots() {
