@@ -124,6 +124,10 @@ func (c *cluster) checkReplay(earlier []tenure, row *api.Volume) {
 	}
 	had := c.onDisk(source.row).Writes
 	has := c.onDisk(row).Writes
+	isEarlierCopy := !isSameCopy(source.row, earlier[len(earlier)-1].row)
+	if isEarlierCopy && len(had) == 0 {
+		return // it has been purged, so there is nothing to compare with
+	}
 	// The volume has had no data since it was abandoned. As with a backup, its earlier data is better than none.
 	fillsEmptyVolume := op.Kind == api.OperationRecover && len(had) == 0
 	for _, w := range had {
@@ -152,6 +156,9 @@ func (c *cluster) isForgottenInterlude(tenures []tenure, i int) bool {
 	}
 	kept := c.onDisk(tenures[i-1].row).Writes
 	interlude := c.onDisk(tenures[i].row).Writes
+	if len(interlude) == 0 {
+		return false // it has been purged, so nothing shows what the history should have of it
+	}
 	isOnlyOfInterlude := func(w simulate.Write) bool {
 		return slices.Contains(interlude, w) && !slices.Contains(kept, w)
 	}
@@ -174,6 +181,12 @@ func (c *cluster) noteDatabaseStart(d state.Delta) {
 		if u.Kind == api.VolumeManaged {
 			stack := api.StackOfSubject(u.ID)
 			c.replays.starts[stack] = append(c.replays.starts[stack], databaseStart{c.Now, u.ID})
+			// A copy only counts as the data once the database has stopped serving the one before it.
+			if tenures := c.replays.tenures[u.ID]; len(tenures) > 1 {
+				if newest := &tenures[len(tenures)-1]; u.Copy == c.onDisk(tenures[len(tenures)-2].row) {
+					newest.since = c.Now
+				}
+			}
 		}
 	}
 }
