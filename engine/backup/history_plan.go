@@ -34,6 +34,7 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 		p.refusal = c.refusal
 	case c.Replay == nil:
 		p.chosen = cmp.Or(confirmedDump, newerDump)
+		p.fallsBackToDump = true
 		p.note("%s gets a backup instead of a replay of its history, because %s", p.id, c.whyDump)
 		if at := r.At.AsTime(); at.After(now) {
 			p.note("%s is in the future, so %s only goes to the time of that backup", formatTime(at), p.id)

@@ -35,6 +35,8 @@ type part struct {
 	notes       []string          // warnings about its own choice
 	isExplained bool              // its notes say how it fails to match, so it isn't compared with other parts
 	isRecovered bool              // an earlier command has already given it the chosen data
+
+	fallsBackToDump bool // its history can't serve the request, so it gets one of its own backups
 }
 
 func (p *part) note(format string, args ...any) {

@@ -12,25 +12,30 @@ import (
 	"orch/internal/span"
 )
 
-// This file chooses the data for the other volumes of a stack whose database is replayed to a time.
+// This file chooses the data for the other volumes of a stack whose database is taken to a time. That is the time of
+// its replay, or of its dump if its history can't serve the request.
 //
 // No backup of files is from that very time. An earlier one lacks what was uploaded in between. A later one, like the
 // present data, lacks what was deleted in between. Uploads are the more common, and may be in no other backup, so the
 // later state is preferred. The plan says how to add the files of the other side.
 
-// matchReplays decides the parts that accompany a replay, if there is one.
-func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
-	db := first(all, (*part).isReplayed)
+// matchToTime decides the parts that accompany a database with a history, if there is one that goes to a time.
+func (all parts) matchToTime(v state.View, r *api.RestoreVolumeRequest) {
+	for _, p := range filter(all, func(p *part) bool { return p.fallsBackToDump }) {
+		// Like a replay, it gets as close to the time as it can, and gives up no commits to match older files.
+		p.chosen = cmp.Or(p.chosen, newestAllowed(p.candidates, r))
+	}
+	db := all.leadingDatabase()
 	if db == nil {
 		return
 	}
 	at := takenAt(db.chosen)
 	for _, p := range all {
-		if p.isReplayed() {
+		if p == db || p.isReplayed() {
 			continue
 		}
 		if p.hasFilesOf(v, db) {
-			p.chooseFilesFor(v, r, at, lastCommitOf(db.replay.Replay))
+			p.chooseFilesFor(v, r, db)
 			continue
 		}
 		// It may be a database, whose later backups have the mistake that is to be undone.
@@ -43,9 +48,26 @@ func (all parts) matchReplays(v state.View, r *api.RestoreVolumeRequest) {
 	}
 }
 
-// lastCommitOf returns a time after which a replay should have no commit. It may get a little further than it promises.
-func lastCommitOf(replay *api.Replay) time.Time {
-	last := replay.Promised.AsTime().Add(historyLag)
+// leadingDatabase returns the database with a history to whose time the other parts are matched, or nil.
+func (all parts) leadingDatabase() *part {
+	if replayed := first(all, (*part).isReplayed); replayed != nil {
+		return replayed
+	}
+	dumped := filter(all, func(p *part) bool { return p.fallsBackToDump && !p.keepsData() })
+	if len(dumped) == 0 {
+		return nil
+	}
+	// Files that are new enough for the newest dump are also new enough for the others.
+	return slices.MaxFunc(dumped, func(a, b *part) int { return takenAt(a.chosen).Compare(takenAt(b.chosen)) })
+}
+
+// lastCommit returns a time after which the data that a database gets should have no commit.
+func (p *part) lastCommit() time.Time {
+	if !p.isReplayed() {
+		return readUntil(p.chosen)
+	}
+	replay := p.replay.Replay
+	last := replay.Promised.AsTime().Add(historyLag) // a replay may get a little further than it promises
 	if replay.Until == nil {
 		return last
 	}
@@ -97,15 +119,17 @@ func (p *part) backupsAround(
 	return cmp.Or(before, preferGood(earlier)), oldestSince(later, lastCommit)
 }
 
-// chooseFilesFor gives a part the data that should have the most of the files which existed at a time. The
-// database may have rows from up to lastCommit, which is at most a few seconds later.
-func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, at, lastCommit time.Time) {
-	before, after := p.backupsAround(v, r, at, lastCommit)
+// chooseFilesFor gives a part the data that should have the most of the files which existed at a database's time.
+func (p *part) chooseFilesFor(v state.View, r *api.RestoreVolumeRequest, db *part) {
+	at := takenAt(db.chosen)
+	before, after := p.backupsAround(v, r, at, db.lastCommit())
 	p.candidates = nil
 	p.isExplained = true
 
+	// A set that was complete by the requested time can't have the mistake, even if it has fewer files than the last.
+	completesSet := after != nil && follows(after, db.chosen) && fitsRequestedTime(after, r)
 	switch {
-	case after != nil && !hasLostFiles(before, after):
+	case completesSet || (after != nil && !hasLostFiles(before, after)):
 		p.chosen = after
 		p.note("%s gets its first backup after %s, so the database may refer to files that are missing: any that "+
 			"were deleted %s%s", p.id, formatTime(at), formatPeriod(at, readUntil(after)), p.adviseAdding(v, before))

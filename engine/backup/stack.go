@@ -99,13 +99,17 @@ func restoreStack(
 		}
 		all = append(all, p)
 	}
-	all.matchReplays(v, r)
+	all.matchToTime(v, r)
 	all.match(r)
 	started, err := all.startOrResume(v, r, id, by, now)
 	if err != nil {
 		return nil, err
 	}
-	warnings := append(all.warnings(v, started.Rows, r, now), all.leftOutWarnings(v, r.Volume, started.Operation)...)
+	warnings := slices.Concat(
+		all.warnings(v, started.Rows, r, now),
+		all.leftOutWarnings(v, r.Volume, started.Operation),
+		all.unpausedWarnings(r.Volume, started.Operation),
+	)
 	return describePlan(v, r, started, warnings, now)
 }
 
@@ -143,10 +147,12 @@ func (all parts) startOrResume(
 // stackRestoreInProgress returns the operation that already does what a request for a stack asks for, or nil.
 func (all parts) stackRestoreInProgress(v state.View, r *api.RestoreVolumeRequest) *operation.Started {
 	busy := filter(all, func(p *part) bool { return p.row.Busy() && p.row.Operation.OfStack })
-	// Files get the same backup for many times, so only a replay shows whether the time is the same.
-	replayed := filter(busy, func(p *part) bool { return p.isReplayed() || p.row.Operation.Replay != nil })
-	if len(replayed) > 0 {
-		busy = replayed
+	// Files get the same backup for many times, so only a database with a history shows whether the time is the same.
+	databases := filter(busy, func(p *part) bool {
+		return p.isReplayed() || p.fallsBackToDump || p.row.Operation.Replay != nil
+	})
+	if len(databases) > 0 {
+		busy = databases
 	}
 	for _, p := range busy {
 		if restoresSameData(p.row.Operation, p.content(), r) {
@@ -154,6 +160,16 @@ func (all parts) stackRestoreInProgress(v state.View, r *api.RestoreVolumeReques
 		}
 	}
 	return nil
+}
+
+// unpausedWarnings warns if a restore to a time replays no history after all, as only a replay pauses its stack.
+func (all parts) unpausedWarnings(stack string, op *api.VolumeOperation) []string {
+	hasFallenBack := slices.ContainsFunc(all, func(p *part) bool { return p.fallsBackToDump })
+	if !hasFallenBack || len(op.Pauses) > 0 || op.StackStopped {
+		return nil
+	}
+	return []string{fmt.Sprintf("without a replay, the stack isn't paused, so its other services and jobs may write "+
+		"during the switch; to prevent that, run `orch stack stop %s` first", stack)}
 }
 
 // leftOutWarnings names the volumes in use that the restore of their stack leaves out. Replicas aren't named, as only
