@@ -16,7 +16,7 @@ func (all parts) warnings(
 	v state.View, rows []*api.Volume, r *api.RestoreVolumeRequest, now time.Time,
 ) (texts []string) {
 	isRestored := func(p *part) bool { return slices.ContainsFunc(rows, p.hasRow) }
-	for i, p := range all {
+	for _, p := range all {
 		if isRestored(p) || p.isExplained {
 			texts = append(texts, p.notes...)
 		}
@@ -26,20 +26,41 @@ func (all parts) warnings(
 		if text := p.skippedWarning(r); text != "" && isRestored(p) {
 			texts = append(texts, text)
 		}
-		for _, earlier := range all[:i] { // databases come first
-			if !isRestored(p) && !isRestored(earlier) {
+		for _, db := range all {
+			if !db.mayReferTo(v, r, p) {
 				continue
 			}
-			if earlier.keepsData() && api.IsStackName(r.Volume) {
+			if !isRestored(p) && !isRestored(db) {
+				continue
+			}
+			if db.keepsData() && api.IsStackName(r.Volume) {
 				continue // in the restore of a stack, leftOutWarnings names the volumes that keep their data
 			}
-			if text := mismatchWarning(v, r, earlier, p, now); text != "" {
+			if text := mismatchWarning(v, r, db, p, now); text != "" {
 				texts = append(texts, text)
 				break // one mismatch for each part is enough
 			}
 		}
 	}
 	return texts
+}
+
+// mayReferTo reports whether a part may be a database whose rows name the files in another part.
+func (p *part) mayReferTo(v state.View, r *api.RestoreVolumeRequest, files *part) bool {
+	isEitherRecognized := p.rank == rankDatabase || files.rank == rankFiles
+	if p.rank < files.rank && isEitherRecognized {
+		return true
+	}
+	// Ranks are guesses: the uploads of an application that runs on the image of PostgreSQL rank as a database. So they
+	// don't have the last word if one part is known to be a database, and the other one isn't.
+	if !p.isKnownDatabase(v) || files.isKnownDatabase(v) {
+		return false
+	}
+	// Parts of one rank are backed up side by side, so a plain restore would nearly always warn of a few seconds.
+	if !r.Recover && v.HistoryOf(p.id) == nil {
+		return false
+	}
+	return files.rank != rankDatabase || files.hasFilesOf(v, p) || isNamedAsFiles(files.id)
 }
 
 // skippedWarning returns a warning if matching has passed over a part's newest good backup, or else "".
@@ -57,12 +78,6 @@ func (p *part) skippedWarning(r *api.RestoreVolumeRequest) string {
 func mismatchWarning(v state.View, r *api.RestoreVolumeRequest, db, files *part, now time.Time) string {
 	if files.keepsData() {
 		return ""
-	}
-	if db.rank == files.rank {
-		return "" // neither comes before the other, as with two databases
-	}
-	if db.rank != rankDatabase && files.rank != rankFiles {
-		return "" // neither is recognized as a database or as files
 	}
 	filesLostAt := lastWriteAt(v, files.row, now)
 	switch {

@@ -37,14 +37,8 @@ func rankOf(stack *api.StackSpec, name string, b *api.BackupSpec) rank {
 	}
 	svc := first(stack.Services, func(s *api.ServiceSpec) bool { return s.Name == b.Service })
 	for _, text := range namesAround(svc.GetTask(), name, b.Service) {
-		// The last known word decides, so "db-uploads" counts as files.
-		for _, word := range slices.Backward(words.FindAllString(strings.ToLower(text), -1)) {
-			if slices.Contains(databaseWords, word) {
-				return rankDatabase
-			}
-			if slices.Contains(fileWords, word) {
-				return rankFiles
-			}
+		if r, isKnown := rankOfName(text); isKnown {
+			return r
 		}
 	}
 	switch {
@@ -55,6 +49,25 @@ func rankOf(stack *api.StackSpec, name string, b *api.BackupSpec) rank {
 		return rankDependent
 	}
 	return rankStandalone
+}
+
+// rankOfName returns the rank that a name suggests. The last known word decides, so "db-uploads" counts as files.
+func rankOfName(name string) (_ rank, isKnown bool) {
+	for _, word := range slices.Backward(words.FindAllString(strings.ToLower(name), -1)) {
+		if slices.Contains(databaseWords, word) {
+			return rankDatabase, true
+		}
+		if slices.Contains(fileWords, word) {
+			return rankFiles, true
+		}
+	}
+	return 0, false
+}
+
+// isNamedAsFiles reports whether a volume's own name suggests files, whatever its service runs.
+func isNamedAsFiles(volumeID string) bool {
+	r, _ := rankOfName(path.Base(volumeID))
+	return r == rankFiles
 }
 
 // namesAround returns the names that may reveal what a volume holds, the most telling first.
