@@ -32,7 +32,14 @@ func lastReplaced(v state.View, r *api.VolumeRequest) ([]*api.Volume, error) {
 			rows = append(rows, other)
 		}
 	}
-	return withoutHistories(v, rows)
+	rows, err := withoutHistories(v, rows)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNoNewerDataRemoved(v, rows); err != nil {
+		return nil, err
+	}
+	return rows, nil
 }
 
 // maxRecoveryGap is how far apart two recoveries from one node may start, and still be reversed together. Orphaned

@@ -6,6 +6,7 @@ import (
 
 	"orch/engine/api"
 	"orch/engine/volume"
+	"orch/engine/volume/operation"
 )
 
 func TestUndeleteLeavesAnUnownedCopyInTheTrash(t *testing.T) {
@@ -58,4 +59,63 @@ func TestUndeleteMayPrecedeAChangeOfConstraints(t *testing.T) {
 	r.do(volume.Undelete, data)
 	runOn("a")
 	r.serves("a")
+}
+
+func TestUndeleteOfAStackDoesNotPreferStaleDataToARemovedCopy(t *testing.T) {
+	const choice = "the removed data, run `orch volume undelete app/data --node b`; to bring back the older data " +
+		"that the operation has replaced, run `orch volume undelete app/data --node a"
+	moveAndRemove := func(t *testing.T) rig {
+		r := newRig(t, "a", "b")
+		r.run(service("db", 1, "data"))
+		r.move("b", true)
+		r.removeStack()
+		r.do(volume.Remove, data)
+		return r
+	}
+	t.Run("an operator has removed it", func(t *testing.T) {
+		r := moveAndRemove(t)
+		r.refuses(choice, volume.Undelete, "app")
+		r.do(volume.Undelete, data, "b")
+		r.has("data@0 a trash", "data@1 b ok")
+	})
+	t.Run("it was removed with its stack", func(t *testing.T) {
+		r := newRig(t, "a", "b")
+		r.run(service("db", 1, "data", "cache"))
+		r.move("b", true)
+		r.removeStack()
+		r.refuses("the removed data, run `orch volume undelete app/cache --node b`", volume.Undelete, "app")
+	})
+	t.Run("it was abandoned, and has come back", func(t *testing.T) {
+		r := newRig(t, "a", "b")
+		r.run(service("db", 1, "data"))
+		r.move("b", true)
+		r.must(r.NodeDown("b"))
+		r.pass(time.Hour)
+		r.do(volume.Abandon, data)
+		_, err := volume.Undelete(r.view(), &api.VolumeRequest{Volume: "app"}, "ann", r.Now)
+		r.must(err) // while the newer data is lost, there is nothing to choose
+		r.join("b")
+		r.pass(time.Minute)
+		r.refuses(choice, volume.Undelete, "app")
+	})
+	t.Run("it has been purged", func(t *testing.T) {
+		r := moveAndRemove(t)
+		r.do(volume.Purge, data, "b")
+		r.do(volume.Undelete, "app")
+		r.has("data@0 a ok")
+	})
+}
+
+func TestUndeleteOfAStackIgnoresTheRemovedCopyOfAnotherReplica(t *testing.T) {
+	r := newRig(t, "a", "b")
+	r.run(service("db", 2, "data"))
+	r.join("c")
+	started, err := operation.Move(r.view(), operation.MoveRequest{Volume: data, From: "a", To: "c", ID: "op"}, r.Now)
+	r.must(err)
+	r.commit(volume.Command(started.Change))
+	r.pass(time.Hour)
+	r.removeStack()
+	r.do(volume.Remove, data, "b")
+	r.do(volume.Undelete, "app")
+	r.has("data@0 a ok", "data@0 b trash", "data@1 c trash")
 }

@@ -1,0 +1,62 @@
+package volume
+
+import (
+	"slices"
+
+	"orch/engine/api"
+	"orch/engine/state"
+	"orch/engine/state/phrase"
+	"orch/internal/prose"
+)
+
+// checkNoNewerDataRemoved refuses to reverse a stack's last operation if the data that took the place of its rows has
+// been removed since. The operator may well mean that removal, and would get stale data instead. Unless a task has new
+// data by now, no copy would be replaced, so nothing would even ask for a confirmation.
+func checkNoNewerDataRemoved(v state.View, replaced []*api.Volume) error {
+	var stale *api.Volume
+	var commands []string
+	for _, old := range replaced {
+		for _, row := range v.Copies(old.Id) {
+			if isRemoved(row) && isNewerDataOf(row, old) {
+				stale = old
+				commands = append(commands, "`"+UndeleteCommand(v, row)+"`")
+			}
+		}
+	}
+	if stale == nil {
+		return nil
+	}
+	slices.Sort(commands)
+	commands = slices.Compact(commands) // the copies of several replicas may lead to the same one
+	return refuse(state.Invalid, "stack %q has newer data in the trash, which was removed after its last move, "+
+		"import, restore or recovery, so nothing was changed: to bring back the removed data, run %s; to bring back "+
+		"the older data that the operation has replaced, run `%s`",
+		stale.Stack(), prose.List(commands), UndeleteCommand(v, stale))
+}
+
+// isRemoved reports whether a copy went to the trash without being replaced by another one, and can still come back.
+func isRemoved(row *api.Volume) bool {
+	if !row.InTrash() || isBeingPurged(row) || row.Missing || row.Unowned {
+		return false
+	}
+	if state.IsAbandoned(row) {
+		return !row.Trash.Unseen // until its node reports it again, it is lost
+	}
+	reason := row.Trash.ReasonPhrase
+	return phrase.Same(reason, phrase.TrashRemoved) ||
+		phrase.Same(reason, phrase.TrashStackRemoved) ||
+		phrase.Same(reason, phrase.TrashStackHadTTL)
+}
+
+// isNewerDataOf reports whether a copy in the trash was used in place of an older one, and isn't another replica's.
+func isNewerDataOf(row, old *api.Volume) bool {
+	if !row.Trash.At.AsTime().After(old.Trash.At.AsTime()) {
+		return false
+	}
+	if row.Operation.GetId() == old.Trash.Operation {
+		return true // it is that operation's result, even if a release has given it other slots since
+	}
+	// Without slots, nothing tells replicas apart, and a needless refusal loses no data.
+	hasNoSlots := len(row.Slots) == 0 || len(old.Slots) == 0
+	return hasNoSlots || sharesNodeOrSlot(row, old)
+}
