@@ -223,12 +223,23 @@ func TaskProblem(svc *api.Service, all ...*api.Symptom) *api.ServiceProblem {
 	case api.SymptomWarning:
 		// A task may not know the names of its stack and service, so its advice has these placeholders.
 		names := strings.NewReplacer(" STACK/SERVICE ", " "+svc.Id+" ", " STACK/", " "+svc.Stack+"/")
-		advice := names.Replace(first.Advice)
+		advice := qualifyArchiveAdvice(names.Replace(first.Advice))
 		p.Text = tasks + ": " + first.Text
 		p.Advice = cmp.Or(advice, "read `orch logs "+svc.Id+"`")
 	case api.SymptomRequestsFailing: // requestsProblem words it
 	}
 	return p
+}
+
+// qualifyArchiveAdvice returns a task's advice, with a caution if it is from PostgreSQL's archive and would bring
+// replaced data back. The archive can't always tell an operator's choice from an accident. The caution is added here
+// because deployed archives keep their scripts.
+func qualifyArchiveAdvice(advice string) string {
+	if !strings.Contains(advice, " pitr restore end-") {
+		return advice
+	}
+	return "after `orch volume undelete`, or a restore from a dump that was meant to discard those commits, " +
+		"only dismiss this; otherwise, " + advice
 }
 
 // slotsWithSame returns the sorted names of the slots whose symptoms have the same port and text as an example.

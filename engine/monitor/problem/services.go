@@ -67,7 +67,6 @@ func symptomFinding(service Subject, symptom *api.ServiceProblem) Finding {
 	switch {
 	case f.Code == CodeTaskWarning: // a task's own warning, which engines mark as a note too
 		f.Severity = Warning
-		f.Advice = qualifyArchiveAdvice(f.Advice)
 	case symptom.Note: // there is no sign that clients fail because of it
 		f.Severity = Note
 		f.Planned = f.Code == CodeNotListening // its program may be slow to start
