@@ -77,3 +77,23 @@ func TestCommandWaitsForPruning(t *testing.T) {
 		run_pitr copy stop`)
 	require.Contains(t, out, "There is no copy now.")
 }
+
+// The WAL of a history reaches further than its last noted time, so its end may have the mistake that is to be undone.
+func TestATimeAfterTheEndOfAHistory(t *testing.T) {
+	const locate = `locate_time() { (load when; locate "$1"); }; `
+	for name, c := range map[string]struct{ base, last, safe string }{
+		"within a second":           {"1000000", "16470000", "1970-01-01 00:00:16 UTC"},
+		"on a whole second":         {"1000000", "16000000", "1970-01-01 00:00:15 UTC"},
+		"just after its first base": {"16200000", "16470000", "1970-01-01 00:00:16.200000 UTC"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSandbox(t)
+			s.must("make_history 1 1; echo " + c.base + " >volume/1/base-1/time; echo " + c.last + " >volume/1/last")
+			_, said, err := s.run(locate + "locate_time '1970-01-01 00:00:18 UTC'")
+			require.Error(t, err)
+			require.Regexp(t, "end-1 in place of the time.*may include commits after", said)
+			require.Contains(t, said, `use "`+c.safe+`"`)
+			s.must(locate + "locate_time '" + c.safe + "'")
+		})
+	}
+}

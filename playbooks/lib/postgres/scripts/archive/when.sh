@@ -114,6 +114,27 @@ await_archived() (
 	exit 0
 )
 
+# last_known_time N prints a time just before the noted end of a history, to which a replay can go.
+last_known_time() (
+	last=$(last_commit_time "$1") || exit
+	usable=$(bases "$1") || exit
+	earliest=${usable%% *}
+	time=$(truncate_to_second $((last - 1))) || exit # a replay only stops at a commit after its target
+	[ "$time" -ge "$earliest" ] || time=$earliest    # the history began within that second
+	echo "$time"
+)
+
+# refuse_after_end N TIME exits with the choices for a time after the noted end of a history. Its WAL may reach a few
+# seconds further, so its real end may have the very mistake that the operator wants to undo.
+refuse_after_end() {
+	local number="$1" target="$2" known
+	known=$(last_known_time "$number") || exit
+	refuse_time "The archive isn't known to have $(format_time "$target"). For the last time before that which it" \
+		"is known to have, use \"$(format_time "$known")\". For all commits of that history, use end-$number in place" \
+		"of the time. The history may reach a few seconds further than listed, so end-$number may include commits" \
+		"after the time that you asked for."
+}
+
 # history_at TIME prints the number of the oldest history that covers a time, or explains why none does and fails.
 history_at() (
 	target=$1
@@ -137,8 +158,7 @@ history_at() (
 		exit
 	done
 	[ -z "$unreadable" ] || refuse_time "History $unreadable may have that time, but can't be read."
-	[ -z "$before" ] || refuse_time "The archive doesn't have $(format_time "$target"). For the last state that" \
-		"it has before that, use end-$before in place of the time."
+	[ -z "$before" ] || refuse_after_end "$before" "$target"
 	refuse_time "The archive begins after $(format_time "$target"). Its backups may have older times:" \
 		"\`orch backup ls $ORCH_PG_ARCHIVE_ID\` lists them, and \`orch volume restore ${DATABASE_ID%/*} --at TIME\`" \
 		"takes the whole stack to such a time."
