@@ -37,8 +37,9 @@ a terminal, it needs --yes.
 
 With a stack and --at, a database that has an archive is replayed to that
 second, and the other volumes get the backups that fit it best. orch stops and
-starts the stack's applications itself. Without --at, or with a volume, the
-database gets its own backup. Restoring a stack never takes its archive back.
+starts the stack's applications itself, unless the plan says that the archive
+lacks that time. Without --at, or with a volume, the database gets its own
+backup. Restoring a stack never takes its archive back.
 
 A time is in this machine's zone, unless it ends with UTC or an offset.
 
