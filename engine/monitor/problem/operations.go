@@ -76,7 +76,7 @@ func (ev *Evidence) examineRetry(v *api.VolumeStatus, f Finding, add func(Findin
 	if kind.Fences && ev.allVolumesOf(op, isUsable) {
 		return // the lost data is back
 	}
-	if kind.Restores && ev.allVolumesOf(op, wasReplacedSinceFailure) {
+	if kind.Restores && (ev.allVolumesOf(op, wasReplacedSinceFailure) || ev.wasStackChangedSince(v)) {
 		return // a retry would overwrite what the operator has chosen instead
 	}
 	// The target works again, so the old reason and its advice no longer hold. The operator may still want the
@@ -108,6 +108,17 @@ func isUsable(v *api.VolumeStatus) bool { return v.Condition == api.VolumeOK }
 // wasReplacedSinceFailure reports whether a volume has got other data after its operation, as by an undelete.
 func wasReplacedSinceFailure(v *api.VolumeStatus) bool {
 	return isUsable(v) && v.Row.ChosenAt.AsTime().After(v.Row.Operation.EndedAt.AsTime())
+}
+
+// wasStackChangedSince reports whether any volume of a stack has got other data since the restore of that whole stack
+// failed, as when the operator has restored only its database instead.
+func (ev *Evidence) wasStackChangedSince(failed *api.VolumeStatus) bool {
+	op := failed.Row.Operation
+	return op.OfStack && slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool {
+		isOfStack := v.Row.Stack() == failed.Row.Stack()
+		hasHadOtherData := v.Row.Generation > 0 || len(v.Row.TrashStays) > 0 // a new volume doesn't count
+		return isOfStack && hasHadOtherData && v.Row.ChosenAt.AsTime().After(op.EndedAt.AsTime())
+	})
 }
 
 // wasBackedUpSinceFailure reports whether the backups that a volume's restore has failed to read are healthy again.

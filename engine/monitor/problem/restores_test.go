@@ -52,6 +52,17 @@ func TestTheRetryOfARestoreToTheEndNamesNoEarlierTime(t *testing.T) {
 		volumeFindings(ev)[0].Advice)
 }
 
+func TestAFailedRestoreOfAStackExpiresOnceItsDatabaseWasRestoredAlone(t *testing.T) {
+	ev, op := withReplay(api.VolumeRestoring)
+	op.Outcome = api.OutcomeFailed
+	op.Replay = nil // as in the row of its files
+	require.Len(t, volumeFindings(ev), 1)
+
+	db := &api.Volume{Id: "shop/db", Generation: 1, ChosenAt: timestamppb.New(ev.Now.Add(time.Minute))}
+	ev.Volumes = append(ev.Volumes, &api.VolumeStatus{Id: db.Id, Row: db, Condition: api.VolumeOK})
+	require.Empty(t, volumeFindings(ev))
+}
+
 func TestARestoreWhoseTasksAreNotReadyNamesTheWayBack(t *testing.T) {
 	ev, op := withReplay(api.VolumeStart)
 	op.Wait = &api.Wait{Reason: "web.1 fails its check"}
