@@ -51,6 +51,10 @@ func (p *part) useHistory(v state.View, r *api.RestoreVolumeRequest, found Findi
 		}
 		p.setReplay(c.Content)
 		p.noteLimits(r, c, now)
+		if c.isEstimate && c.Replay.Until != nil && v.Stack(api.StackOfSubject(p.id)).GetStopped() {
+			p.note("%s can't report its gaps while its stack is stopped, so if the replay falls short, start the "+
+				"stack and try again", c.Replay.History)
+		}
 	}
 }
 

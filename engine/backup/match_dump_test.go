@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/engine/api"
@@ -72,6 +73,16 @@ func TestADumpKeepsTheFilesOfItsSetEvenIfTheyAreFewer(t *testing.T) {
 	files := w.backUpAlone(uploads)
 	plan := w.accepted(w.planInGap(restoreToJustAfter(files)))
 	require.Equal(t, []string{dump.Id, files.Id}, backupIDs(plan))
+}
+
+func TestADumpThatWasStillBeingTakenGetsAWarning(t *testing.T) {
+	w := journaledBlog(t)
+	dump := w.backUpAlone(data)
+	w.editNewest(data, func(b *api.Backup) {
+		b.Spec.Consistency = api.ConsistencyDump
+		b.Took = durationpb.New(5 * time.Second)
+	})
+	require.Regexp(t, "was still being taken", w.accepted(w.planInGap(restoreToJustAfter(dump))).Warnings)
 }
 
 func TestARestoreFromADumpPausesNothingAndIsReversedAsAWhole(t *testing.T) {

@@ -24,6 +24,7 @@ func (all parts) matchToTime(v state.View, r *api.RestoreVolumeRequest) {
 	for _, p := range filter(all, func(p *part) bool { return p.fallsBackToDump }) {
 		// Like a replay, it gets as close to the time as it can, and gives up no commits to match older files.
 		p.chosen = cmp.Or(p.chosen, newestAllowed(p.candidates, r))
+		p.warnOfLateDump(r)
 	}
 	db := all.leadingDatabase()
 	if db == nil {
@@ -46,6 +47,16 @@ func (all parts) matchToTime(v state.View, r *api.RestoreVolumeRequest) {
 				formatPeriod(takenAt(p.chosen), at), p.explainEarlierBackup(v, at))
 		}
 	}
+}
+
+// warnOfLateDump says if a database's dump has begun before the requested time, but was still being taken then. It may
+// have the mistake that is to be undone.
+func (p *part) warnOfLateDump(r *api.RestoreVolumeRequest) {
+	if p.chosen == nil || r.At == nil || !readUntil(p.chosen).After(r.At.AsTime()) {
+		return
+	}
+	p.note("the backup of %s was still being taken at %s, so it may have later writes, up to %s", p.id,
+		formatTime(r.At.AsTime()), formatTime(readUntil(p.chosen).Add(time.Second)))
 }
 
 // leadingDatabase returns the database with a history to whose time the other parts are matched, or nil.

@@ -108,7 +108,7 @@ func restoreStack(
 	warnings := slices.Concat(
 		all.warnings(v, started.Rows, r, now),
 		all.leftOutWarnings(v, r.Volume, started.Operation),
-		all.unpausedWarnings(r.Volume, started.Operation),
+		all.unpausedWarnings(started.Operation),
 	)
 	return describePlan(v, r, started, warnings, now)
 }
@@ -163,13 +163,13 @@ func (all parts) stackRestoreInProgress(v state.View, r *api.RestoreVolumeReques
 }
 
 // unpausedWarnings warns if a restore to a time replays no history after all, as only a replay pauses its stack.
-func (all parts) unpausedWarnings(stack string, op *api.VolumeOperation) []string {
+func (all parts) unpausedWarnings(op *api.VolumeOperation) []string {
 	hasFallenBack := slices.ContainsFunc(all, func(p *part) bool { return p.fallsBackToDump })
 	if !hasFallenBack || len(op.Pauses) > 0 || op.StackStopped {
 		return nil
 	}
-	return []string{fmt.Sprintf("without a replay, the stack isn't paused, so its other services and jobs may write "+
-		"during the switch; to prevent that, run `orch stack stop %s` first", stack)}
+	return []string{"without a replay, the stack isn't paused: only the services that mount these volumes stop for " +
+		"the switch, while the others and all jobs keep running"}
 }
 
 // leftOutWarnings names the volumes in use that the restore of their stack leaves out. Replicas aren't named, as only
