@@ -57,7 +57,9 @@ func (s *service) isStoppingDependent(other *api.Service) bool {
 		return false
 	}
 	isStopping := other.Removed || s.isStackStopped()
-	return isStopping && slices.ContainsFunc(s.view.TasksOf(other.Id), state.Live)
+	// A task that must not run twice is never given up while its node is down, and would keep this service running.
+	isAwaited := func(t *api.Task) bool { return state.Live(t) && s.node(t.NodeId).GetStatus() != api.NodeDown }
+	return isStopping && slices.ContainsFunc(s.view.TasksOf(other.Id), isAwaited)
 }
 
 // deleteAllTasks deletes the rows of all tasks, so that their nodes clean up after them.
