@@ -32,11 +32,11 @@ func stackHealth(s *api.StackStatus, isEstablished bool) *api.HealthVerdict {
 		if worst == nil || compareHealth(health, worst) > 0 {
 			worst = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
 		}
-		if health.State == api.HealthDown && OfService(s, svc).Change.State == api.ChangeBlocked {
+		if health.State == api.HealthDown && isHeldUp(OfService(s, svc).Change) {
 			stuckStart = newHealth(health.State, fact{ofService(health.Cause, svc.Name), health.Since})
 		}
 	}
-	// A first start yields to any fault, such as a job's. But if it is blocked, the stack won't come up by itself.
+	// A first start yields to any fault, such as a job's. But if it is held up, the stack won't come up by itself.
 	if stuckStart != nil && worst.State != api.HealthDown {
 		worst = stuckStart
 	}
@@ -49,6 +49,11 @@ func stackHealth(s *api.StackStatus, isEstablished bool) *api.HealthVerdict {
 		return &api.HealthVerdict{State: api.HealthOK}
 	}
 	return worst
+}
+
+// isHeldUp reports whether a change won't go on without a repair or an operator.
+func isHeldUp(c *api.ChangeVerdict) bool {
+	return c.State == api.ChangeBlocked || c.State == api.ChangeAwaitingOperator
 }
 
 func servesAnything(s *api.StackStatus) bool {

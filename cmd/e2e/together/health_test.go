@@ -118,8 +118,9 @@ func (c *cluster) healthOfStack(stack *api.StackStatus) string {
 			continue
 		}
 		isQuietJob := s.Mode == api.ModeJob && s.Health.State == api.HealthOK
-		isBlocked := verdict.OfService(stack, s).Change.State == api.ChangeBlocked
-		yieldsToFault := hasFault && s.Health.Cause.GetCode() == api.CauseFirstStart && !isBlocked
+		change := verdict.OfService(stack, s).Change.State
+		isHeldUp := change == api.ChangeBlocked || change == api.ChangeAwaitingOperator
+		yieldsToFault := hasFault && s.Health.Cause.GetCode() == api.CauseFirstStart && !isHeldUp
 		if !isQuietJob && !yieldsToFault && s.Health.Cause.GetCode() != api.CauseRemoved {
 			has[s.Health.State] = true
 		}
