@@ -54,7 +54,8 @@ func (c *cluster) followOutput(source, command string) {
 		output = failure // the same holds for its progress before an error
 	}
 	advisesNow := func(clause string) bool {
-		return slices.Contains(refusableIn(clause), command) && !forLater.MatchString(clause)
+		isStoredWait := strings.Contains(clause, "if it is off for good") // which is never tried, as with doctor
+		return slices.Contains(refusableIn(clause), command) && !forLater.MatchString(clause) && !isStoredWait
 	}
 	if !slices.ContainsFunc(clauseEnd.Split(output, -1), advisesNow) {
 		return
