@@ -36,8 +36,11 @@ func checkNoNewerDataRemoved(v state.View, replaced []*api.Volume) error {
 
 // isRemoved reports whether a copy went to the trash without being replaced by another one, and can still come back.
 func isRemoved(row *api.Volume) bool {
-	if !row.InTrash() || isBeingPurged(row) || row.Missing || row.Unowned {
+	if !row.InTrash() || row.Unowned {
 		return false
+	}
+	if isBeingPurged(row) || row.Missing {
+		return false // its data is gone, or about to be
 	}
 	if state.IsAbandoned(row) {
 		return !row.Trash.Unseen // until its node reports it again, it is lost
