@@ -115,10 +115,17 @@ func wasReplacedSinceFailure(v *api.VolumeStatus) bool {
 func (ev *Evidence) wasStackChangedSince(failed *api.VolumeStatus) bool {
 	op := failed.Row.Operation
 	return op.OfStack && slices.ContainsFunc(ev.Volumes, func(v *api.VolumeStatus) bool {
-		isOfStack := v.Row.Stack() == failed.Row.Stack()
-		hasHadOtherData := v.Row.Generation > 0 || len(v.Row.TrashStays) > 0 // a new volume doesn't count
-		return isOfStack && hasHadOtherData && v.Row.ChosenAt.AsTime().After(op.EndedAt.AsTime())
+		return v.Row.Stack() == failed.Row.Stack() && gotOtherDataSince(v.Row, op.EndedAt.AsTime())
 	})
+}
+
+// gotOtherDataSince reports whether a row was restored, recovered, imported or undeleted after a time. ChosenAt can't
+// tell, because a move sets it too.
+func gotOtherDataSince(row *api.Volume, since time.Time) bool {
+	wasUndeleted := slices.ContainsFunc(row.TrashStays, func(s *api.TrashStay) bool {
+		return s.To.AsTime().After(since)
+	})
+	return wasUndeleted || row.Origin.GetAt().AsTime().After(since)
 }
 
 // wasBackedUpSinceFailure reports whether the backups that a volume's restore has failed to read are healthy again.

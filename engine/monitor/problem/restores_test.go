@@ -60,7 +60,16 @@ func TestAFailedRestoreOfAStackExpiresOnceItsDatabaseWasRestoredAlone(t *testing
 
 	db := &api.Volume{Id: "shop/db", Generation: 1, ChosenAt: timestamppb.New(ev.Now.Add(time.Minute))}
 	ev.Volumes = append(ev.Volumes, &api.VolumeStatus{Id: db.Id, Row: db, Condition: api.VolumeOK})
+	require.Len(t, volumeFindings(ev), 1, "a move keeps the data")
+
+	db.Origin = &api.VolumeOrigin{Generation: 1, At: db.ChosenAt}
 	require.Empty(t, volumeFindings(ev))
+
+	db.Origin.At = timestamppb.New(ev.Now.Add(-time.Hour))
+	require.Len(t, volumeFindings(ev), 1, "it was restored before the failure, and moved after it")
+
+	db.TrashStays = []*api.TrashStay{{From: db.Origin.At, To: db.ChosenAt}}
+	require.Empty(t, volumeFindings(ev), "it was undeleted")
 }
 
 func TestARestoreWhoseTasksAreNotReadyNamesTheWayBack(t *testing.T) {
