@@ -148,7 +148,7 @@ func (TaskDesired) EnumDescriptor() ([]byte, []int) {
 	return file_engine_api_state_proto_rawDescGZIP(), []int{1}
 }
 
-// HoldReason is why a node holds back a change to a writable folder of a Compose project.
+// HoldReason is why a volume lacks a change to a writable folder of a Compose project, or to an image.
 type HoldReason int32
 
 const (
@@ -157,6 +157,7 @@ const (
 	HoldReason_HOLD_REASON_DATA      HoldReason = 2 // it is a binary file in such a directory, or refers to a file there that is held back
 	HoldReason_HOLD_REASON_LEFT_OVER HoldReason = 3 // the project lacks the file, but nothing shows that it may be deleted
 	HoldReason_HOLD_REASON_WAITING   HoldReason = 4 // it would only be half of a change, whose other half is a conflict or a new file
+	HoldReason_HOLD_REASON_DECLARED  HoldReason = 5 // it is the image's file, and a declared volume is mounted over its folder
 )
 
 // Enum value maps for HoldReason.
@@ -167,6 +168,7 @@ var (
 		2: "HOLD_REASON_DATA",
 		3: "HOLD_REASON_LEFT_OVER",
 		4: "HOLD_REASON_WAITING",
+		5: "HOLD_REASON_DECLARED",
 	}
 	HoldReason_value = map[string]int32{
 		"HOLD_REASON_CONFLICT":  0,
@@ -174,6 +176,7 @@ var (
 		"HOLD_REASON_DATA":      2,
 		"HOLD_REASON_LEFT_OVER": 3,
 		"HOLD_REASON_WAITING":   4,
+		"HOLD_REASON_DECLARED":  5,
 	}
 )
 
@@ -4441,7 +4444,7 @@ type StaleFiles struct {
 	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`   // the first few, quoted
 	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	Problem       string                 `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`                    // why they could not be compared or delivered
-	Hold          HoldReason             `protobuf:"varint,5,opt,name=hold,proto3,enum=orch.v1.HoldReason" json:"hold,omitempty"` // only for a project's files; a mount may have several
+	Hold          HoldReason             `protobuf:"varint,5,opt,name=hold,proto3,enum=orch.v1.HoldReason" json:"hold,omitempty"` // unset for an image's VOLUME; a mount may have several
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7782,14 +7785,15 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vTaskDesired\x12\x1c\n" +
 	"\x18TASK_DESIRED_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10TASK_DESIRED_RUN\x10\x01\x12\x15\n" +
-	"\x11TASK_DESIRED_STOP\x10\x02*\x8a\x01\n" +
+	"\x11TASK_DESIRED_STOP\x10\x02*\xa4\x01\n" +
 	"\n" +
 	"HoldReason\x12\x18\n" +
 	"\x14HOLD_REASON_CONFLICT\x10\x00\x12\x18\n" +
 	"\x14HOLD_REASON_NEW_FILE\x10\x01\x12\x14\n" +
 	"\x10HOLD_REASON_DATA\x10\x02\x12\x19\n" +
 	"\x15HOLD_REASON_LEFT_OVER\x10\x03\x12\x17\n" +
-	"\x13HOLD_REASON_WAITING\x10\x04B\x15Z\x13orch/engine/api;apib\x06proto3"
+	"\x13HOLD_REASON_WAITING\x10\x04\x12\x18\n" +
+	"\x14HOLD_REASON_DECLARED\x10\x05B\x15Z\x13orch/engine/api;apib\x06proto3"
 
 var (
 	file_engine_api_state_proto_rawDescOnce sync.Once

@@ -71,7 +71,10 @@ type Volume struct {
 	Origin *VolumeOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
 	Pause  *VolumePause  `protobuf:"bytes,29,opt,name=pause,proto3" json:"pause,omitempty"` // it means nothing in the trash
 	// The last times that its data was in the trash, oldest first. Apply adds one when the row leaves the trash.
-	TrashStays    []*TrashStay `protobuf:"bytes,30,rep,name=trash_stays,json=trashStays,proto3" json:"trash_stays,omitempty"`
+	TrashStays []*TrashStay `protobuf:"bytes,30,rep,name=trash_stays,json=trashStays,proto3" json:"trash_stays,omitempty"`
+	// When a service's first slot went on with other data instead. Apply sets it, and clears it once a service writes to
+	// this copy again.
+	LeftAt        *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +315,13 @@ func (x *Volume) GetPause() *VolumePause {
 func (x *Volume) GetTrashStays() []*TrashStay {
 	if x != nil {
 		return x.TrashStays
+	}
+	return nil
+}
+
+func (x *Volume) GetLeftAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LeftAt
 	}
 	return nil
 }
@@ -1517,7 +1527,7 @@ var File_engine_api_volume_proto protoreflect.FileDescriptor
 
 const file_engine_api_volume_proto_rawDesc = "" +
 	"\n" +
-	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\x85\t\n" +
+	"\x17engine/api/volume.proto\x12\aorch.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16engine/api/since.proto\x1a\x16engine/api/state.proto\"\xc4\t\n" +
 	"\x06Volume\x12\x14\n" +
 	"\x02id\x18\x01 \x01(\tB\x04\x88\xb5\x18\vR\x02id\x12\x1c\n" +
 	"\x06number\x18\x02 \x01(\x04B\x04\x88\xb5\x18\vR\x06number\x12\x1a\n" +
@@ -1553,7 +1563,8 @@ const file_engine_api_volume_proto_rawDesc = "" +
 	"\x06origin\x18\x1c \x01(\v2\x15.orch.v1.VolumeOriginB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06origin\x124\n" +
 	"\x05pause\x18\x1d \x01(\v2\x14.orch.v1.VolumePauseB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x05pause\x12=\n" +
 	"\vtrash_stays\x18\x1e \x03(\v2\x12.orch.v1.TrashStayB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
-	"trashStays\"\xa5\x01\n" +
+	"trashStays\x12=\n" +
+	"\aleft_at\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\x06leftAt\"\xa5\x01\n" +
 	"\tTrashStay\x12(\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04B\b\x88\xb5\x18\x0e\x98\xb5\x18\x01R\n" +
@@ -1721,47 +1732,48 @@ var file_engine_api_volume_proto_depIdxs = []int32{
 	3,  // 4: orch.v1.Volume.origin:type_name -> orch.v1.VolumeOrigin
 	2,  // 5: orch.v1.Volume.pause:type_name -> orch.v1.VolumePause
 	1,  // 6: orch.v1.Volume.trash_stays:type_name -> orch.v1.TrashStay
-	15, // 7: orch.v1.TrashStay.from:type_name -> google.protobuf.Timestamp
-	15, // 8: orch.v1.TrashStay.to:type_name -> google.protobuf.Timestamp
-	15, // 9: orch.v1.VolumePause.deadline:type_name -> google.protobuf.Timestamp
-	15, // 10: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
-	5,  // 11: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
-	15, // 12: orch.v1.VolumeOrigin.at:type_name -> google.protobuf.Timestamp
-	15, // 13: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
-	15, // 14: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
-	15, // 15: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
-	15, // 16: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
-	15, // 17: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
-	13, // 18: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
-	14, // 19: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
-	15, // 20: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
-	15, // 21: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
-	16, // 22: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
-	8,  // 23: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
-	15, // 24: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
-	15, // 25: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
-	15, // 26: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
-	17, // 27: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
-	15, // 28: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
-	15, // 29: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
-	18, // 30: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
-	10, // 31: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
-	10, // 32: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
-	16, // 33: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
-	15, // 34: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
-	17, // 35: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
-	15, // 36: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
-	15, // 37: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
-	5,  // 38: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
-	17, // 39: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
-	0,  // 40: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
-	0,  // 41: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
-	12, // 42: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	15, // 7: orch.v1.Volume.left_at:type_name -> google.protobuf.Timestamp
+	15, // 8: orch.v1.TrashStay.from:type_name -> google.protobuf.Timestamp
+	15, // 9: orch.v1.TrashStay.to:type_name -> google.protobuf.Timestamp
+	15, // 10: orch.v1.VolumePause.deadline:type_name -> google.protobuf.Timestamp
+	15, // 11: orch.v1.VolumeOrigin.taken_at:type_name -> google.protobuf.Timestamp
+	5,  // 12: orch.v1.VolumeOrigin.replay:type_name -> orch.v1.Replay
+	15, // 13: orch.v1.VolumeOrigin.at:type_name -> google.protobuf.Timestamp
+	15, // 14: orch.v1.HistorySpan.from:type_name -> google.protobuf.Timestamp
+	15, // 15: orch.v1.HistorySpan.to:type_name -> google.protobuf.Timestamp
+	15, // 16: orch.v1.Replay.until:type_name -> google.protobuf.Timestamp
+	15, // 17: orch.v1.Replay.promised:type_name -> google.protobuf.Timestamp
+	15, // 18: orch.v1.Replay.reached:type_name -> google.protobuf.Timestamp
+	13, // 19: orch.v1.VolumeNames.aliases:type_name -> orch.v1.VolumeNames.AliasesEntry
+	14, // 20: orch.v1.VolumeNames.newest:type_name -> orch.v1.VolumeNames.NewestEntry
+	15, // 21: orch.v1.VolumeTrash.at:type_name -> google.protobuf.Timestamp
+	15, // 22: orch.v1.VolumeTrash.until:type_name -> google.protobuf.Timestamp
+	16, // 23: orch.v1.VolumeTrash.reason_phrase:type_name -> orch.v1.Phrase
+	8,  // 24: orch.v1.VolumeTrash.snapshot:type_name -> orch.v1.ReleaseSnapshot
+	15, // 25: orch.v1.ReleaseSnapshot.taken_at:type_name -> google.protobuf.Timestamp
+	15, // 26: orch.v1.ReleaseSnapshot.served_at:type_name -> google.protobuf.Timestamp
+	15, // 27: orch.v1.VolumeOperation.started_at:type_name -> google.protobuf.Timestamp
+	17, // 28: orch.v1.VolumeOperation.max_stop:type_name -> google.protobuf.Duration
+	15, // 29: orch.v1.VolumeOperation.step_at:type_name -> google.protobuf.Timestamp
+	15, // 30: orch.v1.VolumeOperation.deadline:type_name -> google.protobuf.Timestamp
+	18, // 31: orch.v1.VolumeOperation.wait:type_name -> orch.v1.Wait
+	10, // 32: orch.v1.VolumeOperation.work:type_name -> orch.v1.VolumeWork
+	10, // 33: orch.v1.VolumeOperation.passes:type_name -> orch.v1.VolumeWork
+	16, // 34: orch.v1.VolumeOperation.reason_phrase:type_name -> orch.v1.Phrase
+	15, // 35: orch.v1.VolumeOperation.ended_at:type_name -> google.protobuf.Timestamp
+	17, // 36: orch.v1.VolumeOperation.stopped:type_name -> google.protobuf.Duration
+	15, // 37: orch.v1.VolumeOperation.stopped_at:type_name -> google.protobuf.Timestamp
+	15, // 38: orch.v1.VolumeOperation.taken_at:type_name -> google.protobuf.Timestamp
+	5,  // 39: orch.v1.VolumeOperation.replay:type_name -> orch.v1.Replay
+	17, // 40: orch.v1.VolumeWork.took:type_name -> google.protobuf.Duration
+	0,  // 41: orch.v1.ChangeVolumes.put:type_name -> orch.v1.Volume
+	0,  // 42: orch.v1.ChangeVolumes.delete:type_name -> orch.v1.Volume
+	12, // 43: orch.v1.ChangeVolumes.reported:type_name -> orch.v1.FirstReport
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_volume_proto_init() }
