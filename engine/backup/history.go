@@ -136,10 +136,10 @@ func (h *history) existedAt(at time.Time) bool {
 // or an undelete, the newest span has the discarded data until the history has begun another one.
 func (h *history) spanOfPresentData() *api.HistorySpan {
 	replaced := replacedAt(h.v, h.db.row)
-	left := h.whenDatabaseLeft()
+	left := h.db.row.GetLeftAt()
 	for _, s := range slices.Backward(h.spans) {
-		if !left.IsZero() && !s.From.AsTime().Before(left) {
-			continue // it has recorded the other volume
+		if left != nil && !s.From.AsTime().Before(left.AsTime()) {
+			continue // it has recorded the volume that the database went on with
 		}
 		beganSince := !s.From.AsTime().Before(replaced)
 		hasOutlastedOldTasks := s.To.AsTime().After(replaced.Add(taskStopTime))

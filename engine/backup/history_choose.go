@@ -118,7 +118,7 @@ func (h *history) mayHavePassed(s *api.HistorySpan, dump *api.Backup) bool {
 // toEstimatedEnd replays the newest span without knowing it. The promise lies after the end of any discarded data, so
 // a replay of that would fail.
 func (h *history) toEstimatedEnd(r *api.RestoreVolumeRequest) replayChoice {
-	if !h.whenDatabaseLeft().IsZero() {
+	if h.db.row.GetLeftAt() != nil {
 		return useDump("%s has recorded another volume since", h.id)
 	}
 	end := h.estimatedEnd()

@@ -138,6 +138,7 @@ func (w *writer) putTask(old, t *api.Task) {
 		t.Epoch = w.index
 	}
 	w.noteVolumeUse(old, t) // its start or end shows that its volumes exist, or may have data
+	w.noteVolumesLeft(old, t)
 	w.put(taskTable, t)
 	w.noteSnapshotWriter(old, t) // it may write what a snapshot of a volume lacks
 	if RotationOf(t) == In && RotationOf(old) != In {
