@@ -178,12 +178,27 @@ func (im *importer) buildSecrets(at []string, v any, secrets []*api.BuildSecret)
 		c := fn("secret", text(ServiceName(s.Id)))
 		if s.Env != "" {
 			c.with("from_env", text(s.Env))
+			im.passBuildVariable(at, s.Env)
 		} else {
 			c.with("from_file", text(s.File))
 		}
 		all = append(all, part{key: text(s.Id), value: c})
 	}
 	return all
+}
+
+// passBuildVariable hands the project's value for the secret of a build to the command that builds. A playbook that is
+// saved has no .env, so it needs the variable in the shell.
+func (im *importer) passBuildVariable(at []string, name string) {
+	value := im.project.Values[name]
+	switch {
+	case value == "":
+		return // the build asks for the variable
+	case im.options.Deploy:
+		im.buildVariables[name] = value
+	default:
+		im.note(at, "the playbook reads %s from your shell, not from .env: export it before you deploy", name)
+	}
 }
 
 // defaultToEmpty makes the variables in t that have no value empty, as Compose does, if only builds use them: a

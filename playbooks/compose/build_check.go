@@ -131,8 +131,6 @@ func (im *importer) buildSecret(x any) (*api.BuildSecret, error) {
 	file := im.valueOf(definition["file"])
 	env := im.valueOf(definition["environment"])
 	switch {
-	case env != "" && im.project.Values[env] != "":
-		return nil, fmt.Errorf("its secret %s is in .env, which builds don't read: move %s to your shell", name, env)
 	case env != "":
 		return &api.BuildSecret{Id: id, Env: env}, nil
 	case file == "":

@@ -48,14 +48,15 @@ type importer struct {
 	folder   *variable // the project's folder on the nodes, for mounts that need it
 
 	// The other results; see Playbook.
-	files     map[string][]byte
-	notes     []Note
-	noted     map[noteKey]int // indexes of notes
-	mentioned map[mention]bool
-	problems  []Note
-	unset     []UnsetMount
-	writable  []WritableFolder
-	buildable []string
+	files          map[string][]byte
+	notes          []Note
+	noted          map[noteKey]int // indexes of notes
+	mentioned      map[mention]bool
+	problems       []Note
+	unset          []UnsetMount
+	writable       []WritableFolder
+	buildable      []string
+	buildVariables map[string]string
 
 	hasNotedDefaultNetwork bool
 }
@@ -116,6 +117,7 @@ func newImporter(p *Project, o Options, notParams map[string]bool) *importer {
 		project: p, options: o, names: names{}, byName: map[string]*service{}, static: map[string]*service{},
 		objects: map[string]*object{}, noted: map[noteKey]int{}, files: map[string][]byte{}, secrets: newSecrets(),
 		claimsByName: map[string][]claim{}, mentioned: map[mention]bool{}, isUsed: map[definitionKey]bool{},
+		buildVariables: map[string]string{},
 		vars: &variables{
 			byName: map[string]*variable{}, values: p.Values, substituted: map[string]bool{}, notParams: notParams,
 			derived: map[string]bool{}, explained: map[string]bool{},

@@ -43,8 +43,12 @@ const notBuilt = "orch doesn't build the image, but runs the one from `docker co
 
 func hasContextsOrSSH(b *api.BuildSpec) bool { return len(b.GetContexts())+len(b.GetSsh()) > 0 }
 
-// supportedBuild leaves out the builds that an older translation didn't have: all of them before 0.1.0, and in 0.1.0
-// those with named contexts or SSH access.
+func hasSecretFromVariable(b *api.BuildSpec) bool {
+	return slices.ContainsFunc(b.GetSecrets(), func(s *api.BuildSecret) bool { return s.Env != "" })
+}
+
+// supportedBuild leaves out the builds that an older translation didn't have: all of them before 0.1.0, and later those
+// that FindUnbuilt names.
 func (l *legacy) supportedBuild(s *service) *api.BuildSpec {
 	at := below(s.path, "build")
 	b := l.importer.supportedBuild(s)

@@ -55,14 +55,18 @@ func (t *Target) findReleased() {
 }
 
 // FindUnbuilt sets Unbuilt, assuming that no service has changed. 0.1.0 left out builds with named contexts or SSH
-// access, and building them unasked would replace tasks. next is the result of an import without a target.
+// access, and 0.2.0 those with a secret from a variable. Building them unasked would replace tasks. next is the result
+// of an import without a target.
 func (t *Target) FindUnbuilt(next *api.StackSpec) {
 	isUnbuilt := map[string]bool{}
 	for _, s := range spec.Programs(t.Stack).Services {
 		isUnbuilt[s.Name] = s.Task.GetBuild() == nil
 	}
 	for _, s := range spec.Programs(next).Services {
-		if isUnbuilt[s.Name] && hasContextsOrSSH(s.Task.GetBuild()) {
+		b := s.Task.GetBuild()
+		// A stack whose releases have all failed may never have had the image, as nobody has built it.
+		wasLeftOut := hasContextsOrSSH(b) || (hasSecretFromVariable(b) && t.hasSucceeded)
+		if isUnbuilt[s.Name] && wasLeftOut {
 			t.Unbuilt = append(t.Unbuilt, s.Name)
 		}
 	}

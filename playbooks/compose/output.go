@@ -18,6 +18,8 @@ type Playbook struct {
 	Notes     []Note
 	Unset     []UnsetMount
 	Writable  []WritableFolder
+	// BuildVariables has the project's values for the variables that the secrets of its builds come from.
+	BuildVariables map[string]string
 }
 
 // WritableFolder is a folder of the project whose files are sent to a volume.

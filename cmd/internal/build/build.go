@@ -30,6 +30,9 @@ type Options struct {
 	DryRun   bool      // only say what would be built
 	Builders Builders  // nil: the current Docker builds for all platforms
 	Log      io.Writer // for progress, and the output of programs
+
+	// Variables has values for the secrets of builds, as from a Compose project's .env. The shell's own win.
+	Variables map[string]string
 }
 
 // Result is the outcome of one build.

@@ -279,3 +279,15 @@ func TestCommandsRunBeforeSourcesAreHashed(t *testing.T) {
 	require.ErrorContains(t, err, "Dockerfile", "the context exists by then, and lacks only that")
 	require.DirExists(t, p.dir+"/generated")
 }
+
+func TestOnlyTheSecretsOfABuildGetTheProjectsVariables(t *testing.T) {
+	t.Setenv("IN_SHELL", "shell")
+	t.Setenv("IN_FILE", "")
+	j := &job{Build: &spec.Build{}}
+	j.Spec = &api.BuildSpec{Secrets: []*api.BuildSecret{{Id: "a", Env: "IN_SHELL"}, {Id: "b", Env: "IN_FILE"}}}
+	j.Variables = map[string]string{"IN_SHELL": "file", "IN_FILE": "file", "OF_ANOTHER_BUILD": "file"}
+	d := j.docker("linux/amd64")
+	require.NoError(t, d.checkSecrets(&inputs{spec: j.Spec}))
+	require.Subset(t, d.command(t.Context()).Environ(), []string{"IN_SHELL=shell", "IN_FILE=file"})
+	require.NotContains(t, d.command(t.Context()).Env, "OF_ANOTHER_BUILD=file")
+}

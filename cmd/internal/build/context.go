@@ -3,6 +3,7 @@ package build
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -27,7 +28,20 @@ func (j *job) identifyContext(ctx context.Context) (err error) {
 }
 
 // docker returns the Docker that builds for a platform.
-func (j *job) docker(platform string) docker { return docker{host: j.Builders[platform], log: j.Log} }
+func (j *job) docker(platform string) docker {
+	return docker{host: j.Builders[platform], log: j.Log, variables: j.secretVariables()}
+}
+
+// secretVariables returns the values of Options.Variables that this build's secrets need, and that the shell lacks.
+func (j *job) secretVariables() map[string]string {
+	needed := map[string]string{}
+	for _, secret := range j.Spec.Secrets {
+		if value := j.Variables[secret.Env]; value != "" && os.Getenv(secret.Env) == "" {
+			needed[secret.Env] = value
+		}
+	}
+	return needed
+}
 
 // build builds the context for a platform, and pushes the image.
 func (j *job) build(ctx context.Context, platform string) (*api.Image, error) {

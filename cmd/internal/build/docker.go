@@ -25,6 +25,7 @@ type docker struct {
 	host          string // as in DOCKER_HOST; empty: the operator's current Docker
 	log           io.Writer
 	needsBuildKit bool
+	variables     map[string]string // for the secrets of a build, in addition to the shell's
 }
 
 // untagTimeout is how long Docker may take to remove a temporary tag, also after an interrupt.
@@ -32,6 +33,9 @@ const untagTimeout = 10 * time.Second
 
 func (d docker) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := program(ctx, "docker", args...)
+	for name, value := range d.variables {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
 	if d.host != "" { // each of the other two would win over the host
 		cmd.Env = append(cmd.Env, "DOCKER_HOST="+d.host, "DOCKER_CONTEXT=", "BUILDX_BUILDER=")
 	}

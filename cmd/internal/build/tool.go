@@ -50,7 +50,7 @@ var dockerDriver = regexp.MustCompile(`(?m)^Driver:\s+docker$`)
 
 // builder returns the builder for some inputs, or an error with the way out if it can't build them.
 func (d docker) builder(ctx context.Context, in *inputs) (builder, error) {
-	if err := errors.Join(checkSecrets(in), checkSSH(in), d.check(ctx)); err != nil {
+	if err := errors.Join(d.checkSecrets(in), checkSSH(in), d.check(ctx)); err != nil {
 		return builder{}, err
 	}
 	// BuildKit isn't the default before Docker 23.
@@ -185,13 +185,13 @@ func checkSSH(in *inputs) error {
 
 // checkSecrets returns an error if a secret has no value on this machine. BuildKit would mount an empty file for a
 // variable that isn't set.
-func checkSecrets(in *inputs) error {
+func (d docker) checkSecrets(in *inputs) error {
 	for _, secret := range in.spec.Secrets {
 		if secret.File != "" {
 			if _, err := os.Stat(resolve(in.dir, secret.File)); err != nil {
 				return fmt.Errorf("cannot read its secret %s: %w", secret.Id, err)
 			}
-		} else if os.Getenv(secret.Env) == "" {
+		} else if os.Getenv(secret.Env) == "" && d.variables[secret.Env] == "" {
 			return fmt.Errorf("its secret %s has no value: set the variable %s", secret.Id, secret.Env)
 		}
 	}

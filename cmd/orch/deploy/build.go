@@ -25,6 +25,7 @@ type buildFlags struct {
 	refresh    []string
 	imagesFrom string
 	builders   build.Builders
+	variables  map[string]string // for the secrets of builds, from Compose projects; no flag sets them
 }
 
 func (f *buildFlags) addBuildFlags(cmd *cobra.Command) {
@@ -51,7 +52,7 @@ func (f buildFlags) build(
 	store := build.Cluster{Client: client, Stack: stack, From: f.imagesFrom, Progress: log}
 	return build.Run(cmd.Context(), store, stack, build.Options{
 		Dir: filepath.Dir(path), Playbook: path, Rebuild: f.rebuild, DryRun: dryRun, Builders: f.builders, Log: log,
-		From: f.imagesFrom, Refresh: f.refresh,
+		From: f.imagesFrom, Refresh: f.refresh, Variables: f.variables,
 	})
 }
 
@@ -153,6 +154,7 @@ build fails, and with 2 if the playbook is invalid.`,
 				return err
 			}
 			r.Projects.PrintNotes(cmd)
+			flags.variables = r.Projects.BuildVariables
 			results, err := flags.build(cmd, client, r.Spec, path, false)
 			if err != nil {
 				return err

@@ -224,6 +224,7 @@ func planFor(
 			Builds: firstBuilds(r.Spec), Reaches: confine.Reaches(r.Spec),
 		}, "", nil
 	}
+	builds.variables = r.Projects.BuildVariables
 	results, err := builds.build(cmd, client, r.Spec, path, dryRun)
 	if err != nil {
 		return nil, "", err

@@ -153,6 +153,7 @@ func (o *runOptions) buildAndDeploy(
 		if o.generated == nil {
 			o.source = sourceOf(cmd, path, r)
 		}
+		o.variables = r.Projects.BuildVariables
 		// The builds come before the secrets and the release, so that a failed build changes nothing.
 		if builds, err = o.buildAll(cmd, client, r.Result, path); err != nil {
 			return err

@@ -31,6 +31,8 @@ type Projects struct {
 	Writable   []compose.WritableFolder
 	Fixed      []string // variables whose values are in the playbook, so that no parameter changes them
 	Buildable  []string // as in compose.Playbook
+
+	BuildVariables map[string]string // likewise
 }
 
 // ProjectFile is the first file of a Compose project.
@@ -65,6 +67,10 @@ func (p *Projects) add(f ProjectFile, made *compose.Playbook) {
 	p.Writable = append(p.Writable, made.Writable...)
 	p.Fixed = append(p.Fixed, made.Variables...)
 	p.Buildable = append(p.Buildable, made.Buildable...)
+	if p.BuildVariables == nil {
+		p.BuildVariables = map[string]string{}
+	}
+	maps.Copy(p.BuildVariables, made.BuildVariables)
 	for _, n := range made.Notes {
 		p.Notes = append(p.Notes, n.String())
 	}
