@@ -8,7 +8,8 @@ import (
 	"orch/internal/spelling"
 )
 
-// backupKey, in a volume's definition, is the name of a backup target, or a mapping with the arguments of backup().
+// backupKey is the name of a backup target, or a mapping with the arguments of backup(). It may be set for a volume, or
+// for a mount that names none (backup_mount.go).
 const backupKey = "x-orch-backup"
 
 // backupKeys are the keys of that mapping. A job for `verify` needs a playbook.
@@ -20,16 +21,16 @@ var backupKeys = []string{
 // checkBackupKey reports a backupKey in the mapping at path that would have no effect. It also reserves the names
 // backup and dump, because the variable of a service named backup would hide the builtin that the key needs.
 func (im *importer) checkBackupKey(path []string, m map[string]any) {
-	isVolume := isDefinitionIn("volumes", path)
+	isAllowed := isDefinitionIn("volumes", path) || isMountPath(path)
 	if _, has := m[backupKey]; !has {
-		if isVolume {
+		if isDefinitionIn("volumes", path) {
 			im.checkBackupTypos(path, m)
 		}
 		return
 	}
-	if !isVolume {
-		im.problem(below(path, backupKey), "%s belongs in a volume's definition, under volumes at the top of the file",
-			backupKey)
+	if !isAllowed {
+		im.problem(below(path, backupKey), "%s belongs in a named volume's definition, under volumes at the top of "+
+			"the file, or in the mount of a folder, written as %s", backupKey, backupMountExample)
 	}
 	im.names.reserve("backup", "dump")
 }
@@ -46,7 +47,7 @@ func (im *importer) checkBackupTypos(path []string, m map[string]any) {
 	}
 }
 
-// backup returns the argument `backup` of the named volume at a path, or nil.
+// backup returns the argument `backup` of the volume or the mount that is defined at a path, or nil.
 func (im *importer) backup(root []string, definition any) node {
 	v, has := mapOf(definition)[backupKey]
 	at := below(root, backupKey)

@@ -15,16 +15,17 @@ func copiesOf(definition any) node {
 }
 
 // unnamedVolume returns the volume for an anonymous one or a path of the project. Any mount of that path may set its
-// copiesKey.
+// copiesKey and its backupKey.
 func (im *importer) unnamedVolume(name string, m mounted) node {
 	copies := m.copies
 	if copies == nil && m.path != "" {
 		copies = im.copiesOfPath(m.path)
 	}
-	if copies == nil {
+	backup := im.backupOfMount(m)
+	if copies == nil && backup == nil {
 		return text(name)
 	}
-	return fn("volume", text(name)).with("copies", copies)
+	return fn("volume", text(name)).with("backup", backup).with("copies", copies)
 }
 
 // copiesOfPath returns the argument `copies` from the first mount of a project's path that has copiesKey, or nil.

@@ -89,6 +89,8 @@ func (im *importer) isWrittenOnNode(d *store) bool {
 func (im *importer) writtenKind(d *store) mountKind {
 	found := im.onDisk(d)
 	switch {
+	case d.backup != nil && isEmpty(found):
+		return asVolume // only a volume can be backed up
 	case im.options.Target.Local:
 		return asBind // the node has the project, as under Compose
 	case found == nil && isSettings(d.path):

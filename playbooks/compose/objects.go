@@ -54,10 +54,16 @@ func (im *importer) noteUnusedObjects() {
 	for _, section := range []string{"networks", "volumes", "secrets", "configs"} {
 		for _, name := range im.keysInOrder([]string{section}, mapOf(im.model[section])) {
 			isImplicit := section == "networks" && name == "default" // services are on it without naming it
-			if !im.isUsed[definitionKey{section, name}] && !isImplicit {
-				kind := strings.TrimSuffix(section, "s")
-				im.note([]string{section, name}, "%s %s is left out: no service uses it", kind, name)
+			if im.isUsed[definitionKey{section, name}] || isImplicit {
+				continue
 			}
+			at := []string{section, name}
+			if section == "volumes" && hasBackupKey(im.defined(at)) {
+				im.note(at, "volume %s is left out: no service uses it, so its %s backs up nothing; for a folder, "+
+					"put the key in its mount, written as %s", name, backupKey, backupMountExample)
+				continue
+			}
+			im.note(at, "%s %s is left out: no service uses it", strings.TrimSuffix(section, "s"), name)
 		}
 	}
 }

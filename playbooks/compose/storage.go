@@ -31,6 +31,7 @@ func (im *importer) readVolumes(s *service, at []string, v any) {
 			}
 		}
 		im.translateMount(s, m)
+		im.checkMountBackup(m, x)
 	}
 }
 

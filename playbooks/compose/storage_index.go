@@ -52,6 +52,7 @@ func (im *importer) storage() *storage {
 	for _, s := range im.services {
 		st.images[s.nameInStack] = im.valueOf(s.keys["image"])
 		im.indexMounts(s)
+		im.indexBackups(s)
 	}
 	im.findClusterData()
 	return st

@@ -14,7 +14,8 @@ type store struct {
 	path    string // clean, from the project's folder; of an anonymous volume, in the container
 	service string // of an anonymous volume; "": it is a path of the project
 	places  []mountPlace
-	written bool // a mount lets tasks write to this path of the project
+	written bool         // a mount lets tasks write to this path of the project
+	backup  *mountBackup // nil: none of its mounts asks for one
 
 	volume           string // its name; "": it has none yet
 	hasClusterVolume bool   // the cluster has that volume from an earlier run
