@@ -208,6 +208,7 @@ func (b *Builder) settleRollouts(ctx context.Context, v state.View, old *api.Sta
 		d.warn("warning: " + text)
 	}
 	d.warn(standbyWarnings(v, d.Release.Spec)...)
+	d.warn(b.databasePasswordWarnings(v, old, d)...)
 }
 
 // summarize needs the final spec. It leaves what operators read: the release's source, and Draft.Volumes and
