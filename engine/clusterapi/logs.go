@@ -39,7 +39,8 @@ func (s *Server) Logs(
 		}
 		return s.sendAccessLogs(ctx, m, onlyNode, out.Send)
 	}
-	return s.sendTaskLogs(ctx, v, m, onlyNode, out.Send)
+	m, send := resolveSidecarLogs(v, m, out.Send)
+	return s.sendTaskLogs(ctx, v, m, onlyNode, send)
 }
 
 // sendTaskLogs sends the logs of a request's tasks, from the node with the id onlyNode, or from all.

@@ -10,12 +10,17 @@ import (
 	"orch/engine/api"
 	"orch/engine/spec"
 	"orch/engine/state"
+	"orch/internal/prose"
 	"orch/internal/spelling"
 )
 
 // notFound returns the error for an unknown name. It suggests a similar name or the command that
 // lists them.
 func notFound(v state.View, noun, name string) error {
+	if services := servicesWithSidecar(v, name); noun == "service" && len(services) > 0 {
+		return connect.NewError(connect.CodeNotFound, fmt.Errorf(
+			"%q is a sidecar, which runs in the tasks of %s: name a service instead", name, prose.List(services)))
+	}
 	hint := "`orch " + noun + " ls` lists them"
 	if noun == "task" {
 		hint = "`orch ps --all` lists them"

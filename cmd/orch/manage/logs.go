@@ -13,7 +13,8 @@ func logsCommand() *cobra.Command {
 		Use: "logs STACK[/SERVICE[.SLOT]] | TASK", Short: "Print the output of a stack, a service, a slot or a task",
 		Long: `Print the output of tasks. For a slot, this is the output of all its attempts in
 order, so a crash can still be read after the restart. For a job, it is the
-output of the latest run.
+output of the latest run. A service's output includes its sidecars; name one
+instead of the service to see it alone.
 
 Nodes keep the output of ended tasks for up to 7 days, so this includes failed
 canaries and services that are asleep. See "orch cluster log-archive".
