@@ -75,12 +75,16 @@ func (t *Task) HasSource(m *api.Mount) bool {
 	if m.FromImage || t.ProjectVolume(m) != nil {
 		return true
 	}
-	// Docker fills an empty volume with what the image has at the mount's path.
-	startsEmpty := func(v *api.VolumeSpec) bool {
+	return t.Spec.KeepImageVolumes && t.IsFilledByImage(m)
+}
+
+// IsFilledByImage reports whether a mount's volume starts empty, so that Docker fills it with what the image has at the
+// mount's path.
+func (t *Task) IsFilledByImage(m *api.Mount) bool {
+	return m.Type == api.MountVolume && slices.ContainsFunc(t.Volumes, func(v *api.VolumeSpec) bool {
 		isPlain := !v.External && v.Driver == "local" && len(v.Options) == 0
 		return v.Name == m.Source && isPlain && len(v.Files) == 0
-	}
-	return t.Spec.KeepImageVolumes && slices.ContainsFunc(t.Volumes, startsEmpty)
+	})
 }
 
 // Readiness returns the check that decides when a task with the state o is ready, or nil if it is as soon as it runs:

@@ -66,6 +66,7 @@ type actor struct {
 	status       *api.TaskStatus   // is replaced, and never modified
 	isOwnStatus  bool              // status is from this agent's own observation, and not from the assignment
 	stale        []*api.StaleFiles // without those of its sidecars
+	hidden       []*api.StaleFiles // from reportHiddenFiles
 	namespace    string
 	processes    task.Processes
 	outage       task.Outage // changes what is reported of status while the runtime doesn't respond
@@ -126,7 +127,7 @@ func (a *actor) restoreStatus(as *api.Assignment) {
 	a.status = proto.CloneOf(as.Status)
 	a.healthy = as.Status.Ready
 	a.slow = as.Status.Slow
-	a.stale = as.Status.StaleFiles
+	a.restoreStaleFiles(as.Status.StaleFiles)
 	a.filesSince = as.Status.StartedAt.AsTime()
 	// The earlier agent ended during an outage of the runtime. This one finds out for itself whether that continues.
 	if a.status.UnobservedSince != nil {

@@ -44,7 +44,7 @@ func (a *actor) update(change func(*api.TaskStatus)) {
 
 // completeStatus sets the fields of a new status that follow from the sidecars and the previous status; a.mu is held.
 func (a *actor) completeStatus(s *api.TaskStatus) {
-	s.StaleFiles = slices.Concat(a.stale, a.sidecars.staleFiles())
+	s.StaleFiles = slices.Concat(a.stale, a.hidden, a.sidecars.staleFiles())
 	sidecars, whyUnready, isSidecarFailing := a.sidecars.statuses()
 	s.Sidecars = sidecars
 	if s.Ready && whyUnready != "" {

@@ -39,6 +39,7 @@ type fake struct {
 	filesOf   string           // the task of the last SyncFiles
 
 	isReadOnly atomic.Bool // its disk
+	hidesFiles atomic.Bool // its volumes do
 }
 
 type thing struct {

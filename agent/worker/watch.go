@@ -59,6 +59,9 @@ func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	if a.syncer() != nil && !a.w.isInner() { // a sidecar's task looks after the volumes that they share
 		m.start(a.keepFiles)
 	}
+	if finder := a.hiddenFilesFinder(); finder != nil {
+		m.Go(func() { a.reportHiddenFiles(during, finder) })
+	}
 	if a.sidecars != nil {
 		m.start(a.sidecars.supervise)
 	}

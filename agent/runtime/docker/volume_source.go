@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"orch/agent/runtime/volumefiles"
@@ -80,6 +81,12 @@ func (r *Runtime) openVolume(ctx context.Context, name string) (*os.Root, error)
 // forgetSource deletes what the node remembers about the files of a volume. Most volumes have nothing of the kind.
 func (r *Runtime) forgetSource(volume string) {
 	_ = os.Remove(r.recordPath(volume))
+	records, _ := os.ReadDir(r.recordPath(""))
+	for _, record := range records {
+		if strings.HasPrefix(record.Name(), serviceRecordKey(volume, "")) {
+			_ = os.Remove(r.recordPath(record.Name()))
+		}
+	}
 	_ = os.RemoveAll(r.projectFolder(volume, nil).StateDir)
 }
 
@@ -124,7 +131,7 @@ func (r *Runtime) compareWithImage(
 	}
 	isTarget := func(p string) bool { return path.Clean(p) == path.Clean(m.Target) }
 	if !slices.ContainsFunc(image.volumes, isTarget) {
-		return nil, nil // the image has no VOLUME there
+		return nil, nil // the image has no VOLUME there, which leaves it to HiddenFiles
 	}
 	source, err := r.imageFiles(ctx, info.ID, m.Target)
 	if err != nil {

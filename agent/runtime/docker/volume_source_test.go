@@ -16,8 +16,8 @@ import (
 	"orch/engine/api"
 )
 
-// imageWith returns an image that has the file a in its VOLUME /data.
-func (s *shelf) imageWith(content string) string {
+// imageWith returns an image that has the file /data/a, and the given instructions of a Dockerfile.
+func (s *shelf) imageWith(content string, instructions ...string) string {
 	ctx := context.Background()
 	made, err := s.c.ContainerCreate(ctx, &container.Config{Image: s.image, Cmd: []string{"wait"}}, nil, nil, nil, "")
 	s.check(err)
@@ -31,7 +31,7 @@ func (s *shelf) imageWith(content string) string {
 	s.check(s.c.CopyToContainer(ctx, made.ID, "/", &archive, container.CopyToContainerOptions{}))
 	name := s.stack + "-site:" + content
 	_, err = s.c.ContainerCommit(ctx, made.ID,
-		container.CommitOptions{Reference: name, Changes: []string{"VOLUME /data"}})
+		container.CommitOptions{Reference: name, Changes: instructions})
 	s.check(err)
 	s.Cleanup(func() { _, _ = s.c.ImageRemove(ctx, name, image.RemoveOptions{Force: true}) })
 	return name
@@ -47,7 +47,7 @@ func compareWithImages(t *testing.T, isFromImage bool) {
 	rt, err := docker.New(docker.Config{Cluster: s.stack, SecretsDir: s.secrets, DataDir: t.TempDir()})
 	s.check(err)
 	defer rt.Close()
-	one, two := s.imageWith("one"), s.imageWith("two")
+	one, two := s.imageWith("one", "VOLUME /data"), s.imageWith("two", "VOLUME /data")
 	for i, step := range []struct {
 		image, does          string
 		isStale, isUnwritten bool

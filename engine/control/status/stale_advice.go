@@ -37,6 +37,17 @@ func (s *summary) describeStale(t *api.Task, m *api.Mount, f *api.StaleFiles) st
 	return text + ": " + advice
 }
 
+func (s *summary) hiddenFilesNote(m *api.Mount, f *api.StaleFiles) *api.ServiceProblem {
+	return &api.ServiceProblem{
+		Service: s.svc.Name, Code: CodeImageFilesHidden, Note: true,
+		Text: fmt.Sprintf("the volume at %s hides the image's changes to %s, because a volume is only filled from the "+
+			"image while it is empty", m.Target, staleNames(f)),
+		Advice: fmt.Sprintf("if you need the new files, keep them in another folder of the image too, and have the "+
+			"service copy them to %s when it starts; or copy them once with `orch cp`, and run `orch service "+
+			"restart %s`", m.Target, s.svc.Id),
+	}
+}
+
 func staleNames(f *api.StaleFiles) string {
 	if more := int(f.Count) - len(f.Names); more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(f.Names, ", "), more)

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"orch/engine/api"
-	"orch/engine/spec"
 	"orch/engine/state"
 )
 
@@ -14,6 +13,9 @@ import (
 
 // CodeDataKept is the code of the note that a volume keeps its data, although its Compose project has other files.
 const CodeDataKept = "data_kept"
+
+// CodeImageFilesHidden is the code of the note that a declared volume hides the changes of a newer image.
+const CodeImageFilesHidden = "image_files_hidden"
 
 // staleMount is what a task reports about the volume at one of its mounts.
 type staleMount struct {
@@ -25,9 +27,7 @@ type staleMount struct {
 // staleMounts returns the reports of the service's current tasks, with the first one for each mount and reason.
 func (s *summary) staleMounts() (all []staleMount) {
 	for _, m := range s.svc.Spec.GetTask().GetMounts() {
-		// Only a volume that gets its files from an image or from a Compose project can fall behind them.
-		mayBeStale := m.FromImage || s.svc.Spec.Task.KeepImageVolumes || spec.HasComposeSemantics(s.svc.Spec)
-		if !mayBeStale {
+		if m.Type != api.MountVolume {
 			continue
 		}
 		reported := map[api.HoldReason]bool{}
@@ -50,22 +50,27 @@ func (s *summary) hasCurrentFiles(t *api.Task) bool {
 }
 
 // staleFiles returns a warning about the volumes that hide newer files of the image or the Compose project, or "". Data
-// only gets notes: that a developer's database differs from production's is no fault.
+// only gets notes: that a developer's database differs from production's is no fault. Neither is it one if a declared
+// volume has only started with the image's files.
 func (s *summary) staleFiles() (warning string, notes []*api.ServiceProblem) {
 	var warnings []string
+	var hidden []*api.ServiceProblem
 	for _, stale := range s.staleMounts() {
-		if stale.files.Hold != api.HoldReason_HOLD_REASON_DATA {
+		switch stale.files.Hold {
+		case api.HoldReason_HOLD_REASON_DECLARED:
+			hidden = append(hidden, s.hiddenFilesNote(stale.mount, stale.files))
+		case api.HoldReason_HOLD_REASON_DATA:
+			text, advice := DescribeHeld(s.svc.Spec, stale.task.SlotId, stale.mount, stale.files)
+			notes = append(notes, &api.ServiceProblem{
+				Service: s.svc.Name, Code: CodeDataKept, Text: text, Advice: advice, Note: true,
+			})
+		default:
 			warnings = append(warnings, s.describeStale(stale.task, stale.mount, stale.files))
-			continue
 		}
-		text, advice := DescribeHeld(s.svc.Spec, stale.task.SlotId, stale.mount, stale.files)
-		notes = append(notes, &api.ServiceProblem{
-			Service: s.svc.Name, Code: CodeDataKept, Text: text, Advice: advice, Note: true,
-		})
 	}
 	// Tasks that 0.1.0 has assigned report nothing, so the releases are compared instead.
 	if len(warnings)+len(notes) == 0 {
 		notes = s.undeliveredEdits()
 	}
-	return strings.Join(warnings, "; "), notes
+	return strings.Join(warnings, "; "), append(notes, hidden...)
 }

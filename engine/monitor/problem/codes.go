@@ -50,14 +50,15 @@ const (
 	CodeInMaintenance    Code = "in_maintenance"
 
 	// Engines word these: see api.ServiceProblem.
-	CodeNotListening    Code = api.SymptomNotListening
-	CodeRequestsFailing Code = api.SymptomRequestsFailing
-	CodeOutOfMemory     Code = api.SymptomOutOfMemory
-	CodeOutOfPids       Code = api.SymptomOutOfPids
-	CodeTaskPaused      Code = api.SymptomPaused
-	CodeTaskWarning     Code = api.SymptomWarning
-	CodeTaskRestarting  Code = status.CodeRestarting
-	CodeDataKept        Code = status.CodeDataKept
+	CodeNotListening     Code = api.SymptomNotListening
+	CodeRequestsFailing  Code = api.SymptomRequestsFailing
+	CodeOutOfMemory      Code = api.SymptomOutOfMemory
+	CodeOutOfPids        Code = api.SymptomOutOfPids
+	CodeTaskPaused       Code = api.SymptomPaused
+	CodeTaskWarning      Code = api.SymptomWarning
+	CodeTaskRestarting   Code = status.CodeRestarting
+	CodeDataKept         Code = status.CodeDataKept
+	CodeImageFilesHidden Code = status.CodeImageFilesHidden
 
 	CodeVolumeUnusable    Code = "volume_unusable"
 	CodeVolumeOrphaned    Code = "volume_orphaned"
