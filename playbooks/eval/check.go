@@ -12,6 +12,7 @@ import (
 	"go.starlark.net/syntax"
 
 	"orch/internal/child"
+	"orch/internal/sizelimit"
 )
 
 // Unsaved is a playbook or module that is being edited.
@@ -105,6 +106,16 @@ func evalWithPlaceholders(ctx context.Context, o Options, src source, id string)
 	}
 	defer m.Close()
 	return finish(m.e.read, m.e.diagnostics(m.e.run.Warnings, "warning")), nil
+}
+
+// IsPlaybook reports whether the file at a path can be read, and calls stack() outside its functions.
+func IsPlaybook(path string) bool {
+	text, err := sizelimit.Text.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	f, _ := parse(path, text) // nil if it has errors
+	return declaresStack(f)
 }
 
 // declaresStack reports whether a file calls stack() outside its functions.

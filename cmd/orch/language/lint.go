@@ -13,12 +13,17 @@ import (
 func lintCommand() *cobra.Command {
 	in := &ParamFlags{}
 	var output string
+	var strict bool
 	cmd := &cobra.Command{
 		Use: "lint PATH...", Short: "Report likely mistakes in playbooks",
-		Long: `Read playbooks without evaluating them and report likely mistakes. Exits with 1
+		Long: `Report likely mistakes in the source of playbooks and modules. Exits with 1
 if there are any. A comment "# lint: ignore RULE" at the end of a line disables
 a rule there. The warning that a volume needs a choice of copies goes to
 standard error, and doesn't change the exit code.
+
+A playbook is also evaluated with the defaults of its parameters, and with
+placeholders for the required ones. Other values may avoid its errors, so they
+go to standard error too, and only count as mistakes with --strict.
 
 For a Compose file, the mistakes are the keys that orch can't carry over. The
 other notes go to standard error.`,
@@ -38,6 +43,18 @@ other notes go to standard error.`,
 					return err
 				}
 				all = append(all, found...)
+				if in.isCompose(path) {
+					continue // it has been evaluated
+				}
+				refused, err := evaluationErrors(cmd.Context(), path)
+				if err != nil {
+					return err
+				}
+				if strict {
+					all = append(all, refused...)
+				} else {
+					noteEvaluationErrors(cmd, path, refused)
+				}
 			}
 			if output == "json" {
 				if err := cli.PrintJSON(cmd, all); err != nil {
@@ -55,6 +72,7 @@ other notes go to standard error.`,
 		},
 	}
 	in.ComposeFlags(cmd)
+	cmd.Flags().BoolVar(&strict, "strict", false, "count the errors of a playbook's evaluation as mistakes")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(in.Selection.flags()) > 0 {
 			return in.Args(cmd, args)
