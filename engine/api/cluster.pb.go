@@ -332,9 +332,10 @@ type PlanRequest struct {
 	Bundle        *Bundle                `protobuf:"bytes,1,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	ParamsJson    string                 `protobuf:"bytes,2,opt,name=params_json,json=paramsJson,proto3" json:"params_json,omitempty"`
 	Secrets       []*GivenSecret         `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
-	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`   // one for each build of the playbook
-	Refresh       []string               `protobuf:"bytes,5,rep,name=refresh,proto3" json:"refresh,omitempty"` // as in ApplyRequest
-	Prune         []string               `protobuf:"bytes,6,rep,name=prune,proto3" json:"prune,omitempty"`     // likewise
+	Builds        []*BuiltImages         `protobuf:"bytes,4,rep,name=builds,proto3" json:"builds,omitempty"`     // one for each build of the playbook
+	Refresh       []string               `protobuf:"bytes,5,rep,name=refresh,proto3" json:"refresh,omitempty"`   // as in ApplyRequest
+	Prune         []string               `protobuf:"bytes,6,rep,name=prune,proto3" json:"prune,omitempty"`       // likewise
+	Checkout      *Checkout              `protobuf:"bytes,7,opt,name=checkout,proto3" json:"checkout,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -407,6 +408,13 @@ func (x *PlanRequest) GetRefresh() []string {
 func (x *PlanRequest) GetPrune() []string {
 	if x != nil {
 		return x.Prune
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetCheckout() *Checkout {
+	if x != nil {
+		return x.Checkout
 	}
 	return nil
 }
@@ -1200,7 +1208,7 @@ type ApplyRequest struct {
 	// changes, nothing is changed and the response lists them. It implies guard_data. The name stays for compatibility.
 	Confirm bool           `protobuf:"varint,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	Keep    bool           `protobuf:"varint,9,opt,name=keep,proto3" json:"keep,omitempty"`        // keep the stack's current parameters and replica counts
-	Replace bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name
+	Replace bool           `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"` // even if the stack was deployed from a file with another name, or from another checkout
 	Secrets []*GivenSecret `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`  // of those with a source; without one, a secret keeps its value
 	Builds  []*BuiltImages `protobuf:"bytes,12,rep,name=builds,proto3" json:"builds,omitempty"`    // one for each build of the playbook
 	Source  *Source        `protobuf:"bytes,13,opt,name=source,proto3" json:"source,omitempty"`    // long texts are truncated
@@ -1213,7 +1221,12 @@ type ApplyRequest struct {
 	Refresh []string `protobuf:"bytes,17,rep,name=refresh,proto3" json:"refresh,omitempty"`
 	// Files or folders in the writable folders of a Compose project, each as SERVICE:PATH. Deployed files that the bundle
 	// lacks are only deleted there; elsewhere, the release keeps them. Engines before command set 14 ignore it.
-	Prune         []string `protobuf:"bytes,18,rep,name=prune,proto3" json:"prune,omitempty"`
+	Prune []string `protobuf:"bytes,18,rep,name=prune,proto3" json:"prune,omitempty"`
+	// If it differs from the stack's, the release gets a warning. It is refused without `replace` if it is from another
+	// repository and keeps none of the services. Engines before command set 14 ignore it.
+	Checkout *Checkout `protobuf:"bytes,19,opt,name=checkout,proto3" json:"checkout,omitempty"`
+	// Instead of that warning or refusal, nothing is changed, and the response has `replacement`.
+	GuardCheckout bool `protobuf:"varint,20,opt,name=guard_checkout,json=guardCheckout,proto3" json:"guard_checkout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1367,6 +1380,20 @@ func (x *ApplyRequest) GetPrune() []string {
 	return nil
 }
 
+func (x *ApplyRequest) GetCheckout() *Checkout {
+	if x != nil {
+		return x.Checkout
+	}
+	return nil
+}
+
+func (x *ApplyRequest) GetGuardCheckout() bool {
+	if x != nil {
+		return x.GuardCheckout
+	}
+	return false
+}
+
 type ApplyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stack         string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -1386,6 +1413,7 @@ type ApplyResponse struct {
 	Source        *Source                `protobuf:"bytes,15,opt,name=source,proto3" json:"source,omitempty"`                        // what the new release records, or would; unset if nothing changes
 	Pace          string                 `protobuf:"bytes,16,opt,name=pace,proto3" json:"pace,omitempty"`                            // of a rollback, as in Release
 	Detached      []*DetachedData        `protobuf:"bytes,18,rep,name=detached,proto3" json:"detached,omitempty"`                    // as in Plan; only Apply measures sizes
+	Replacement   string                 `protobuf:"bytes,19,opt,name=replacement,proto3" json:"replacement,omitempty"`              // with `unconfirmed`: why the playbook may not be meant for this stack
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1537,6 +1565,13 @@ func (x *ApplyResponse) GetDetached() []*DetachedData {
 		return x.Detached
 	}
 	return nil
+}
+
+func (x *ApplyResponse) GetReplacement() string {
+	if x != nil {
+		return x.Replacement
+	}
+	return ""
 }
 
 // ResolvedImage is an image tag and its digest at the time of a release.
@@ -5136,9 +5171,13 @@ type RollbackStackRequest struct {
 	Release uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // 0: the newest earlier one that succeeded and declares something else
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
-	Confirm       bool   `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Data          bool   `protobuf:"varint,4,opt,name=data,proto3" json:"data,omitempty"` // volumes return to their snapshots from before the releases that are undone
-	Pace          string `protobuf:"bytes,5,opt,name=pace,proto3" json:"pace,omitempty"`  // as in Release; empty: policy
+	Confirm bool   `protobuf:"varint,3,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Data    bool   `protobuf:"varint,4,opt,name=data,proto3" json:"data,omitempty"` // volumes return to their snapshots from before the releases that are undone
+	Pace    string `protobuf:"bytes,5,opt,name=pace,proto3" json:"pace,omitempty"`  // as in Release; empty: policy
+	// The stack's secrets return to their values in the target. By default, only a release that has changed nothing but
+	// values which orch has made secrets by itself is undone. Engines before command set 14 keep all values.
+	Secrets       bool `protobuf:"varint,6,opt,name=secrets,proto3" json:"secrets,omitempty"`
+	KeepSecrets   bool `protobuf:"varint,7,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // no value goes back, not even by default; it excludes `secrets`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5206,6 +5245,20 @@ func (x *RollbackStackRequest) GetPace() string {
 		return x.Pace
 	}
 	return ""
+}
+
+func (x *RollbackStackRequest) GetSecrets() bool {
+	if x != nil {
+		return x.Secrets
+	}
+	return false
+}
+
+func (x *RollbackStackRequest) GetKeepSecrets() bool {
+	if x != nil {
+		return x.KeepSecrets
+	}
+	return false
 }
 
 type ScaleServiceRequest struct {
@@ -5494,7 +5547,9 @@ type RollbackServiceRequest struct {
 	// Despite its name, true makes it a dry run: nothing is changed, and the response says what would be. The name stays
 	// for compatibility.
 	Confirm       bool   `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	Pace          string `protobuf:"bytes,3,opt,name=pace,proto3" json:"pace,omitempty"` // as in Release; empty: policy
+	Pace          string `protobuf:"bytes,3,opt,name=pace,proto3" json:"pace,omitempty"`                                   // as in Release; empty: policy
+	Secrets       bool   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                            // as in RollbackStackRequest, for those that the service uses
+	KeepSecrets   bool   `protobuf:"varint,5,opt,name=keep_secrets,json=keepSecrets,proto3" json:"keep_secrets,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5548,6 +5603,20 @@ func (x *RollbackServiceRequest) GetPace() string {
 		return x.Pace
 	}
 	return ""
+}
+
+func (x *RollbackServiceRequest) GetSecrets() bool {
+	if x != nil {
+		return x.Secrets
+	}
+	return false
+}
+
+func (x *RollbackServiceRequest) GetKeepSecrets() bool {
+	if x != nil {
+		return x.KeepSecrets
+	}
+	return false
 }
 
 type RemoveServiceRequest struct {
@@ -12383,7 +12452,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x120\n" +
 	"\x05heard\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05heard\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
-	"\x06damage\x18\t \x01(\tR\x06damage\"\xe5\x01\n" +
+	"\x06damage\x18\t \x01(\tR\x06damage\"\x94\x02\n" +
 	"\vPlanRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -12391,7 +12460,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\asecrets\x18\x03 \x03(\v2\x14.orch.v1.GivenSecretR\asecrets\x12,\n" +
 	"\x06builds\x18\x04 \x03(\v2\x14.orch.v1.BuiltImagesR\x06builds\x12\x18\n" +
 	"\arefresh\x18\x05 \x03(\tR\arefresh\x12\x14\n" +
-	"\x05prune\x18\x06 \x03(\tR\x05prune\"1\n" +
+	"\x05prune\x18\x06 \x03(\tR\x05prune\x12-\n" +
+	"\bcheckout\x18\a \x01(\v2\x11.orch.v1.CheckoutR\bcheckout\"1\n" +
 	"\fPlanResponse\x12!\n" +
 	"\x04plan\x18\x01 \x01(\v2\r.orch.v1.PlanR\x04plan\"\xa8\x06\n" +
 	"\x04Plan\x12\x14\n" +
@@ -12465,7 +12535,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\bhold_why\x18\x05 \x01(\tR\aholdWhy\x12\x1f\n" +
 	"\vawaits_data\x18\x06 \x01(\bR\n" +
 	"awaitsData\x12\x16\n" +
-	"\x06advice\x18\a \x01(\tR\x06advice\"\xb4\x04\n" +
+	"\x06advice\x18\a \x01(\tR\x06advice\"\x8a\x05\n" +
 	"\fApplyRequest\x12'\n" +
 	"\x06bundle\x18\x01 \x01(\v2\x0f.orch.v1.BundleR\x06bundle\x12\x1f\n" +
 	"\vparams_json\x18\x02 \x01(\tR\n" +
@@ -12486,7 +12556,9 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"guard_data\x18\x0f \x01(\bR\tguardData\x12\x19\n" +
 	"\bno_start\x18\x10 \x01(\bR\anoStart\x12\x18\n" +
 	"\arefresh\x18\x11 \x03(\tR\arefresh\x12\x14\n" +
-	"\x05prune\x18\x12 \x03(\tR\x05prune\"\xe9\x04\n" +
+	"\x05prune\x18\x12 \x03(\tR\x05prune\x12-\n" +
+	"\bcheckout\x18\x13 \x01(\v2\x11.orch.v1.CheckoutR\bcheckout\x12%\n" +
+	"\x0eguard_checkout\x18\x14 \x01(\bR\rguardCheckout\"\x8b\x05\n" +
 	"\rApplyResponse\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
@@ -12506,7 +12578,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\tsnapshots\x18\x0e \x03(\v2\x0f.orch.v1.VolumeR\tsnapshots\x12'\n" +
 	"\x06source\x18\x0f \x01(\v2\x0f.orch.v1.SourceR\x06source\x12\x12\n" +
 	"\x04pace\x18\x10 \x01(\tR\x04pace\x121\n" +
-	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\"\x8d\x01\n" +
+	"\bdetached\x18\x12 \x03(\v2\x15.orch.v1.DetachedDataR\bdetached\x12 \n" +
+	"\vreplacement\x18\x13 \x01(\tR\vreplacement\"\x8d\x01\n" +
 	"\rResolvedImage\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12\x1a\n" +
 	"\bresolved\x18\x02 \x01(\tR\bresolved\x12\x12\n" +
@@ -12833,13 +12906,15 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\".\n" +
 	"\x10SetStackResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\x88\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xc5\x01\n" +
 	"\x14RollbackStackRequest\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x18\n" +
 	"\aconfirm\x18\x03 \x01(\bR\aconfirm\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\bR\x04data\x12\x12\n" +
-	"\x04pace\x18\x05 \x01(\tR\x04pace\"\xf9\x01\n" +
+	"\x04pace\x18\x05 \x01(\tR\x04pace\x12\x18\n" +
+	"\asecrets\x18\x06 \x01(\bR\asecrets\x12!\n" +
+	"\fkeep_secrets\x18\a \x01(\bR\vkeepSecrets\"\xf9\x01\n" +
 	"\x13ScaleServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\x05R\breplicas\x12:\n" +
@@ -12864,11 +12939,13 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x06values\x18\t \x03(\v2\x15.orch.v1.ValueHistoryR\x06valuesB\a\n" +
 	"\x05_wish\"1\n" +
 	"\x15RestartServiceRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"`\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"\x9d\x01\n" +
 	"\x16RollbackServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x12\n" +
-	"\x04pace\x18\x03 \x01(\tR\x04pace\"F\n" +
+	"\x04pace\x18\x03 \x01(\tR\x04pace\x12\x18\n" +
+	"\asecrets\x18\x04 \x01(\bR\asecrets\x12!\n" +
+	"\fkeep_secrets\x18\x05 \x01(\bR\vkeepSecrets\"F\n" +
 	"\x14RemoveServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\\\n" +
@@ -13768,111 +13845,112 @@ var file_engine_api_cluster_proto_goTypes = []any{
 	(*Bundle)(nil),                          // 208: orch.v1.Bundle
 	(*GivenSecret)(nil),                     // 209: orch.v1.GivenSecret
 	(*BuiltImages)(nil),                     // 210: orch.v1.BuiltImages
-	(*Change)(nil),                          // 211: orch.v1.Change
-	(*StackSpec)(nil),                       // 212: orch.v1.StackSpec
-	(*Reach)(nil),                           // 213: orch.v1.Reach
-	(*Source)(nil),                          // 214: orch.v1.Source
-	(*Image)(nil),                           // 215: orch.v1.Image
-	(*Op)(nil),                              // 216: orch.v1.Op
-	(*Volume)(nil),                          // 217: orch.v1.Volume
-	(*HealthVerdict)(nil),                   // 218: orch.v1.HealthVerdict
-	(*ChangeVerdict)(nil),                   // 219: orch.v1.ChangeVerdict
-	(*Rollout)(nil),                         // 220: orch.v1.Rollout
-	(*PortSpec)(nil),                        // 221: orch.v1.PortSpec
-	(*AutoscaleSpec)(nil),                   // 222: orch.v1.AutoscaleSpec
-	(*ServiceProblem)(nil),                  // 223: orch.v1.ServiceProblem
-	(*Advice)(nil),                          // 224: orch.v1.Advice
-	(*AdviceStep)(nil),                      // 225: orch.v1.AdviceStep
-	(*Release)(nil),                         // 226: orch.v1.Release
-	(*Task)(nil),                            // 227: orch.v1.Task
-	(*SidecarStatus)(nil),                   // 228: orch.v1.SidecarStatus
-	(*Node)(nil),                            // 229: orch.v1.Node
-	(*Network)(nil),                         // 230: orch.v1.Network
-	(*Finding)(nil),                         // 231: orch.v1.Finding
-	(*Backup)(nil),                          // 232: orch.v1.Backup
-	(*Replay)(nil),                          // 233: orch.v1.Replay
-	(*VolumeWork)(nil),                      // 234: orch.v1.VolumeWork
-	(*BackupWork)(nil),                      // 235: orch.v1.BackupWork
-	(*Service)(nil),                         // 236: orch.v1.Service
-	(*Slot)(nil),                            // 237: orch.v1.Slot
-	(*Scale)(nil),                           // 238: orch.v1.Scale
-	(*Load)(nil),                            // 239: orch.v1.Load
-	(*LoadHistory)(nil),                     // 240: orch.v1.LoadHistory
-	(*ValueHistory)(nil),                    // 241: orch.v1.ValueHistory
-	(*JobPolicy)(nil),                       // 242: orch.v1.JobPolicy
-	(*JobRun)(nil),                          // 243: orch.v1.JobRun
-	(*LogFilter)(nil),                       // 244: orch.v1.LogFilter
-	(*ConfigSpec)(nil),                      // 245: orch.v1.ConfigSpec
-	(*FieldChange)(nil),                     // 246: orch.v1.FieldChange
-	(*SecretValue)(nil),                     // 247: orch.v1.SecretValue
-	(*SecretRotation)(nil),                  // 248: orch.v1.SecretRotation
-	(*NodeCleanup)(nil),                     // 249: orch.v1.NodeCleanup
-	(*PublicAddress)(nil),                   // 250: orch.v1.PublicAddress
-	(*Phrase)(nil),                          // 251: orch.v1.Phrase
-	(*Peer)(nil),                            // 252: orch.v1.Peer
-	(*LoginSettings)(nil),                   // 253: orch.v1.LoginSettings
-	(*Allowance)(nil),                       // 254: orch.v1.Allowance
-	(*CiRule)(nil),                          // 255: orch.v1.CiRule
-	(*Operator)(nil),                        // 256: orch.v1.Operator
-	(*RouteSpec)(nil),                       // 257: orch.v1.RouteSpec
-	(*Maintenance)(nil),                     // 258: orch.v1.Maintenance
-	(*AuditEntry)(nil),                      // 259: orch.v1.AuditEntry
-	(*Webhook)(nil),                         // 260: orch.v1.Webhook
-	(*RouteSettings)(nil),                   // 261: orch.v1.RouteSettings
-	(*Issuer)(nil),                          // 262: orch.v1.Issuer
-	(*AcmeDirectory)(nil),                   // 263: orch.v1.AcmeDirectory
-	(*DnsSettings)(nil),                     // 264: orch.v1.DnsSettings
-	(*Tracing)(nil),                         // 265: orch.v1.Tracing
-	(*NodeUsage)(nil),                       // 266: orch.v1.NodeUsage
-	(*FindImagesRequest)(nil),               // 267: orch.v1.FindImagesRequest
-	(*BeginPushRequest)(nil),                // 268: orch.v1.BeginPushRequest
-	(*PushLayerRequest)(nil),                // 269: orch.v1.PushLayerRequest
-	(*CommitImageRequest)(nil),              // 270: orch.v1.CommitImageRequest
-	(*ListImagesRequest)(nil),               // 271: orch.v1.ListImagesRequest
-	(*PlanImagePruneRequest)(nil),           // 272: orch.v1.PlanImagePruneRequest
-	(*PruneImagesRequest)(nil),              // 273: orch.v1.PruneImagesRequest
-	(*PutRegistryLoginRequest)(nil),         // 274: orch.v1.PutRegistryLoginRequest
-	(*ListRegistryLoginsRequest)(nil),       // 275: orch.v1.ListRegistryLoginsRequest
-	(*DeleteRegistryLoginRequest)(nil),      // 276: orch.v1.DeleteRegistryLoginRequest
-	(*PutBackupTargetRequest)(nil),          // 277: orch.v1.PutBackupTargetRequest
-	(*ListBackupTargetsRequest)(nil),        // 278: orch.v1.ListBackupTargetsRequest
-	(*DeleteBackupTargetRequest)(nil),       // 279: orch.v1.DeleteBackupTargetRequest
-	(*GetRecoveryKeyRequest)(nil),           // 280: orch.v1.GetRecoveryKeyRequest
-	(*ListBackupsRequest)(nil),              // 281: orch.v1.ListBackupsRequest
-	(*RunBackupRequest)(nil),                // 282: orch.v1.RunBackupRequest
-	(*CancelBackupRequest)(nil),             // 283: orch.v1.CancelBackupRequest
-	(*WatchBackupRunRequest)(nil),           // 284: orch.v1.WatchBackupRunRequest
-	(*DeleteBackupsRequest)(nil),            // 285: orch.v1.DeleteBackupsRequest
-	(*TunnelFrame)(nil),                     // 286: orch.v1.TunnelFrame
-	(*OpenTunnelRequest)(nil),               // 287: orch.v1.OpenTunnelRequest
-	(*AcknowledgeProblemRequest)(nil),       // 288: orch.v1.AcknowledgeProblemRequest
-	(*WithdrawAcknowledgementRequest)(nil),  // 289: orch.v1.WithdrawAcknowledgementRequest
-	(*ListAcknowledgementsRequest)(nil),     // 290: orch.v1.ListAcknowledgementsRequest
-	(*FindImagesResponse)(nil),              // 291: orch.v1.FindImagesResponse
-	(*BeginPushResponse)(nil),               // 292: orch.v1.BeginPushResponse
-	(*PushLayerResponse)(nil),               // 293: orch.v1.PushLayerResponse
-	(*CommitImageResponse)(nil),             // 294: orch.v1.CommitImageResponse
-	(*ListImagesResponse)(nil),              // 295: orch.v1.ListImagesResponse
-	(*PlanImagePruneResponse)(nil),          // 296: orch.v1.PlanImagePruneResponse
-	(*PruneImagesResponse)(nil),             // 297: orch.v1.PruneImagesResponse
-	(*PutRegistryLoginResponse)(nil),        // 298: orch.v1.PutRegistryLoginResponse
-	(*ListRegistryLoginsResponse)(nil),      // 299: orch.v1.ListRegistryLoginsResponse
-	(*DeleteRegistryLoginResponse)(nil),     // 300: orch.v1.DeleteRegistryLoginResponse
-	(*PutBackupTargetResponse)(nil),         // 301: orch.v1.PutBackupTargetResponse
-	(*ListBackupTargetsResponse)(nil),       // 302: orch.v1.ListBackupTargetsResponse
-	(*DeleteBackupTargetResponse)(nil),      // 303: orch.v1.DeleteBackupTargetResponse
-	(*GetRecoveryKeyResponse)(nil),          // 304: orch.v1.GetRecoveryKeyResponse
-	(*ListBackupsResponse)(nil),             // 305: orch.v1.ListBackupsResponse
-	(*RunBackupResponse)(nil),               // 306: orch.v1.RunBackupResponse
-	(*CancelBackupResponse)(nil),            // 307: orch.v1.CancelBackupResponse
-	(*BackupRunStatus)(nil),                 // 308: orch.v1.BackupRunStatus
-	(*DeleteBackupsResponse)(nil),           // 309: orch.v1.DeleteBackupsResponse
-	(*LogBatch)(nil),                        // 310: orch.v1.LogBatch
-	(*OpenTunnelResponse)(nil),              // 311: orch.v1.OpenTunnelResponse
-	(*AcknowledgeProblemResponse)(nil),      // 312: orch.v1.AcknowledgeProblemResponse
-	(*WithdrawAcknowledgementResponse)(nil), // 313: orch.v1.WithdrawAcknowledgementResponse
-	(*ListAcknowledgementsResponse)(nil),    // 314: orch.v1.ListAcknowledgementsResponse
-	(*Membership)(nil),                      // 315: orch.v1.Membership
+	(*Checkout)(nil),                        // 211: orch.v1.Checkout
+	(*Change)(nil),                          // 212: orch.v1.Change
+	(*StackSpec)(nil),                       // 213: orch.v1.StackSpec
+	(*Reach)(nil),                           // 214: orch.v1.Reach
+	(*Source)(nil),                          // 215: orch.v1.Source
+	(*Image)(nil),                           // 216: orch.v1.Image
+	(*Op)(nil),                              // 217: orch.v1.Op
+	(*Volume)(nil),                          // 218: orch.v1.Volume
+	(*HealthVerdict)(nil),                   // 219: orch.v1.HealthVerdict
+	(*ChangeVerdict)(nil),                   // 220: orch.v1.ChangeVerdict
+	(*Rollout)(nil),                         // 221: orch.v1.Rollout
+	(*PortSpec)(nil),                        // 222: orch.v1.PortSpec
+	(*AutoscaleSpec)(nil),                   // 223: orch.v1.AutoscaleSpec
+	(*ServiceProblem)(nil),                  // 224: orch.v1.ServiceProblem
+	(*Advice)(nil),                          // 225: orch.v1.Advice
+	(*AdviceStep)(nil),                      // 226: orch.v1.AdviceStep
+	(*Release)(nil),                         // 227: orch.v1.Release
+	(*Task)(nil),                            // 228: orch.v1.Task
+	(*SidecarStatus)(nil),                   // 229: orch.v1.SidecarStatus
+	(*Node)(nil),                            // 230: orch.v1.Node
+	(*Network)(nil),                         // 231: orch.v1.Network
+	(*Finding)(nil),                         // 232: orch.v1.Finding
+	(*Backup)(nil),                          // 233: orch.v1.Backup
+	(*Replay)(nil),                          // 234: orch.v1.Replay
+	(*VolumeWork)(nil),                      // 235: orch.v1.VolumeWork
+	(*BackupWork)(nil),                      // 236: orch.v1.BackupWork
+	(*Service)(nil),                         // 237: orch.v1.Service
+	(*Slot)(nil),                            // 238: orch.v1.Slot
+	(*Scale)(nil),                           // 239: orch.v1.Scale
+	(*Load)(nil),                            // 240: orch.v1.Load
+	(*LoadHistory)(nil),                     // 241: orch.v1.LoadHistory
+	(*ValueHistory)(nil),                    // 242: orch.v1.ValueHistory
+	(*JobPolicy)(nil),                       // 243: orch.v1.JobPolicy
+	(*JobRun)(nil),                          // 244: orch.v1.JobRun
+	(*LogFilter)(nil),                       // 245: orch.v1.LogFilter
+	(*ConfigSpec)(nil),                      // 246: orch.v1.ConfigSpec
+	(*FieldChange)(nil),                     // 247: orch.v1.FieldChange
+	(*SecretValue)(nil),                     // 248: orch.v1.SecretValue
+	(*SecretRotation)(nil),                  // 249: orch.v1.SecretRotation
+	(*NodeCleanup)(nil),                     // 250: orch.v1.NodeCleanup
+	(*PublicAddress)(nil),                   // 251: orch.v1.PublicAddress
+	(*Phrase)(nil),                          // 252: orch.v1.Phrase
+	(*Peer)(nil),                            // 253: orch.v1.Peer
+	(*LoginSettings)(nil),                   // 254: orch.v1.LoginSettings
+	(*Allowance)(nil),                       // 255: orch.v1.Allowance
+	(*CiRule)(nil),                          // 256: orch.v1.CiRule
+	(*Operator)(nil),                        // 257: orch.v1.Operator
+	(*RouteSpec)(nil),                       // 258: orch.v1.RouteSpec
+	(*Maintenance)(nil),                     // 259: orch.v1.Maintenance
+	(*AuditEntry)(nil),                      // 260: orch.v1.AuditEntry
+	(*Webhook)(nil),                         // 261: orch.v1.Webhook
+	(*RouteSettings)(nil),                   // 262: orch.v1.RouteSettings
+	(*Issuer)(nil),                          // 263: orch.v1.Issuer
+	(*AcmeDirectory)(nil),                   // 264: orch.v1.AcmeDirectory
+	(*DnsSettings)(nil),                     // 265: orch.v1.DnsSettings
+	(*Tracing)(nil),                         // 266: orch.v1.Tracing
+	(*NodeUsage)(nil),                       // 267: orch.v1.NodeUsage
+	(*FindImagesRequest)(nil),               // 268: orch.v1.FindImagesRequest
+	(*BeginPushRequest)(nil),                // 269: orch.v1.BeginPushRequest
+	(*PushLayerRequest)(nil),                // 270: orch.v1.PushLayerRequest
+	(*CommitImageRequest)(nil),              // 271: orch.v1.CommitImageRequest
+	(*ListImagesRequest)(nil),               // 272: orch.v1.ListImagesRequest
+	(*PlanImagePruneRequest)(nil),           // 273: orch.v1.PlanImagePruneRequest
+	(*PruneImagesRequest)(nil),              // 274: orch.v1.PruneImagesRequest
+	(*PutRegistryLoginRequest)(nil),         // 275: orch.v1.PutRegistryLoginRequest
+	(*ListRegistryLoginsRequest)(nil),       // 276: orch.v1.ListRegistryLoginsRequest
+	(*DeleteRegistryLoginRequest)(nil),      // 277: orch.v1.DeleteRegistryLoginRequest
+	(*PutBackupTargetRequest)(nil),          // 278: orch.v1.PutBackupTargetRequest
+	(*ListBackupTargetsRequest)(nil),        // 279: orch.v1.ListBackupTargetsRequest
+	(*DeleteBackupTargetRequest)(nil),       // 280: orch.v1.DeleteBackupTargetRequest
+	(*GetRecoveryKeyRequest)(nil),           // 281: orch.v1.GetRecoveryKeyRequest
+	(*ListBackupsRequest)(nil),              // 282: orch.v1.ListBackupsRequest
+	(*RunBackupRequest)(nil),                // 283: orch.v1.RunBackupRequest
+	(*CancelBackupRequest)(nil),             // 284: orch.v1.CancelBackupRequest
+	(*WatchBackupRunRequest)(nil),           // 285: orch.v1.WatchBackupRunRequest
+	(*DeleteBackupsRequest)(nil),            // 286: orch.v1.DeleteBackupsRequest
+	(*TunnelFrame)(nil),                     // 287: orch.v1.TunnelFrame
+	(*OpenTunnelRequest)(nil),               // 288: orch.v1.OpenTunnelRequest
+	(*AcknowledgeProblemRequest)(nil),       // 289: orch.v1.AcknowledgeProblemRequest
+	(*WithdrawAcknowledgementRequest)(nil),  // 290: orch.v1.WithdrawAcknowledgementRequest
+	(*ListAcknowledgementsRequest)(nil),     // 291: orch.v1.ListAcknowledgementsRequest
+	(*FindImagesResponse)(nil),              // 292: orch.v1.FindImagesResponse
+	(*BeginPushResponse)(nil),               // 293: orch.v1.BeginPushResponse
+	(*PushLayerResponse)(nil),               // 294: orch.v1.PushLayerResponse
+	(*CommitImageResponse)(nil),             // 295: orch.v1.CommitImageResponse
+	(*ListImagesResponse)(nil),              // 296: orch.v1.ListImagesResponse
+	(*PlanImagePruneResponse)(nil),          // 297: orch.v1.PlanImagePruneResponse
+	(*PruneImagesResponse)(nil),             // 298: orch.v1.PruneImagesResponse
+	(*PutRegistryLoginResponse)(nil),        // 299: orch.v1.PutRegistryLoginResponse
+	(*ListRegistryLoginsResponse)(nil),      // 300: orch.v1.ListRegistryLoginsResponse
+	(*DeleteRegistryLoginResponse)(nil),     // 301: orch.v1.DeleteRegistryLoginResponse
+	(*PutBackupTargetResponse)(nil),         // 302: orch.v1.PutBackupTargetResponse
+	(*ListBackupTargetsResponse)(nil),       // 303: orch.v1.ListBackupTargetsResponse
+	(*DeleteBackupTargetResponse)(nil),      // 304: orch.v1.DeleteBackupTargetResponse
+	(*GetRecoveryKeyResponse)(nil),          // 305: orch.v1.GetRecoveryKeyResponse
+	(*ListBackupsResponse)(nil),             // 306: orch.v1.ListBackupsResponse
+	(*RunBackupResponse)(nil),               // 307: orch.v1.RunBackupResponse
+	(*CancelBackupResponse)(nil),            // 308: orch.v1.CancelBackupResponse
+	(*BackupRunStatus)(nil),                 // 309: orch.v1.BackupRunStatus
+	(*DeleteBackupsResponse)(nil),           // 310: orch.v1.DeleteBackupsResponse
+	(*LogBatch)(nil),                        // 311: orch.v1.LogBatch
+	(*OpenTunnelResponse)(nil),              // 312: orch.v1.OpenTunnelResponse
+	(*AcknowledgeProblemResponse)(nil),      // 313: orch.v1.AcknowledgeProblemResponse
+	(*WithdrawAcknowledgementResponse)(nil), // 314: orch.v1.WithdrawAcknowledgementResponse
+	(*ListAcknowledgementsResponse)(nil),    // 315: orch.v1.ListAcknowledgementsResponse
+	(*Membership)(nil),                      // 316: orch.v1.Membership
 }
 var file_engine_api_cluster_proto_depIdxs = []int32{
 	205, // 0: orch.v1.InfoResponse.cluster:type_name -> orch.v1.Cluster
@@ -13883,431 +13961,433 @@ var file_engine_api_cluster_proto_depIdxs = []int32{
 	208, // 5: orch.v1.PlanRequest.bundle:type_name -> orch.v1.Bundle
 	209, // 6: orch.v1.PlanRequest.secrets:type_name -> orch.v1.GivenSecret
 	210, // 7: orch.v1.PlanRequest.builds:type_name -> orch.v1.BuiltImages
-	5,   // 8: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
-	211, // 9: orch.v1.Plan.changes:type_name -> orch.v1.Change
-	212, // 10: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
-	10,  // 11: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
-	11,  // 12: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
-	14,  // 13: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
-	9,   // 14: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
-	8,   // 15: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
-	213, // 16: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
-	214, // 17: orch.v1.Plan.source:type_name -> orch.v1.Source
-	214, // 18: orch.v1.Plan.base_source:type_name -> orch.v1.Source
-	6,   // 19: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
-	7,   // 20: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
-	215, // 21: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
-	216, // 22: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
-	206, // 23: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
-	208, // 24: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
-	14,  // 25: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
-	209, // 26: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
-	210, // 27: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
-	214, // 28: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
-	211, // 29: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
-	14,  // 30: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
-	9,   // 31: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
-	207, // 32: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
-	217, // 33: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
-	214, // 34: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
-	6,   // 35: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
-	17,  // 36: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
-	217, // 37: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
-	207, // 38: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
-	218, // 39: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
-	219, // 40: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
-	220, // 41: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
-	221, // 42: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
-	207, // 43: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
-	207, // 44: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
-	207, // 45: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
-	189, // 46: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
-	222, // 47: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
-	19,  // 48: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
-	190, // 49: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
-	18,  // 50: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
-	223, // 51: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
-	218, // 52: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
-	219, // 53: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
-	224, // 54: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
-	225, // 55: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
-	16,  // 56: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
-	226, // 57: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
-	227, // 58: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
-	191, // 59: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
-	192, // 60: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
-	26,  // 61: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
-	193, // 62: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
-	207, // 63: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
-	207, // 64: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
-	228, // 65: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
-	16,  // 66: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
-	229, // 67: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
-	194, // 68: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
-	195, // 69: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
-	196, // 70: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
-	197, // 71: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
-	37,  // 72: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
-	230, // 73: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
-	38,  // 74: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
-	38,  // 75: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
-	231, // 76: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
-	223, // 77: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
-	45,  // 78: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
-	198, // 79: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
-	217, // 80: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
-	225, // 81: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
-	224, // 82: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
-	207, // 83: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
-	217, // 84: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
-	217, // 85: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
-	206, // 86: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
-	45,  // 87: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
-	217, // 88: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
-	207, // 89: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
-	52,  // 90: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
-	56,  // 91: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
-	55,  // 92: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
-	232, // 93: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
-	207, // 94: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
-	233, // 95: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
-	217, // 96: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
-	234, // 97: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
-	235, // 98: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
-	236, // 99: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
-	17,  // 100: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
-	237, // 101: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
-	227, // 102: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
-	220, // 103: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
-	199, // 104: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
-	222, // 105: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
-	238, // 106: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
-	239, // 107: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
-	207, // 108: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
-	240, // 109: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
-	241, // 110: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
-	74,  // 111: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
-	242, // 112: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
-	243, // 113: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
-	243, // 114: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
-	207, // 115: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
-	243, // 116: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
-	220, // 117: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
-	17,  // 118: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
-	207, // 119: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
-	207, // 120: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
-	84,  // 121: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
-	85,  // 122: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
-	81,  // 123: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
-	214, // 124: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
-	214, // 125: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
-	216, // 126: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
-	206, // 127: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
-	207, // 128: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	244, // 129: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
-	11,  // 130: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
-	206, // 131: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
-	93,  // 132: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
-	93,  // 133: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
-	94,  // 134: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
-	17,  // 135: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
-	97,  // 136: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
-	98,  // 137: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
-	227, // 138: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
-	200, // 139: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
-	99,  // 140: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
-	208, // 141: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
-	104, // 142: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
-	245, // 143: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
-	207, // 144: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
-	246, // 145: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
-	207, // 146: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
-	214, // 147: orch.v1.Event.source:type_name -> orch.v1.Source
-	107, // 148: orch.v1.Event.follows:type_name -> orch.v1.Event
-	247, // 149: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
-	13,  // 150: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
-	248, // 151: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
-	248, // 152: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
-	201, // 153: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
-	249, // 154: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
-	229, // 155: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
-	227, // 156: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
-	2,   // 157: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
-	202, // 158: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
-	250, // 159: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
-	229, // 160: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
-	132, // 161: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
-	203, // 162: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
-	251, // 163: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
-	206, // 164: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
-	252, // 165: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
-	207, // 166: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	204, // 167: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
-	206, // 168: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
-	252, // 169: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
-	253, // 170: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
-	253, // 171: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
-	252, // 172: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
-	206, // 173: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
-	254, // 174: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
-	255, // 175: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
-	255, // 176: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
-	256, // 177: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
-	166, // 178: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
-	257, // 179: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
-	167, // 180: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
-	258, // 181: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
-	207, // 182: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
-	207, // 183: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
-	207, // 184: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
-	259, // 185: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
-	260, // 186: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
-	261, // 187: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
-	262, // 188: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
-	263, // 189: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
-	264, // 190: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
-	265, // 191: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
-	224, // 192: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
-	266, // 193: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
-	0,   // 194: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
-	3,   // 195: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
-	12,  // 196: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
-	267, // 197: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
-	268, // 198: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
-	269, // 199: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
-	270, // 200: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
-	271, // 201: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
-	272, // 202: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
-	273, // 203: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
-	274, // 204: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
-	275, // 205: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
-	276, // 206: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
-	15,  // 207: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
-	20,  // 208: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
-	22,  // 209: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
-	24,  // 210: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
-	27,  // 211: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
-	29,  // 212: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
-	31,  // 213: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
-	33,  // 214: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
-	35,  // 215: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
-	41,  // 216: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
-	39,  // 217: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
-	43,  // 218: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
-	46,  // 219: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
-	49,  // 220: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 221: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 222: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
-	47,  // 223: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
-	49,  // 224: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
-	51,  // 225: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
-	51,  // 226: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
-	49,  // 227: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
-	49,  // 228: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
-	57,  // 229: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
-	53,  // 230: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
-	53,  // 231: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
-	277, // 232: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
-	278, // 233: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
-	279, // 234: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
-	280, // 235: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
-	281, // 236: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
-	282, // 237: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
-	283, // 238: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
-	284, // 239: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
-	285, // 240: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
-	59,  // 241: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
-	95,  // 242: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
-	100, // 243: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
-	102, // 244: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
-	61,  // 245: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
-	63,  // 246: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
-	64,  // 247: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
-	65,  // 248: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
-	105, // 249: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
-	67,  // 250: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
-	68,  // 251: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
-	69,  // 252: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
-	70,  // 253: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
-	72,  // 254: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
-	75,  // 255: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
-	77,  // 256: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
-	79,  // 257: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
-	82,  // 258: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
-	86,  // 259: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
-	87,  // 260: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
-	106, // 261: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
-	286, // 262: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
-	287, // 263: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
-	108, // 264: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
-	110, // 265: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
-	114, // 266: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
-	112, // 267: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
-	116, // 268: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
-	118, // 269: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
-	120, // 270: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
-	164, // 271: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
-	168, // 272: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
-	170, // 273: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
-	172, // 274: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
-	174, // 275: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
-	176, // 276: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
-	178, // 277: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
-	180, // 278: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
-	288, // 279: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
-	289, // 280: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
-	290, // 281: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
-	184, // 282: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
-	186, // 283: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
-	182, // 284: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
-	124, // 285: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
-	122, // 286: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
-	126, // 287: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
-	89,  // 288: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
-	91,  // 289: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
-	128, // 290: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
-	130, // 291: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
-	133, // 292: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
-	135, // 293: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
-	136, // 294: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
-	138, // 295: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
-	140, // 296: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
-	142, // 297: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
-	158, // 298: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
-	160, // 299: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
-	148, // 300: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
-	143, // 301: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
-	144, // 302: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
-	146, // 303: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
-	150, // 304: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
-	151, // 305: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
-	153, // 306: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
-	154, // 307: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
-	156, // 308: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
-	187, // 309: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
-	162, // 310: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
-	1,   // 311: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
-	4,   // 312: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
-	13,  // 313: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
-	291, // 314: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
-	292, // 315: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
-	293, // 316: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
-	294, // 317: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
-	295, // 318: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
-	296, // 319: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
-	297, // 320: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
-	298, // 321: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
-	299, // 322: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
-	300, // 323: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
-	16,  // 324: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
-	21,  // 325: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
-	23,  // 326: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
-	25,  // 327: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
-	28,  // 328: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
-	30,  // 329: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
-	32,  // 330: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
-	34,  // 331: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
-	36,  // 332: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
-	42,  // 333: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
-	40,  // 334: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
-	44,  // 335: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
-	48,  // 336: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
-	50,  // 337: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 338: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
-	50,  // 339: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
-	13,  // 340: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
-	50,  // 341: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
-	52,  // 342: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
-	52,  // 343: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
-	52,  // 344: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
-	50,  // 345: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
-	58,  // 346: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
-	54,  // 347: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
-	54,  // 348: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
-	301, // 349: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
-	302, // 350: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
-	303, // 351: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
-	304, // 352: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
-	305, // 353: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
-	306, // 354: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
-	307, // 355: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
-	308, // 356: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
-	309, // 357: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
-	60,  // 358: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
-	96,  // 359: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
-	101, // 360: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
-	103, // 361: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
-	62,  // 362: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
-	13,  // 363: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
-	13,  // 364: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
-	66,  // 365: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
-	13,  // 366: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
-	13,  // 367: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
-	13,  // 368: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
-	13,  // 369: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
-	71,  // 370: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
-	73,  // 371: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
-	76,  // 372: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
-	78,  // 373: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
-	80,  // 374: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
-	83,  // 375: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
-	310, // 376: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
-	88,  // 377: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
-	107, // 378: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
-	286, // 379: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
-	311, // 380: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
-	109, // 381: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
-	111, // 382: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
-	115, // 383: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
-	113, // 384: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
-	117, // 385: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
-	119, // 386: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
-	121, // 387: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
-	165, // 388: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
-	169, // 389: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
-	171, // 390: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
-	173, // 391: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
-	175, // 392: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
-	177, // 393: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
-	179, // 394: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
-	181, // 395: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
-	312, // 396: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
-	313, // 397: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
-	314, // 398: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
-	185, // 399: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	185, // 400: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
-	183, // 401: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
-	125, // 402: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
-	123, // 403: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
-	127, // 404: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
-	90,  // 405: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
-	92,  // 406: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
-	129, // 407: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
-	131, // 408: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
-	134, // 409: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
-	315, // 410: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
-	137, // 411: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
-	139, // 412: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
-	141, // 413: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
-	149, // 414: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
-	159, // 415: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
-	161, // 416: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
-	149, // 417: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
-	149, // 418: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
-	145, // 419: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
-	147, // 420: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
-	254, // 421: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
-	152, // 422: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
-	255, // 423: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
-	155, // 424: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
-	157, // 425: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
-	188, // 426: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
-	163, // 427: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
-	311, // [311:428] is the sub-list for method output_type
-	194, // [194:311] is the sub-list for method input_type
-	194, // [194:194] is the sub-list for extension type_name
-	194, // [194:194] is the sub-list for extension extendee
-	0,   // [0:194] is the sub-list for field type_name
+	211, // 8: orch.v1.PlanRequest.checkout:type_name -> orch.v1.Checkout
+	5,   // 9: orch.v1.PlanResponse.plan:type_name -> orch.v1.Plan
+	212, // 10: orch.v1.Plan.changes:type_name -> orch.v1.Change
+	213, // 11: orch.v1.Plan.spec:type_name -> orch.v1.StackSpec
+	10,  // 12: orch.v1.Plan.rollouts:type_name -> orch.v1.PlannedRollout
+	11,  // 13: orch.v1.Plan.tasks:type_name -> orch.v1.PlannedTask
+	14,  // 14: orch.v1.Plan.images:type_name -> orch.v1.ResolvedImage
+	9,   // 15: orch.v1.Plan.volumes:type_name -> orch.v1.PlannedVolume
+	8,   // 16: orch.v1.Plan.builds:type_name -> orch.v1.PlannedBuild
+	214, // 17: orch.v1.Plan.reaches:type_name -> orch.v1.Reach
+	215, // 18: orch.v1.Plan.source:type_name -> orch.v1.Source
+	215, // 19: orch.v1.Plan.base_source:type_name -> orch.v1.Source
+	6,   // 20: orch.v1.Plan.detached:type_name -> orch.v1.DetachedData
+	7,   // 21: orch.v1.DetachedData.copies:type_name -> orch.v1.DetachedCopy
+	216, // 22: orch.v1.PlannedBuild.images:type_name -> orch.v1.Image
+	217, // 23: orch.v1.PlannedRollout.ops:type_name -> orch.v1.Op
+	206, // 24: orch.v1.PlannedRollout.takes:type_name -> google.protobuf.Duration
+	208, // 25: orch.v1.ApplyRequest.bundle:type_name -> orch.v1.Bundle
+	14,  // 26: orch.v1.ApplyRequest.images:type_name -> orch.v1.ResolvedImage
+	209, // 27: orch.v1.ApplyRequest.secrets:type_name -> orch.v1.GivenSecret
+	210, // 28: orch.v1.ApplyRequest.builds:type_name -> orch.v1.BuiltImages
+	215, // 29: orch.v1.ApplyRequest.source:type_name -> orch.v1.Source
+	211, // 30: orch.v1.ApplyRequest.checkout:type_name -> orch.v1.Checkout
+	212, // 31: orch.v1.ApplyResponse.changes:type_name -> orch.v1.Change
+	14,  // 32: orch.v1.ApplyResponse.images:type_name -> orch.v1.ResolvedImage
+	9,   // 33: orch.v1.ApplyResponse.volumes:type_name -> orch.v1.PlannedVolume
+	207, // 34: orch.v1.ApplyResponse.expires_at:type_name -> google.protobuf.Timestamp
+	218, // 35: orch.v1.ApplyResponse.snapshots:type_name -> orch.v1.Volume
+	215, // 36: orch.v1.ApplyResponse.source:type_name -> orch.v1.Source
+	6,   // 37: orch.v1.ApplyResponse.detached:type_name -> orch.v1.DetachedData
+	17,  // 38: orch.v1.StackStatus.services:type_name -> orch.v1.ServiceStatus
+	218, // 39: orch.v1.StackStatus.unowned:type_name -> orch.v1.Volume
+	207, // 40: orch.v1.StackStatus.expires_at:type_name -> google.protobuf.Timestamp
+	219, // 41: orch.v1.StackStatus.health:type_name -> orch.v1.HealthVerdict
+	220, // 42: orch.v1.StackStatus.change:type_name -> orch.v1.ChangeVerdict
+	221, // 43: orch.v1.ServiceStatus.rollout:type_name -> orch.v1.Rollout
+	222, // 44: orch.v1.ServiceStatus.ports:type_name -> orch.v1.PortSpec
+	207, // 45: orch.v1.ServiceStatus.since:type_name -> google.protobuf.Timestamp
+	207, // 46: orch.v1.ServiceStatus.deadline:type_name -> google.protobuf.Timestamp
+	207, // 47: orch.v1.ServiceStatus.monitored_until:type_name -> google.protobuf.Timestamp
+	189, // 48: orch.v1.ServiceStatus.hand_overs:type_name -> orch.v1.ServiceStatus.HandOversEntry
+	223, // 49: orch.v1.ServiceStatus.autoscale:type_name -> orch.v1.AutoscaleSpec
+	19,  // 50: orch.v1.ServiceStatus.next_start:type_name -> orch.v1.NextStart
+	190, // 51: orch.v1.ServiceStatus.conflicts:type_name -> orch.v1.ServiceStatus.ConflictsEntry
+	18,  // 52: orch.v1.ServiceStatus.roles:type_name -> orch.v1.RoleStatus
+	224, // 53: orch.v1.ServiceStatus.problems:type_name -> orch.v1.ServiceProblem
+	219, // 54: orch.v1.ServiceStatus.health:type_name -> orch.v1.HealthVerdict
+	220, // 55: orch.v1.ServiceStatus.change:type_name -> orch.v1.ChangeVerdict
+	225, // 56: orch.v1.ServiceStatus.rollout_advice:type_name -> orch.v1.Advice
+	226, // 57: orch.v1.NextStart.steps:type_name -> orch.v1.AdviceStep
+	16,  // 58: orch.v1.ListStacksResponse.stacks:type_name -> orch.v1.StackStatus
+	227, // 59: orch.v1.ListReleasesResponse.releases:type_name -> orch.v1.Release
+	228, // 60: orch.v1.ListTasksResponse.tasks:type_name -> orch.v1.Task
+	191, // 61: orch.v1.ListTasksResponse.node_names:type_name -> orch.v1.ListTasksResponse.NodeNamesEntry
+	192, // 62: orch.v1.ListTasksResponse.images:type_name -> orch.v1.ListTasksResponse.ImagesEntry
+	26,  // 63: orch.v1.ListTasksResponse.summaries:type_name -> orch.v1.TaskSummary
+	193, // 64: orch.v1.ListTasksResponse.marks:type_name -> orch.v1.ListTasksResponse.MarksEntry
+	207, // 65: orch.v1.TaskSummary.since:type_name -> google.protobuf.Timestamp
+	207, // 66: orch.v1.TaskSummary.deadline:type_name -> google.protobuf.Timestamp
+	229, // 67: orch.v1.TaskSummary.sidecars:type_name -> orch.v1.SidecarStatus
+	16,  // 68: orch.v1.ListServicesResponse.stacks:type_name -> orch.v1.StackStatus
+	230, // 69: orch.v1.ListNodesResponse.nodes:type_name -> orch.v1.Node
+	194, // 70: orch.v1.ListNodesResponse.unfit:type_name -> orch.v1.ListNodesResponse.UnfitEntry
+	195, // 71: orch.v1.ListNodesResponse.advice:type_name -> orch.v1.ListNodesResponse.AdviceEntry
+	196, // 72: orch.v1.GetUsageResponse.nodes:type_name -> orch.v1.GetUsageResponse.NodesEntry
+	197, // 73: orch.v1.GetUsageResponse.silent:type_name -> orch.v1.GetUsageResponse.SilentEntry
+	37,  // 74: orch.v1.ListNetworksResponse.networks:type_name -> orch.v1.NetworkStatus
+	231, // 75: orch.v1.NetworkStatus.network:type_name -> orch.v1.Network
+	38,  // 76: orch.v1.NetworkStatus.services:type_name -> orch.v1.NetworkMember
+	38,  // 77: orch.v1.NetworkStatus.tasks:type_name -> orch.v1.NetworkMember
+	232, // 78: orch.v1.CheckNetworksResponse.findings:type_name -> orch.v1.Finding
+	224, // 79: orch.v1.CheckStackResponse.problems:type_name -> orch.v1.ServiceProblem
+	45,  // 80: orch.v1.ListVolumesResponse.volumes:type_name -> orch.v1.VolumeStatus
+	198, // 81: orch.v1.ListVolumesResponse.silent:type_name -> orch.v1.ListVolumesResponse.SilentEntry
+	218, // 82: orch.v1.VolumeStatus.row:type_name -> orch.v1.Volume
+	226, // 83: orch.v1.VolumeStatus.steps:type_name -> orch.v1.AdviceStep
+	225, // 84: orch.v1.VolumeStatus.retry:type_name -> orch.v1.Advice
+	207, // 85: orch.v1.RemoveVolumeResponse.until:type_name -> google.protobuf.Timestamp
+	218, // 86: orch.v1.VolumeResponse.volumes:type_name -> orch.v1.Volume
+	218, // 87: orch.v1.VolumeResponse.forgotten:type_name -> orch.v1.Volume
+	206, // 88: orch.v1.MoveVolumeRequest.max_stop:type_name -> google.protobuf.Duration
+	45,  // 89: orch.v1.VolumeMove.volumes:type_name -> orch.v1.VolumeStatus
+	218, // 90: orch.v1.VolumeMove.displaced:type_name -> orch.v1.Volume
+	207, // 91: orch.v1.RestoreVolumeRequest.at:type_name -> google.protobuf.Timestamp
+	52,  // 92: orch.v1.VolumeRestore.move:type_name -> orch.v1.VolumeMove
+	56,  // 93: orch.v1.VolumeRestore.volumes:type_name -> orch.v1.RestoredVolume
+	55,  // 94: orch.v1.VolumeRestore.warning_details:type_name -> orch.v1.RestoreWarning
+	233, // 95: orch.v1.RestoredVolume.backup:type_name -> orch.v1.Backup
+	207, // 96: orch.v1.RestoredVolume.written_until:type_name -> google.protobuf.Timestamp
+	234, // 97: orch.v1.RestoredVolume.replay:type_name -> orch.v1.Replay
+	218, // 98: orch.v1.VolumeOperationStatus.volumes:type_name -> orch.v1.Volume
+	235, // 99: orch.v1.VolumeOperationStatus.progress:type_name -> orch.v1.VolumeWork
+	236, // 100: orch.v1.VolumeOperationStatus.backup_progress:type_name -> orch.v1.BackupWork
+	237, // 101: orch.v1.InspectServiceResponse.service:type_name -> orch.v1.Service
+	17,  // 102: orch.v1.InspectServiceResponse.status:type_name -> orch.v1.ServiceStatus
+	238, // 103: orch.v1.InspectServiceResponse.slots:type_name -> orch.v1.Slot
+	228, // 104: orch.v1.InspectServiceResponse.tasks:type_name -> orch.v1.Task
+	221, // 105: orch.v1.InspectServiceResponse.rollouts:type_name -> orch.v1.Rollout
+	199, // 106: orch.v1.ScaleServiceRequest.also:type_name -> orch.v1.ScaleServiceRequest.AlsoEntry
+	223, // 107: orch.v1.GetScalingResponse.spec:type_name -> orch.v1.AutoscaleSpec
+	239, // 108: orch.v1.GetScalingResponse.scale:type_name -> orch.v1.Scale
+	240, // 109: orch.v1.GetScalingResponse.now:type_name -> orch.v1.Load
+	207, // 110: orch.v1.GetScalingResponse.sleeps_at:type_name -> google.protobuf.Timestamp
+	241, // 111: orch.v1.GetScalingResponse.load:type_name -> orch.v1.LoadHistory
+	242, // 112: orch.v1.GetScalingResponse.values:type_name -> orch.v1.ValueHistory
+	74,  // 113: orch.v1.ListJobsResponse.jobs:type_name -> orch.v1.JobStatus
+	243, // 114: orch.v1.JobStatus.policy:type_name -> orch.v1.JobPolicy
+	244, // 115: orch.v1.JobStatus.last:type_name -> orch.v1.JobRun
+	244, // 116: orch.v1.JobStatus.active:type_name -> orch.v1.JobRun
+	207, // 117: orch.v1.JobStatus.next_at:type_name -> google.protobuf.Timestamp
+	244, // 118: orch.v1.JobStatus.runs:type_name -> orch.v1.JobRun
+	221, // 119: orch.v1.RolloutStatus.rollout:type_name -> orch.v1.Rollout
+	17,  // 120: orch.v1.RolloutStatus.status:type_name -> orch.v1.ServiceStatus
+	207, // 121: orch.v1.RolloutStatus.since:type_name -> google.protobuf.Timestamp
+	207, // 122: orch.v1.RolloutStatus.until:type_name -> google.protobuf.Timestamp
+	84,  // 123: orch.v1.RolloutStatus.slots:type_name -> orch.v1.SlotStatus
+	85,  // 124: orch.v1.RolloutStatus.signals:type_name -> orch.v1.Signal
+	81,  // 125: orch.v1.RolloutStatus.traffic:type_name -> orch.v1.TrafficSplit
+	215, // 126: orch.v1.RolloutStatus.from_source:type_name -> orch.v1.Source
+	215, // 127: orch.v1.RolloutStatus.to_source:type_name -> orch.v1.Source
+	217, // 128: orch.v1.PreviewRolloutResponse.ops:type_name -> orch.v1.Op
+	206, // 129: orch.v1.PreviewRolloutResponse.takes:type_name -> google.protobuf.Duration
+	207, // 130: orch.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	245, // 131: orch.v1.LogsRequest.filter:type_name -> orch.v1.LogFilter
+	11,  // 132: orch.v1.PreviewLossResponse.tasks:type_name -> orch.v1.PlannedTask
+	206, // 133: orch.v1.PreviewLossResponse.takes:type_name -> google.protobuf.Duration
+	93,  // 134: orch.v1.PreviewLossResponse.risk:type_name -> orch.v1.NodeRisk
+	93,  // 135: orch.v1.ListNodeRisksResponse.risks:type_name -> orch.v1.NodeRisk
+	94,  // 136: orch.v1.NodeRisk.volumes:type_name -> orch.v1.VolumeRisk
+	17,  // 137: orch.v1.Explanation.status:type_name -> orch.v1.ServiceStatus
+	97,  // 138: orch.v1.Explanation.dependencies:type_name -> orch.v1.DependencyStatus
+	98,  // 139: orch.v1.Explanation.slots:type_name -> orch.v1.SlotExplanation
+	228, // 140: orch.v1.SlotExplanation.tasks:type_name -> orch.v1.Task
+	200, // 141: orch.v1.SlotExplanation.node_names:type_name -> orch.v1.SlotExplanation.NodeNamesEntry
+	99,  // 142: orch.v1.SlotExplanation.nodes:type_name -> orch.v1.NodeFit
+	208, // 143: orch.v1.GetPlaybookResponse.bundle:type_name -> orch.v1.Bundle
+	104, // 144: orch.v1.ListConfigsResponse.configs:type_name -> orch.v1.ConfigStatus
+	246, // 145: orch.v1.ConfigStatus.config:type_name -> orch.v1.ConfigSpec
+	207, // 146: orch.v1.ConfigStatus.since:type_name -> google.protobuf.Timestamp
+	247, // 147: orch.v1.UpdateServiceRequest.fields:type_name -> orch.v1.FieldChange
+	207, // 148: orch.v1.Event.time:type_name -> google.protobuf.Timestamp
+	215, // 149: orch.v1.Event.source:type_name -> orch.v1.Source
+	107, // 150: orch.v1.Event.follows:type_name -> orch.v1.Event
+	248, // 151: orch.v1.ListSecretsResponse.secrets:type_name -> orch.v1.SecretValue
+	13,  // 152: orch.v1.RotateSecretResponse.releases:type_name -> orch.v1.ApplyResponse
+	249, // 153: orch.v1.StartSecretRotationResponse.rotation:type_name -> orch.v1.SecretRotation
+	249, // 154: orch.v1.SecretRotationStatus.rotation:type_name -> orch.v1.SecretRotation
+	201, // 155: orch.v1.SecretRotationStatus.refusals:type_name -> orch.v1.SecretRotationStatus.RefusalsEntry
+	250, // 156: orch.v1.GetNodeCleanupResponse.cleanup:type_name -> orch.v1.NodeCleanup
+	230, // 157: orch.v1.InspectNodeResponse.node:type_name -> orch.v1.Node
+	228, // 158: orch.v1.InspectNodeResponse.tasks:type_name -> orch.v1.Task
+	2,   // 159: orch.v1.InspectNodeResponse.engine:type_name -> orch.v1.EngineStatus
+	202, // 160: orch.v1.UpdateNodeRequest.labels:type_name -> orch.v1.UpdateNodeRequest.LabelsEntry
+	251, // 161: orch.v1.UpdateNodeRequest.public_address:type_name -> orch.v1.PublicAddress
+	230, // 162: orch.v1.UpdateNodeResponse.node:type_name -> orch.v1.Node
+	132, // 163: orch.v1.RebalanceResponse.moves:type_name -> orch.v1.Move
+	203, // 164: orch.v1.RebalanceResponse.skipped:type_name -> orch.v1.RebalanceResponse.SkippedEntry
+	252, // 165: orch.v1.Move.reason_phrase:type_name -> orch.v1.Phrase
+	206, // 166: orch.v1.CreateTokenRequest.valid:type_name -> google.protobuf.Duration
+	253, // 167: orch.v1.CreateTokenResponse.engines:type_name -> orch.v1.Peer
+	207, // 168: orch.v1.CreateTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	204, // 169: orch.v1.AdmitRequest.labels:type_name -> orch.v1.AdmitRequest.LabelsEntry
+	206, // 170: orch.v1.AddOperatorRequest.valid:type_name -> google.protobuf.Duration
+	253, // 171: orch.v1.LoginInfo.engines:type_name -> orch.v1.Peer
+	254, // 172: orch.v1.LoginInfo.settings:type_name -> orch.v1.LoginSettings
+	254, // 173: orch.v1.SetLoginRequest.settings:type_name -> orch.v1.LoginSettings
+	253, // 174: orch.v1.OperatorCredentials.engines:type_name -> orch.v1.Peer
+	206, // 175: orch.v1.ChangeAllowanceRequest.ttl:type_name -> google.protobuf.Duration
+	255, // 176: orch.v1.ListAllowancesResponse.allowances:type_name -> orch.v1.Allowance
+	256, // 177: orch.v1.PutCiRuleRequest.rule:type_name -> orch.v1.CiRule
+	256, // 178: orch.v1.ListCiRulesResponse.rules:type_name -> orch.v1.CiRule
+	257, // 179: orch.v1.ListOperatorsResponse.operators:type_name -> orch.v1.Operator
+	166, // 180: orch.v1.ListRoutesResponse.routes:type_name -> orch.v1.RouteStatus
+	258, // 181: orch.v1.RouteStatus.spec:type_name -> orch.v1.RouteSpec
+	167, // 182: orch.v1.RouteStatus.certificate:type_name -> orch.v1.CertificateStatus
+	259, // 183: orch.v1.RouteStatus.maintenance:type_name -> orch.v1.Maintenance
+	207, // 184: orch.v1.CertificateStatus.expires_at:type_name -> google.protobuf.Timestamp
+	207, // 185: orch.v1.CertificateStatus.renews_at:type_name -> google.protobuf.Timestamp
+	207, // 186: orch.v1.CertificateStatus.retry_at:type_name -> google.protobuf.Timestamp
+	260, // 187: orch.v1.AuditResponse.entries:type_name -> orch.v1.AuditEntry
+	261, // 188: orch.v1.ListWebhooksResponse.webhooks:type_name -> orch.v1.Webhook
+	262, // 189: orch.v1.RouteSettingsStatus.settings:type_name -> orch.v1.RouteSettings
+	263, // 190: orch.v1.RouteSettingsStatus.issuers:type_name -> orch.v1.Issuer
+	264, // 191: orch.v1.SetRouteSettingsRequest.directories:type_name -> orch.v1.AcmeDirectory
+	265, // 192: orch.v1.SetRouteSettingsRequest.dns:type_name -> orch.v1.DnsSettings
+	266, // 193: orch.v1.SetRouteSettingsRequest.tracing:type_name -> orch.v1.Tracing
+	225, // 194: orch.v1.ListNodesResponse.AdviceEntry.value:type_name -> orch.v1.Advice
+	267, // 195: orch.v1.GetUsageResponse.NodesEntry.value:type_name -> orch.v1.NodeUsage
+	0,   // 196: orch.v1.ClusterService.Info:input_type -> orch.v1.InfoRequest
+	3,   // 197: orch.v1.ClusterService.Plan:input_type -> orch.v1.PlanRequest
+	12,  // 198: orch.v1.ClusterService.Apply:input_type -> orch.v1.ApplyRequest
+	268, // 199: orch.v1.ClusterService.FindImages:input_type -> orch.v1.FindImagesRequest
+	269, // 200: orch.v1.ClusterService.BeginPush:input_type -> orch.v1.BeginPushRequest
+	270, // 201: orch.v1.ClusterService.PushLayer:input_type -> orch.v1.PushLayerRequest
+	271, // 202: orch.v1.ClusterService.CommitImage:input_type -> orch.v1.CommitImageRequest
+	272, // 203: orch.v1.ClusterService.ListImages:input_type -> orch.v1.ListImagesRequest
+	273, // 204: orch.v1.ClusterService.PlanImagePrune:input_type -> orch.v1.PlanImagePruneRequest
+	274, // 205: orch.v1.ClusterService.PruneImages:input_type -> orch.v1.PruneImagesRequest
+	275, // 206: orch.v1.ClusterService.PutRegistryLogin:input_type -> orch.v1.PutRegistryLoginRequest
+	276, // 207: orch.v1.ClusterService.ListRegistryLogins:input_type -> orch.v1.ListRegistryLoginsRequest
+	277, // 208: orch.v1.ClusterService.DeleteRegistryLogin:input_type -> orch.v1.DeleteRegistryLoginRequest
+	15,  // 209: orch.v1.ClusterService.WatchStack:input_type -> orch.v1.WatchStackRequest
+	20,  // 210: orch.v1.ClusterService.ListStacks:input_type -> orch.v1.ListStacksRequest
+	22,  // 211: orch.v1.ClusterService.ListReleases:input_type -> orch.v1.ListReleasesRequest
+	24,  // 212: orch.v1.ClusterService.ListTasks:input_type -> orch.v1.ListTasksRequest
+	27,  // 213: orch.v1.ClusterService.ListServices:input_type -> orch.v1.ListServicesRequest
+	29,  // 214: orch.v1.ClusterService.ListNodes:input_type -> orch.v1.ListNodesRequest
+	31,  // 215: orch.v1.ClusterService.GetUsage:input_type -> orch.v1.GetUsageRequest
+	33,  // 216: orch.v1.ClusterService.GetMetrics:input_type -> orch.v1.GetMetricsRequest
+	35,  // 217: orch.v1.ClusterService.ListNetworks:input_type -> orch.v1.ListNetworksRequest
+	41,  // 218: orch.v1.ClusterService.CheckStack:input_type -> orch.v1.CheckStackRequest
+	39,  // 219: orch.v1.ClusterService.CheckNetworks:input_type -> orch.v1.CheckNetworksRequest
+	43,  // 220: orch.v1.ClusterService.ListVolumes:input_type -> orch.v1.ListVolumesRequest
+	46,  // 221: orch.v1.ClusterService.RemoveVolume:input_type -> orch.v1.RemoveVolumeRequest
+	49,  // 222: orch.v1.ClusterService.UndeleteVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 223: orch.v1.ClusterService.PurgeVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 224: orch.v1.ClusterService.AdoptVolume:input_type -> orch.v1.VolumeRequest
+	47,  // 225: orch.v1.ClusterService.RenameVolume:input_type -> orch.v1.RenameVolumeRequest
+	49,  // 226: orch.v1.ClusterService.AbandonVolume:input_type -> orch.v1.VolumeRequest
+	51,  // 227: orch.v1.ClusterService.PlanVolumeMove:input_type -> orch.v1.MoveVolumeRequest
+	51,  // 228: orch.v1.ClusterService.MoveVolume:input_type -> orch.v1.MoveVolumeRequest
+	49,  // 229: orch.v1.ClusterService.ImportVolume:input_type -> orch.v1.VolumeRequest
+	49,  // 230: orch.v1.ClusterService.CancelVolumeOperation:input_type -> orch.v1.VolumeRequest
+	57,  // 231: orch.v1.ClusterService.WatchVolumeOperation:input_type -> orch.v1.WatchVolumeOperationRequest
+	53,  // 232: orch.v1.ClusterService.PlanVolumeRestore:input_type -> orch.v1.RestoreVolumeRequest
+	53,  // 233: orch.v1.ClusterService.RestoreVolume:input_type -> orch.v1.RestoreVolumeRequest
+	278, // 234: orch.v1.ClusterService.PutBackupTarget:input_type -> orch.v1.PutBackupTargetRequest
+	279, // 235: orch.v1.ClusterService.ListBackupTargets:input_type -> orch.v1.ListBackupTargetsRequest
+	280, // 236: orch.v1.ClusterService.DeleteBackupTarget:input_type -> orch.v1.DeleteBackupTargetRequest
+	281, // 237: orch.v1.ClusterService.GetRecoveryKey:input_type -> orch.v1.GetRecoveryKeyRequest
+	282, // 238: orch.v1.ClusterService.ListBackups:input_type -> orch.v1.ListBackupsRequest
+	283, // 239: orch.v1.ClusterService.RunBackup:input_type -> orch.v1.RunBackupRequest
+	284, // 240: orch.v1.ClusterService.CancelBackup:input_type -> orch.v1.CancelBackupRequest
+	285, // 241: orch.v1.ClusterService.WatchBackupRun:input_type -> orch.v1.WatchBackupRunRequest
+	286, // 242: orch.v1.ClusterService.DeleteBackups:input_type -> orch.v1.DeleteBackupsRequest
+	59,  // 243: orch.v1.ClusterService.InspectService:input_type -> orch.v1.InspectServiceRequest
+	95,  // 244: orch.v1.ClusterService.Explain:input_type -> orch.v1.ExplainRequest
+	100, // 245: orch.v1.ClusterService.GetPlaybook:input_type -> orch.v1.GetPlaybookRequest
+	102, // 246: orch.v1.ClusterService.ListConfigs:input_type -> orch.v1.ListConfigsRequest
+	61,  // 247: orch.v1.ClusterService.SetStack:input_type -> orch.v1.SetStackRequest
+	63,  // 248: orch.v1.ClusterService.RollbackStack:input_type -> orch.v1.RollbackStackRequest
+	64,  // 249: orch.v1.ClusterService.ScaleService:input_type -> orch.v1.ScaleServiceRequest
+	65,  // 250: orch.v1.ClusterService.GetScaling:input_type -> orch.v1.GetScalingRequest
+	105, // 251: orch.v1.ClusterService.UpdateService:input_type -> orch.v1.UpdateServiceRequest
+	67,  // 252: orch.v1.ClusterService.RestartService:input_type -> orch.v1.RestartServiceRequest
+	68,  // 253: orch.v1.ClusterService.RollbackService:input_type -> orch.v1.RollbackServiceRequest
+	69,  // 254: orch.v1.ClusterService.RemoveService:input_type -> orch.v1.RemoveServiceRequest
+	70,  // 255: orch.v1.ClusterService.SignalRollout:input_type -> orch.v1.SignalRolloutRequest
+	72,  // 256: orch.v1.ClusterService.ListJobs:input_type -> orch.v1.ListJobsRequest
+	75,  // 257: orch.v1.ClusterService.RunJob:input_type -> orch.v1.RunJobRequest
+	77,  // 258: orch.v1.ClusterService.CancelJob:input_type -> orch.v1.CancelJobRequest
+	79,  // 259: orch.v1.ClusterService.WatchRollout:input_type -> orch.v1.WatchRolloutRequest
+	82,  // 260: orch.v1.ClusterService.PreviewRollout:input_type -> orch.v1.PreviewRolloutRequest
+	86,  // 261: orch.v1.ClusterService.Logs:input_type -> orch.v1.LogsRequest
+	87,  // 262: orch.v1.ClusterService.SetLogArchive:input_type -> orch.v1.SetLogArchiveRequest
+	106, // 263: orch.v1.ClusterService.Events:input_type -> orch.v1.EventsRequest
+	287, // 264: orch.v1.ClusterService.Tunnel:input_type -> orch.v1.TunnelFrame
+	288, // 265: orch.v1.ClusterService.OpenTunnel:input_type -> orch.v1.OpenTunnelRequest
+	108, // 266: orch.v1.ClusterService.PutSecret:input_type -> orch.v1.PutSecretRequest
+	110, // 267: orch.v1.ClusterService.ListSecrets:input_type -> orch.v1.ListSecretsRequest
+	114, // 268: orch.v1.ClusterService.RemoveSecret:input_type -> orch.v1.RemoveSecretRequest
+	112, // 269: orch.v1.ClusterService.GetRecipient:input_type -> orch.v1.GetRecipientRequest
+	116, // 270: orch.v1.ClusterService.RotateSecret:input_type -> orch.v1.RotateSecretRequest
+	118, // 271: orch.v1.ClusterService.StartSecretRotation:input_type -> orch.v1.StartSecretRotationRequest
+	120, // 272: orch.v1.ClusterService.WatchSecretRotation:input_type -> orch.v1.WatchSecretRotationRequest
+	164, // 273: orch.v1.ClusterService.ListRoutes:input_type -> orch.v1.ListRoutesRequest
+	168, // 274: orch.v1.ClusterService.RetryRoute:input_type -> orch.v1.RetryRouteRequest
+	170, // 275: orch.v1.ClusterService.RenewRoute:input_type -> orch.v1.RenewRouteRequest
+	172, // 276: orch.v1.ClusterService.Audit:input_type -> orch.v1.AuditRequest
+	174, // 277: orch.v1.ClusterService.PutWebhook:input_type -> orch.v1.PutWebhookRequest
+	176, // 278: orch.v1.ClusterService.ListWebhooks:input_type -> orch.v1.ListWebhooksRequest
+	178, // 279: orch.v1.ClusterService.RemoveWebhook:input_type -> orch.v1.RemoveWebhookRequest
+	180, // 280: orch.v1.ClusterService.TestWebhook:input_type -> orch.v1.TestWebhookRequest
+	289, // 281: orch.v1.ClusterService.AcknowledgeProblem:input_type -> orch.v1.AcknowledgeProblemRequest
+	290, // 282: orch.v1.ClusterService.WithdrawAcknowledgement:input_type -> orch.v1.WithdrawAcknowledgementRequest
+	291, // 283: orch.v1.ClusterService.ListAcknowledgements:input_type -> orch.v1.ListAcknowledgementsRequest
+	184, // 284: orch.v1.ClusterService.GetRouteSettings:input_type -> orch.v1.GetRouteSettingsRequest
+	186, // 285: orch.v1.ClusterService.SetRouteSettings:input_type -> orch.v1.SetRouteSettingsRequest
+	182, // 286: orch.v1.ClusterService.SetMaintenance:input_type -> orch.v1.SetMaintenanceRequest
+	124, // 287: orch.v1.ClusterService.InspectNode:input_type -> orch.v1.InspectNodeRequest
+	122, // 288: orch.v1.ClusterService.GetNodeCleanup:input_type -> orch.v1.GetNodeCleanupRequest
+	126, // 289: orch.v1.ClusterService.UpdateNode:input_type -> orch.v1.UpdateNodeRequest
+	89,  // 290: orch.v1.ClusterService.PreviewLoss:input_type -> orch.v1.PreviewLossRequest
+	91,  // 291: orch.v1.ClusterService.ListNodeRisks:input_type -> orch.v1.ListNodeRisksRequest
+	128, // 292: orch.v1.ClusterService.DeleteNode:input_type -> orch.v1.DeleteNodeRequest
+	130, // 293: orch.v1.ClusterService.Rebalance:input_type -> orch.v1.RebalanceRequest
+	133, // 294: orch.v1.ClusterService.CreateToken:input_type -> orch.v1.CreateTokenRequest
+	135, // 295: orch.v1.ClusterService.Admit:input_type -> orch.v1.AdmitRequest
+	136, // 296: orch.v1.ClusterService.RotateCA:input_type -> orch.v1.RotateCARequest
+	138, // 297: orch.v1.ClusterService.Autolock:input_type -> orch.v1.AutolockRequest
+	140, // 298: orch.v1.ClusterService.UnlockKey:input_type -> orch.v1.UnlockKeyRequest
+	142, // 299: orch.v1.ClusterService.AddOperator:input_type -> orch.v1.AddOperatorRequest
+	158, // 300: orch.v1.ClusterService.ListOperators:input_type -> orch.v1.ListOperatorsRequest
+	160, // 301: orch.v1.ClusterService.DeleteOperator:input_type -> orch.v1.DeleteOperatorRequest
+	148, // 302: orch.v1.ClusterService.RenewOperator:input_type -> orch.v1.RenewOperatorRequest
+	143, // 303: orch.v1.ClusterService.Login:input_type -> orch.v1.LoginRequest
+	144, // 304: orch.v1.ClusterService.GetLogin:input_type -> orch.v1.GetLoginRequest
+	146, // 305: orch.v1.ClusterService.SetLogin:input_type -> orch.v1.SetLoginRequest
+	150, // 306: orch.v1.ClusterService.ChangeAllowance:input_type -> orch.v1.ChangeAllowanceRequest
+	151, // 307: orch.v1.ClusterService.ListAllowances:input_type -> orch.v1.ListAllowancesRequest
+	153, // 308: orch.v1.ClusterService.PutCiRule:input_type -> orch.v1.PutCiRuleRequest
+	154, // 309: orch.v1.ClusterService.ListCiRules:input_type -> orch.v1.ListCiRulesRequest
+	156, // 310: orch.v1.ClusterService.DeleteCiRule:input_type -> orch.v1.DeleteCiRuleRequest
+	187, // 311: orch.v1.ClusterService.CreateLoginLink:input_type -> orch.v1.CreateLoginLinkRequest
+	162, // 312: orch.v1.ClusterService.Backup:input_type -> orch.v1.BackupRequest
+	1,   // 313: orch.v1.ClusterService.Info:output_type -> orch.v1.InfoResponse
+	4,   // 314: orch.v1.ClusterService.Plan:output_type -> orch.v1.PlanResponse
+	13,  // 315: orch.v1.ClusterService.Apply:output_type -> orch.v1.ApplyResponse
+	292, // 316: orch.v1.ClusterService.FindImages:output_type -> orch.v1.FindImagesResponse
+	293, // 317: orch.v1.ClusterService.BeginPush:output_type -> orch.v1.BeginPushResponse
+	294, // 318: orch.v1.ClusterService.PushLayer:output_type -> orch.v1.PushLayerResponse
+	295, // 319: orch.v1.ClusterService.CommitImage:output_type -> orch.v1.CommitImageResponse
+	296, // 320: orch.v1.ClusterService.ListImages:output_type -> orch.v1.ListImagesResponse
+	297, // 321: orch.v1.ClusterService.PlanImagePrune:output_type -> orch.v1.PlanImagePruneResponse
+	298, // 322: orch.v1.ClusterService.PruneImages:output_type -> orch.v1.PruneImagesResponse
+	299, // 323: orch.v1.ClusterService.PutRegistryLogin:output_type -> orch.v1.PutRegistryLoginResponse
+	300, // 324: orch.v1.ClusterService.ListRegistryLogins:output_type -> orch.v1.ListRegistryLoginsResponse
+	301, // 325: orch.v1.ClusterService.DeleteRegistryLogin:output_type -> orch.v1.DeleteRegistryLoginResponse
+	16,  // 326: orch.v1.ClusterService.WatchStack:output_type -> orch.v1.StackStatus
+	21,  // 327: orch.v1.ClusterService.ListStacks:output_type -> orch.v1.ListStacksResponse
+	23,  // 328: orch.v1.ClusterService.ListReleases:output_type -> orch.v1.ListReleasesResponse
+	25,  // 329: orch.v1.ClusterService.ListTasks:output_type -> orch.v1.ListTasksResponse
+	28,  // 330: orch.v1.ClusterService.ListServices:output_type -> orch.v1.ListServicesResponse
+	30,  // 331: orch.v1.ClusterService.ListNodes:output_type -> orch.v1.ListNodesResponse
+	32,  // 332: orch.v1.ClusterService.GetUsage:output_type -> orch.v1.GetUsageResponse
+	34,  // 333: orch.v1.ClusterService.GetMetrics:output_type -> orch.v1.GetMetricsResponse
+	36,  // 334: orch.v1.ClusterService.ListNetworks:output_type -> orch.v1.ListNetworksResponse
+	42,  // 335: orch.v1.ClusterService.CheckStack:output_type -> orch.v1.CheckStackResponse
+	40,  // 336: orch.v1.ClusterService.CheckNetworks:output_type -> orch.v1.CheckNetworksResponse
+	44,  // 337: orch.v1.ClusterService.ListVolumes:output_type -> orch.v1.ListVolumesResponse
+	48,  // 338: orch.v1.ClusterService.RemoveVolume:output_type -> orch.v1.RemoveVolumeResponse
+	50,  // 339: orch.v1.ClusterService.UndeleteVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 340: orch.v1.ClusterService.PurgeVolume:output_type -> orch.v1.VolumeResponse
+	50,  // 341: orch.v1.ClusterService.AdoptVolume:output_type -> orch.v1.VolumeResponse
+	13,  // 342: orch.v1.ClusterService.RenameVolume:output_type -> orch.v1.ApplyResponse
+	50,  // 343: orch.v1.ClusterService.AbandonVolume:output_type -> orch.v1.VolumeResponse
+	52,  // 344: orch.v1.ClusterService.PlanVolumeMove:output_type -> orch.v1.VolumeMove
+	52,  // 345: orch.v1.ClusterService.MoveVolume:output_type -> orch.v1.VolumeMove
+	52,  // 346: orch.v1.ClusterService.ImportVolume:output_type -> orch.v1.VolumeMove
+	50,  // 347: orch.v1.ClusterService.CancelVolumeOperation:output_type -> orch.v1.VolumeResponse
+	58,  // 348: orch.v1.ClusterService.WatchVolumeOperation:output_type -> orch.v1.VolumeOperationStatus
+	54,  // 349: orch.v1.ClusterService.PlanVolumeRestore:output_type -> orch.v1.VolumeRestore
+	54,  // 350: orch.v1.ClusterService.RestoreVolume:output_type -> orch.v1.VolumeRestore
+	302, // 351: orch.v1.ClusterService.PutBackupTarget:output_type -> orch.v1.PutBackupTargetResponse
+	303, // 352: orch.v1.ClusterService.ListBackupTargets:output_type -> orch.v1.ListBackupTargetsResponse
+	304, // 353: orch.v1.ClusterService.DeleteBackupTarget:output_type -> orch.v1.DeleteBackupTargetResponse
+	305, // 354: orch.v1.ClusterService.GetRecoveryKey:output_type -> orch.v1.GetRecoveryKeyResponse
+	306, // 355: orch.v1.ClusterService.ListBackups:output_type -> orch.v1.ListBackupsResponse
+	307, // 356: orch.v1.ClusterService.RunBackup:output_type -> orch.v1.RunBackupResponse
+	308, // 357: orch.v1.ClusterService.CancelBackup:output_type -> orch.v1.CancelBackupResponse
+	309, // 358: orch.v1.ClusterService.WatchBackupRun:output_type -> orch.v1.BackupRunStatus
+	310, // 359: orch.v1.ClusterService.DeleteBackups:output_type -> orch.v1.DeleteBackupsResponse
+	60,  // 360: orch.v1.ClusterService.InspectService:output_type -> orch.v1.InspectServiceResponse
+	96,  // 361: orch.v1.ClusterService.Explain:output_type -> orch.v1.Explanation
+	101, // 362: orch.v1.ClusterService.GetPlaybook:output_type -> orch.v1.GetPlaybookResponse
+	103, // 363: orch.v1.ClusterService.ListConfigs:output_type -> orch.v1.ListConfigsResponse
+	62,  // 364: orch.v1.ClusterService.SetStack:output_type -> orch.v1.SetStackResponse
+	13,  // 365: orch.v1.ClusterService.RollbackStack:output_type -> orch.v1.ApplyResponse
+	13,  // 366: orch.v1.ClusterService.ScaleService:output_type -> orch.v1.ApplyResponse
+	66,  // 367: orch.v1.ClusterService.GetScaling:output_type -> orch.v1.GetScalingResponse
+	13,  // 368: orch.v1.ClusterService.UpdateService:output_type -> orch.v1.ApplyResponse
+	13,  // 369: orch.v1.ClusterService.RestartService:output_type -> orch.v1.ApplyResponse
+	13,  // 370: orch.v1.ClusterService.RollbackService:output_type -> orch.v1.ApplyResponse
+	13,  // 371: orch.v1.ClusterService.RemoveService:output_type -> orch.v1.ApplyResponse
+	71,  // 372: orch.v1.ClusterService.SignalRollout:output_type -> orch.v1.SignalRolloutResponse
+	73,  // 373: orch.v1.ClusterService.ListJobs:output_type -> orch.v1.ListJobsResponse
+	76,  // 374: orch.v1.ClusterService.RunJob:output_type -> orch.v1.RunJobResponse
+	78,  // 375: orch.v1.ClusterService.CancelJob:output_type -> orch.v1.CancelJobResponse
+	80,  // 376: orch.v1.ClusterService.WatchRollout:output_type -> orch.v1.RolloutStatus
+	83,  // 377: orch.v1.ClusterService.PreviewRollout:output_type -> orch.v1.PreviewRolloutResponse
+	311, // 378: orch.v1.ClusterService.Logs:output_type -> orch.v1.LogBatch
+	88,  // 379: orch.v1.ClusterService.SetLogArchive:output_type -> orch.v1.SetLogArchiveResponse
+	107, // 380: orch.v1.ClusterService.Events:output_type -> orch.v1.Event
+	287, // 381: orch.v1.ClusterService.Tunnel:output_type -> orch.v1.TunnelFrame
+	312, // 382: orch.v1.ClusterService.OpenTunnel:output_type -> orch.v1.OpenTunnelResponse
+	109, // 383: orch.v1.ClusterService.PutSecret:output_type -> orch.v1.PutSecretResponse
+	111, // 384: orch.v1.ClusterService.ListSecrets:output_type -> orch.v1.ListSecretsResponse
+	115, // 385: orch.v1.ClusterService.RemoveSecret:output_type -> orch.v1.RemoveSecretResponse
+	113, // 386: orch.v1.ClusterService.GetRecipient:output_type -> orch.v1.GetRecipientResponse
+	117, // 387: orch.v1.ClusterService.RotateSecret:output_type -> orch.v1.RotateSecretResponse
+	119, // 388: orch.v1.ClusterService.StartSecretRotation:output_type -> orch.v1.StartSecretRotationResponse
+	121, // 389: orch.v1.ClusterService.WatchSecretRotation:output_type -> orch.v1.SecretRotationStatus
+	165, // 390: orch.v1.ClusterService.ListRoutes:output_type -> orch.v1.ListRoutesResponse
+	169, // 391: orch.v1.ClusterService.RetryRoute:output_type -> orch.v1.RetryRouteResponse
+	171, // 392: orch.v1.ClusterService.RenewRoute:output_type -> orch.v1.RenewRouteResponse
+	173, // 393: orch.v1.ClusterService.Audit:output_type -> orch.v1.AuditResponse
+	175, // 394: orch.v1.ClusterService.PutWebhook:output_type -> orch.v1.PutWebhookResponse
+	177, // 395: orch.v1.ClusterService.ListWebhooks:output_type -> orch.v1.ListWebhooksResponse
+	179, // 396: orch.v1.ClusterService.RemoveWebhook:output_type -> orch.v1.RemoveWebhookResponse
+	181, // 397: orch.v1.ClusterService.TestWebhook:output_type -> orch.v1.TestWebhookResponse
+	313, // 398: orch.v1.ClusterService.AcknowledgeProblem:output_type -> orch.v1.AcknowledgeProblemResponse
+	314, // 399: orch.v1.ClusterService.WithdrawAcknowledgement:output_type -> orch.v1.WithdrawAcknowledgementResponse
+	315, // 400: orch.v1.ClusterService.ListAcknowledgements:output_type -> orch.v1.ListAcknowledgementsResponse
+	185, // 401: orch.v1.ClusterService.GetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	185, // 402: orch.v1.ClusterService.SetRouteSettings:output_type -> orch.v1.RouteSettingsStatus
+	183, // 403: orch.v1.ClusterService.SetMaintenance:output_type -> orch.v1.SetMaintenanceResponse
+	125, // 404: orch.v1.ClusterService.InspectNode:output_type -> orch.v1.InspectNodeResponse
+	123, // 405: orch.v1.ClusterService.GetNodeCleanup:output_type -> orch.v1.GetNodeCleanupResponse
+	127, // 406: orch.v1.ClusterService.UpdateNode:output_type -> orch.v1.UpdateNodeResponse
+	90,  // 407: orch.v1.ClusterService.PreviewLoss:output_type -> orch.v1.PreviewLossResponse
+	92,  // 408: orch.v1.ClusterService.ListNodeRisks:output_type -> orch.v1.ListNodeRisksResponse
+	129, // 409: orch.v1.ClusterService.DeleteNode:output_type -> orch.v1.DeleteNodeResponse
+	131, // 410: orch.v1.ClusterService.Rebalance:output_type -> orch.v1.RebalanceResponse
+	134, // 411: orch.v1.ClusterService.CreateToken:output_type -> orch.v1.CreateTokenResponse
+	316, // 412: orch.v1.ClusterService.Admit:output_type -> orch.v1.Membership
+	137, // 413: orch.v1.ClusterService.RotateCA:output_type -> orch.v1.RotateCAResponse
+	139, // 414: orch.v1.ClusterService.Autolock:output_type -> orch.v1.AutolockResponse
+	141, // 415: orch.v1.ClusterService.UnlockKey:output_type -> orch.v1.UnlockKeyResponse
+	149, // 416: orch.v1.ClusterService.AddOperator:output_type -> orch.v1.OperatorCredentials
+	159, // 417: orch.v1.ClusterService.ListOperators:output_type -> orch.v1.ListOperatorsResponse
+	161, // 418: orch.v1.ClusterService.DeleteOperator:output_type -> orch.v1.DeleteOperatorResponse
+	149, // 419: orch.v1.ClusterService.RenewOperator:output_type -> orch.v1.OperatorCredentials
+	149, // 420: orch.v1.ClusterService.Login:output_type -> orch.v1.OperatorCredentials
+	145, // 421: orch.v1.ClusterService.GetLogin:output_type -> orch.v1.LoginInfo
+	147, // 422: orch.v1.ClusterService.SetLogin:output_type -> orch.v1.SetLoginResponse
+	255, // 423: orch.v1.ClusterService.ChangeAllowance:output_type -> orch.v1.Allowance
+	152, // 424: orch.v1.ClusterService.ListAllowances:output_type -> orch.v1.ListAllowancesResponse
+	256, // 425: orch.v1.ClusterService.PutCiRule:output_type -> orch.v1.CiRule
+	155, // 426: orch.v1.ClusterService.ListCiRules:output_type -> orch.v1.ListCiRulesResponse
+	157, // 427: orch.v1.ClusterService.DeleteCiRule:output_type -> orch.v1.DeleteCiRuleResponse
+	188, // 428: orch.v1.ClusterService.CreateLoginLink:output_type -> orch.v1.CreateLoginLinkResponse
+	163, // 429: orch.v1.ClusterService.Backup:output_type -> orch.v1.BackupChunk
+	313, // [313:430] is the sub-list for method output_type
+	196, // [196:313] is the sub-list for method input_type
+	196, // [196:196] is the sub-list for extension type_name
+	196, // [196:196] is the sub-list for extension extendee
+	0,   // [0:196] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_cluster_proto_init() }

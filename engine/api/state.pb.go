@@ -2177,6 +2177,7 @@ type Release struct {
 	// How a rollback replaces tasks: policy | now | strategy. Empty: it is carried out like any other release.
 	Pace          string        `protobuf:"bytes,20,opt,name=pace,proto3" json:"pace,omitempty"`
 	Regressions   []*Regression `protobuf:"bytes,21,rep,name=regressions,proto3" json:"regressions,omitempty"` // at most one for each service; they never change
+	Checkout      *Checkout     `protobuf:"bytes,22,opt,name=checkout,proto3" json:"checkout,omitempty"`       // unset: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2358,6 +2359,92 @@ func (x *Release) GetRegressions() []*Regression {
 	return nil
 }
 
+func (x *Release) GetCheckout() *Checkout {
+	if x != nil {
+		return x.Checkout
+	}
+	return nil
+}
+
+// Checkout is where a playbook was deployed from, according to the client. It tells the next version of a project from
+// another project with the same name.
+type Checkout struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Folder      string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`                              // of the playbook, absolute
+	Remote      string                 `protobuf:"bytes,2,opt,name=remote,proto3" json:"remote,omitempty"`                              // of its Git repository, as HOST/PATH without credentials; empty: none
+	RootCommits []string               `protobuf:"bytes,3,rep,name=root_commits,json=rootCommits,proto3" json:"root_commits,omitempty"` // those without a parent; a shallow clone knows none
+	Subfolder   string                 `protobuf:"bytes,4,opt,name=subfolder,proto3" json:"subfolder,omitempty"`                        // the path of folder in the repository, such as "."; empty: it is in none
+	// From --env-file; empty: .env. Paths are relative to folder, unless the file is outside the project.
+	EnvFiles      []string `protobuf:"bytes,5,rep,name=env_files,json=envFiles,proto3" json:"env_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkout) Reset() {
+	*x = Checkout{}
+	mi := &file_engine_api_state_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkout) ProtoMessage() {}
+
+func (x *Checkout) ProtoReflect() protoreflect.Message {
+	mi := &file_engine_api_state_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkout.ProtoReflect.Descriptor instead.
+func (*Checkout) Descriptor() ([]byte, []int) {
+	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Checkout) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *Checkout) GetRemote() string {
+	if x != nil {
+		return x.Remote
+	}
+	return ""
+}
+
+func (x *Checkout) GetRootCommits() []string {
+	if x != nil {
+		return x.RootCommits
+	}
+	return nil
+}
+
+func (x *Checkout) GetSubfolder() string {
+	if x != nil {
+		return x.Subfolder
+	}
+	return ""
+}
+
+func (x *Checkout) GetEnvFiles() []string {
+	if x != nil {
+		return x.EnvFiles
+	}
+	return nil
+}
+
 // Regression says that a version which a release has deployed fails nearly all requests, or far more than the old one.
 type Regression struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2376,7 +2463,7 @@ type Regression struct {
 
 func (x *Regression) Reset() {
 	*x = Regression{}
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2475,7 @@ func (x *Regression) String() string {
 func (*Regression) ProtoMessage() {}
 
 func (x *Regression) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[20]
+	mi := &file_engine_api_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2488,7 @@ func (x *Regression) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Regression.ProtoReflect.Descriptor instead.
 func (*Regression) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{20}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Regression) GetService() string {
@@ -2486,7 +2573,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2585,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[21]
+	mi := &file_engine_api_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2598,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{21}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Source) GetCommit() string {
@@ -2574,7 +2661,7 @@ type ReleaseStep struct {
 
 func (x *ReleaseStep) Reset() {
 	*x = ReleaseStep{}
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2673,7 @@ func (x *ReleaseStep) String() string {
 func (*ReleaseStep) ProtoMessage() {}
 
 func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[22]
+	mi := &file_engine_api_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2686,7 @@ func (x *ReleaseStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseStep.ProtoReflect.Descriptor instead.
 func (*ReleaseStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{22}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseStep) GetService() string {
@@ -2700,7 +2787,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2712,7 +2799,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[23]
+	mi := &file_engine_api_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2725,7 +2812,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{23}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Service) GetId() string {
@@ -2909,7 +2996,7 @@ type ServiceRole struct {
 
 func (x *ServiceRole) Reset() {
 	*x = ServiceRole{}
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3008,7 @@ func (x *ServiceRole) String() string {
 func (*ServiceRole) ProtoMessage() {}
 
 func (x *ServiceRole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[24]
+	mi := &file_engine_api_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3021,7 @@ func (x *ServiceRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRole.ProtoReflect.Descriptor instead.
 func (*ServiceRole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{24}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServiceRole) GetName() string {
@@ -2970,7 +3057,7 @@ type Scale struct {
 
 func (x *Scale) Reset() {
 	*x = Scale{}
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2982,7 +3069,7 @@ func (x *Scale) String() string {
 func (*Scale) ProtoMessage() {}
 
 func (x *Scale) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[25]
+	mi := &file_engine_api_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2995,7 +3082,7 @@ func (x *Scale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scale.ProtoReflect.Descriptor instead.
 func (*Scale) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{25}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Scale) GetCount() int32 {
@@ -3037,7 +3124,7 @@ type ScaleChange struct {
 
 func (x *ScaleChange) Reset() {
 	*x = ScaleChange{}
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3136,7 @@ func (x *ScaleChange) String() string {
 func (*ScaleChange) ProtoMessage() {}
 
 func (x *ScaleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[26]
+	mi := &file_engine_api_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3149,7 @@ func (x *ScaleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleChange.ProtoReflect.Descriptor instead.
 func (*ScaleChange) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{26}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScaleChange) GetKind() string {
@@ -3140,7 +3227,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3239,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[27]
+	mi := &file_engine_api_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3165,7 +3252,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{27}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Alert) GetName() string {
@@ -3216,7 +3303,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3315,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[28]
+	mi := &file_engine_api_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3328,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{28}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobRun) GetNumber() uint64 {
@@ -3370,7 +3457,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3469,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[29]
+	mi := &file_engine_api_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3482,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{29}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Version) GetId() string {
@@ -3455,7 +3542,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3554,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[30]
+	mi := &file_engine_api_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3567,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{30}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Slot) GetId() string {
@@ -3625,7 +3712,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3637,7 +3724,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[31]
+	mi := &file_engine_api_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3650,7 +3737,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{31}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Task) GetId() string {
@@ -3929,7 +4016,7 @@ type TaskConsole struct {
 
 func (x *TaskConsole) Reset() {
 	*x = TaskConsole{}
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3941,7 +4028,7 @@ func (x *TaskConsole) String() string {
 func (*TaskConsole) ProtoMessage() {}
 
 func (x *TaskConsole) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[32]
+	mi := &file_engine_api_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3954,7 +4041,7 @@ func (x *TaskConsole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskConsole.ProtoReflect.Descriptor instead.
 func (*TaskConsole) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{32}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TaskConsole) GetOperator() string {
@@ -3976,7 +4063,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4075,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[33]
+	mi := &file_engine_api_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4088,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{33}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Revision) GetId() string {
@@ -4038,7 +4125,7 @@ type Phrase struct {
 
 func (x *Phrase) Reset() {
 	*x = Phrase{}
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4137,7 @@ func (x *Phrase) String() string {
 func (*Phrase) ProtoMessage() {}
 
 func (x *Phrase) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[34]
+	mi := &file_engine_api_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4150,7 @@ func (x *Phrase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Phrase.ProtoReflect.Descriptor instead.
 func (*Phrase) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{34}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Phrase) GetCode() string {
@@ -4100,7 +4187,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4199,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[35]
+	mi := &file_engine_api_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4212,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{35}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Wait) GetReason() string {
@@ -4206,7 +4293,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4305,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[36]
+	mi := &file_engine_api_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4318,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{36}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskStatus) GetTaskId() string {
@@ -4451,7 +4538,7 @@ type StaleFiles struct {
 
 func (x *StaleFiles) Reset() {
 	*x = StaleFiles{}
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4550,7 @@ func (x *StaleFiles) String() string {
 func (*StaleFiles) ProtoMessage() {}
 
 func (x *StaleFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[37]
+	mi := &file_engine_api_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4563,7 @@ func (x *StaleFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleFiles.ProtoReflect.Descriptor instead.
 func (*StaleFiles) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{37}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StaleFiles) GetTarget() string {
@@ -4530,7 +4617,7 @@ type SidecarStatus struct {
 
 func (x *SidecarStatus) Reset() {
 	*x = SidecarStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4629,7 @@ func (x *SidecarStatus) String() string {
 func (*SidecarStatus) ProtoMessage() {}
 
 func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[38]
+	mi := &file_engine_api_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4642,7 @@ func (x *SidecarStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SidecarStatus.ProtoReflect.Descriptor instead.
 func (*SidecarStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{38}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SidecarStatus) GetName() string {
@@ -4618,7 +4705,7 @@ type ReportStatus struct {
 
 func (x *ReportStatus) Reset() {
 	*x = ReportStatus{}
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +4717,7 @@ func (x *ReportStatus) String() string {
 func (*ReportStatus) ProtoMessage() {}
 
 func (x *ReportStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[39]
+	mi := &file_engine_api_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +4730,7 @@ func (x *ReportStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStatus.ProtoReflect.Descriptor instead.
 func (*ReportStatus) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{39}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReportStatus) GetNodeId() string {
@@ -4697,7 +4784,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4709,7 +4796,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[40]
+	mi := &file_engine_api_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4722,7 +4809,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{40}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Rollout) GetId() string {
@@ -4961,7 +5048,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4973,7 +5060,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[41]
+	mi := &file_engine_api_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4986,7 +5073,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{41}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Op) GetSeq() uint64 {
@@ -5249,7 +5336,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5348,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[42]
+	mi := &file_engine_api_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5361,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{42}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Sample) GetAt() *timestamppb.Timestamp {
@@ -5366,7 +5453,7 @@ type WatchProgress struct {
 
 func (x *WatchProgress) Reset() {
 	*x = WatchProgress{}
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5378,7 +5465,7 @@ func (x *WatchProgress) String() string {
 func (*WatchProgress) ProtoMessage() {}
 
 func (x *WatchProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[43]
+	mi := &file_engine_api_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5391,7 +5478,7 @@ func (x *WatchProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProgress.ProtoReflect.Descriptor instead.
 func (*WatchProgress) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{43}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchProgress) GetRecheckSince() *timestamppb.Timestamp {
@@ -5473,7 +5560,7 @@ type SecretValue struct {
 
 func (x *SecretValue) Reset() {
 	*x = SecretValue{}
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5485,7 +5572,7 @@ func (x *SecretValue) String() string {
 func (*SecretValue) ProtoMessage() {}
 
 func (x *SecretValue) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[44]
+	mi := &file_engine_api_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5498,7 +5585,7 @@ func (x *SecretValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretValue.ProtoReflect.Descriptor instead.
 func (*SecretValue) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{44}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SecretValue) GetId() string {
@@ -5651,7 +5738,7 @@ type SecretRotation struct {
 
 func (x *SecretRotation) Reset() {
 	*x = SecretRotation{}
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5663,7 +5750,7 @@ func (x *SecretRotation) String() string {
 func (*SecretRotation) ProtoMessage() {}
 
 func (x *SecretRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[45]
+	mi := &file_engine_api_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5676,7 +5763,7 @@ func (x *SecretRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotation.ProtoReflect.Descriptor instead.
 func (*SecretRotation) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{45}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SecretRotation) GetName() string {
@@ -5788,7 +5875,7 @@ type SecretRotationStep struct {
 
 func (x *SecretRotationStep) Reset() {
 	*x = SecretRotationStep{}
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5800,7 +5887,7 @@ func (x *SecretRotationStep) String() string {
 func (*SecretRotationStep) ProtoMessage() {}
 
 func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[46]
+	mi := &file_engine_api_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5813,7 +5900,7 @@ func (x *SecretRotationStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStep.ProtoReflect.Descriptor instead.
 func (*SecretRotationStep) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{46}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SecretRotationStep) GetStack() string {
@@ -5884,7 +5971,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5896,7 +5983,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[47]
+	mi := &file_engine_api_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5909,7 +5996,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{47}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AuditEntry) GetNumber() uint64 {
@@ -5998,7 +6085,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6010,7 +6097,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[48]
+	mi := &file_engine_api_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6023,7 +6110,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{48}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Webhook) GetName() string {
@@ -6145,7 +6232,7 @@ type RouteSettings struct {
 
 func (x *RouteSettings) Reset() {
 	*x = RouteSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6244,7 @@ func (x *RouteSettings) String() string {
 func (*RouteSettings) ProtoMessage() {}
 
 func (x *RouteSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[49]
+	mi := &file_engine_api_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6257,7 @@ func (x *RouteSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSettings.ProtoReflect.Descriptor instead.
 func (*RouteSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{49}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RouteSettings) GetHttpPort() uint32 {
@@ -6263,7 +6350,7 @@ type DnsSettings struct {
 
 func (x *DnsSettings) Reset() {
 	*x = DnsSettings{}
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6275,7 +6362,7 @@ func (x *DnsSettings) String() string {
 func (*DnsSettings) ProtoMessage() {}
 
 func (x *DnsSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[50]
+	mi := &file_engine_api_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6288,7 +6375,7 @@ func (x *DnsSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsSettings.ProtoReflect.Descriptor instead.
 func (*DnsSettings) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{50}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DnsSettings) GetServer() string {
@@ -6331,7 +6418,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6343,7 +6430,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[51]
+	mi := &file_engine_api_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6356,7 +6443,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{51}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DnsRecord) GetName() string {
@@ -6393,7 +6480,7 @@ type AcmeDirectory struct {
 
 func (x *AcmeDirectory) Reset() {
 	*x = AcmeDirectory{}
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6405,7 +6492,7 @@ func (x *AcmeDirectory) String() string {
 func (*AcmeDirectory) ProtoMessage() {}
 
 func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[52]
+	mi := &file_engine_api_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6418,7 +6505,7 @@ func (x *AcmeDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeDirectory.ProtoReflect.Descriptor instead.
 func (*AcmeDirectory) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{52}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AcmeDirectory) GetUrl() string {
@@ -6466,7 +6553,7 @@ type Issuer struct {
 
 func (x *Issuer) Reset() {
 	*x = Issuer{}
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6478,7 +6565,7 @@ func (x *Issuer) String() string {
 func (*Issuer) ProtoMessage() {}
 
 func (x *Issuer) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[53]
+	mi := &file_engine_api_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6491,7 +6578,7 @@ func (x *Issuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Issuer.ProtoReflect.Descriptor instead.
 func (*Issuer) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{53}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Issuer) GetId() string {
@@ -6568,7 +6655,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +6667,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[54]
+	mi := &file_engine_api_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +6680,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{54}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Certificate) GetName() string {
@@ -6709,7 +6796,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6721,7 +6808,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[55]
+	mi := &file_engine_api_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6734,7 +6821,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{55}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TicketKeys) GetKeys() [][]byte {
@@ -6780,7 +6867,7 @@ type CertificateOrder struct {
 
 func (x *CertificateOrder) Reset() {
 	*x = CertificateOrder{}
-	mi := &file_engine_api_state_proto_msgTypes[56]
+	mi := &file_engine_api_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +6879,7 @@ func (x *CertificateOrder) String() string {
 func (*CertificateOrder) ProtoMessage() {}
 
 func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[56]
+	mi := &file_engine_api_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +6892,7 @@ func (x *CertificateOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateOrder.ProtoReflect.Descriptor instead.
 func (*CertificateOrder) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{56}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CertificateOrder) GetIssuer() string {
@@ -6899,7 +6986,7 @@ type CertificateFailure struct {
 
 func (x *CertificateFailure) Reset() {
 	*x = CertificateFailure{}
-	mi := &file_engine_api_state_proto_msgTypes[57]
+	mi := &file_engine_api_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6911,7 +6998,7 @@ func (x *CertificateFailure) String() string {
 func (*CertificateFailure) ProtoMessage() {}
 
 func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_engine_api_state_proto_msgTypes[57]
+	mi := &file_engine_api_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6924,7 +7011,7 @@ func (x *CertificateFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFailure.ProtoReflect.Descriptor instead.
 func (*CertificateFailure) Descriptor() ([]byte, []int) {
-	return file_engine_api_state_proto_rawDescGZIP(), []int{57}
+	return file_engine_api_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CertificateFailure) GetIssuer() string {
@@ -7190,7 +7277,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\aexpired\x18\t \x01(\bB\x04\x88\xb5\x18\vR\aexpired\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf7\x06\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xac\a\n" +
 	"\aRelease\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
@@ -7217,10 +7304,17 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"confinedTo\x12-\n" +
 	"\x06source\x18\x13 \x01(\v2\x0f.orch.v1.SourceB\x04\x88\xb5\x18\fR\x06source\x12\x18\n" +
 	"\x04pace\x18\x14 \x01(\tB\x04\x88\xb5\x18\fR\x04pace\x12;\n" +
-	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x1a:\n" +
+	"\vregressions\x18\x15 \x03(\v2\x13.orch.v1.RegressionB\x04\x88\xb5\x18\x0eR\vregressions\x123\n" +
+	"\bcheckout\x18\x16 \x01(\v2\x11.orch.v1.CheckoutB\x04\x88\xb5\x18\x0eR\bcheckout\x1a:\n" +
 	"\fOriginsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe9\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x01\n" +
+	"\bCheckout\x12\x1c\n" +
+	"\x06folder\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\x06folder\x12\x1c\n" +
+	"\x06remote\x18\x02 \x01(\tB\x04\x88\xb5\x18\x0eR\x06remote\x12'\n" +
+	"\froot_commits\x18\x03 \x03(\tB\x04\x88\xb5\x18\x0eR\vrootCommits\x12\"\n" +
+	"\tsubfolder\x18\x04 \x01(\tB\x04\x88\xb5\x18\x0eR\tsubfolder\x12!\n" +
+	"\tenv_files\x18\x05 \x03(\tB\x04\x88\xb5\x18\x0eR\benvFiles\"\xe9\x02\n" +
 	"\n" +
 	"Regression\x12\x1e\n" +
 	"\aservice\x18\x01 \x01(\tB\x04\x88\xb5\x18\x0eR\aservice\x12\x1e\n" +
@@ -7808,7 +7902,7 @@ func file_engine_api_state_proto_rawDescGZIP() []byte {
 }
 
 var file_engine_api_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_engine_api_state_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_engine_api_state_proto_goTypes = []any{
 	(TaskState)(0),                // 0: orch.v1.TaskState
 	(TaskDesired)(0),              // 1: orch.v1.TaskDesired
@@ -7833,253 +7927,255 @@ var file_engine_api_state_proto_goTypes = []any{
 	(*Guest)(nil),                 // 20: orch.v1.Guest
 	(*Stack)(nil),                 // 21: orch.v1.Stack
 	(*Release)(nil),               // 22: orch.v1.Release
-	(*Regression)(nil),            // 23: orch.v1.Regression
-	(*Source)(nil),                // 24: orch.v1.Source
-	(*ReleaseStep)(nil),           // 25: orch.v1.ReleaseStep
-	(*Service)(nil),               // 26: orch.v1.Service
-	(*ServiceRole)(nil),           // 27: orch.v1.ServiceRole
-	(*Scale)(nil),                 // 28: orch.v1.Scale
-	(*ScaleChange)(nil),           // 29: orch.v1.ScaleChange
-	(*Alert)(nil),                 // 30: orch.v1.Alert
-	(*JobRun)(nil),                // 31: orch.v1.JobRun
-	(*Version)(nil),               // 32: orch.v1.Version
-	(*Slot)(nil),                  // 33: orch.v1.Slot
-	(*Task)(nil),                  // 34: orch.v1.Task
-	(*TaskConsole)(nil),           // 35: orch.v1.TaskConsole
-	(*Revision)(nil),              // 36: orch.v1.Revision
-	(*Phrase)(nil),                // 37: orch.v1.Phrase
-	(*Wait)(nil),                  // 38: orch.v1.Wait
-	(*TaskStatus)(nil),            // 39: orch.v1.TaskStatus
-	(*StaleFiles)(nil),            // 40: orch.v1.StaleFiles
-	(*SidecarStatus)(nil),         // 41: orch.v1.SidecarStatus
-	(*ReportStatus)(nil),          // 42: orch.v1.ReportStatus
-	(*Rollout)(nil),               // 43: orch.v1.Rollout
-	(*Op)(nil),                    // 44: orch.v1.Op
-	(*Sample)(nil),                // 45: orch.v1.Sample
-	(*WatchProgress)(nil),         // 46: orch.v1.WatchProgress
-	(*SecretValue)(nil),           // 47: orch.v1.SecretValue
-	(*SecretRotation)(nil),        // 48: orch.v1.SecretRotation
-	(*SecretRotationStep)(nil),    // 49: orch.v1.SecretRotationStep
-	(*AuditEntry)(nil),            // 50: orch.v1.AuditEntry
-	(*Webhook)(nil),               // 51: orch.v1.Webhook
-	(*RouteSettings)(nil),         // 52: orch.v1.RouteSettings
-	(*DnsSettings)(nil),           // 53: orch.v1.DnsSettings
-	(*DnsRecord)(nil),             // 54: orch.v1.DnsRecord
-	(*AcmeDirectory)(nil),         // 55: orch.v1.AcmeDirectory
-	(*Issuer)(nil),                // 56: orch.v1.Issuer
-	(*Certificate)(nil),           // 57: orch.v1.Certificate
-	(*TicketKeys)(nil),            // 58: orch.v1.TicketKeys
-	(*CertificateOrder)(nil),      // 59: orch.v1.CertificateOrder
-	(*CertificateFailure)(nil),    // 60: orch.v1.CertificateFailure
-	nil,                           // 61: orch.v1.Lineage.AncestorsEntry
-	nil,                           // 62: orch.v1.Node.LabelsEntry
-	nil,                           // 63: orch.v1.Stack.TakenOverEntry
-	nil,                           // 64: orch.v1.Release.OriginsEntry
-	nil,                           // 65: orch.v1.Source.ServicesEntry
-	nil,                           // 66: orch.v1.Service.AddressesEntry
-	nil,                           // 67: orch.v1.Service.NamedSinceEntry
-	nil,                           // 68: orch.v1.ServiceRole.AddressesEntry
-	nil,                           // 69: orch.v1.Task.AddressesEntry
-	nil,                           // 70: orch.v1.Task.GenerationsEntry
-	nil,                           // 71: orch.v1.Task.RoleSinceEntry
-	nil,                           // 72: orch.v1.Revision.DigestsEntry
-	nil,                           // 73: orch.v1.Op.PlacesEntry
-	nil,                           // 74: orch.v1.WatchProgress.SilentAtEntry
-	(*timestamppb.Timestamp)(nil), // 75: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 76: google.protobuf.Duration
-	(*CiRun)(nil),                 // 77: orch.v1.CiRun
-	(*Symptom)(nil),               // 78: orch.v1.Symptom
-	(*NetworkSpec)(nil),           // 79: orch.v1.NetworkSpec
-	(*StackSpec)(nil),             // 80: orch.v1.StackSpec
-	(*ServiceSpec)(nil),           // 81: orch.v1.ServiceSpec
-	(*Load)(nil),                  // 82: orch.v1.Load
-	(*TaskSpec)(nil),              // 83: orch.v1.TaskSpec
-	(*HealthCheck)(nil),           // 84: orch.v1.HealthCheck
-	(*RolloutPolicy)(nil),         // 85: orch.v1.RolloutPolicy
-	(*Probe)(nil),                 // 86: orch.v1.Probe
-	(*Change)(nil),                // 87: orch.v1.Change
-	(*Tracing)(nil),               // 88: orch.v1.Tracing
-	(*Maintenance)(nil),           // 89: orch.v1.Maintenance
+	(*Checkout)(nil),              // 23: orch.v1.Checkout
+	(*Regression)(nil),            // 24: orch.v1.Regression
+	(*Source)(nil),                // 25: orch.v1.Source
+	(*ReleaseStep)(nil),           // 26: orch.v1.ReleaseStep
+	(*Service)(nil),               // 27: orch.v1.Service
+	(*ServiceRole)(nil),           // 28: orch.v1.ServiceRole
+	(*Scale)(nil),                 // 29: orch.v1.Scale
+	(*ScaleChange)(nil),           // 30: orch.v1.ScaleChange
+	(*Alert)(nil),                 // 31: orch.v1.Alert
+	(*JobRun)(nil),                // 32: orch.v1.JobRun
+	(*Version)(nil),               // 33: orch.v1.Version
+	(*Slot)(nil),                  // 34: orch.v1.Slot
+	(*Task)(nil),                  // 35: orch.v1.Task
+	(*TaskConsole)(nil),           // 36: orch.v1.TaskConsole
+	(*Revision)(nil),              // 37: orch.v1.Revision
+	(*Phrase)(nil),                // 38: orch.v1.Phrase
+	(*Wait)(nil),                  // 39: orch.v1.Wait
+	(*TaskStatus)(nil),            // 40: orch.v1.TaskStatus
+	(*StaleFiles)(nil),            // 41: orch.v1.StaleFiles
+	(*SidecarStatus)(nil),         // 42: orch.v1.SidecarStatus
+	(*ReportStatus)(nil),          // 43: orch.v1.ReportStatus
+	(*Rollout)(nil),               // 44: orch.v1.Rollout
+	(*Op)(nil),                    // 45: orch.v1.Op
+	(*Sample)(nil),                // 46: orch.v1.Sample
+	(*WatchProgress)(nil),         // 47: orch.v1.WatchProgress
+	(*SecretValue)(nil),           // 48: orch.v1.SecretValue
+	(*SecretRotation)(nil),        // 49: orch.v1.SecretRotation
+	(*SecretRotationStep)(nil),    // 50: orch.v1.SecretRotationStep
+	(*AuditEntry)(nil),            // 51: orch.v1.AuditEntry
+	(*Webhook)(nil),               // 52: orch.v1.Webhook
+	(*RouteSettings)(nil),         // 53: orch.v1.RouteSettings
+	(*DnsSettings)(nil),           // 54: orch.v1.DnsSettings
+	(*DnsRecord)(nil),             // 55: orch.v1.DnsRecord
+	(*AcmeDirectory)(nil),         // 56: orch.v1.AcmeDirectory
+	(*Issuer)(nil),                // 57: orch.v1.Issuer
+	(*Certificate)(nil),           // 58: orch.v1.Certificate
+	(*TicketKeys)(nil),            // 59: orch.v1.TicketKeys
+	(*CertificateOrder)(nil),      // 60: orch.v1.CertificateOrder
+	(*CertificateFailure)(nil),    // 61: orch.v1.CertificateFailure
+	nil,                           // 62: orch.v1.Lineage.AncestorsEntry
+	nil,                           // 63: orch.v1.Node.LabelsEntry
+	nil,                           // 64: orch.v1.Stack.TakenOverEntry
+	nil,                           // 65: orch.v1.Release.OriginsEntry
+	nil,                           // 66: orch.v1.Source.ServicesEntry
+	nil,                           // 67: orch.v1.Service.AddressesEntry
+	nil,                           // 68: orch.v1.Service.NamedSinceEntry
+	nil,                           // 69: orch.v1.ServiceRole.AddressesEntry
+	nil,                           // 70: orch.v1.Task.AddressesEntry
+	nil,                           // 71: orch.v1.Task.GenerationsEntry
+	nil,                           // 72: orch.v1.Task.RoleSinceEntry
+	nil,                           // 73: orch.v1.Revision.DigestsEntry
+	nil,                           // 74: orch.v1.Op.PlacesEntry
+	nil,                           // 75: orch.v1.WatchProgress.SilentAtEntry
+	(*timestamppb.Timestamp)(nil), // 76: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
+	(*CiRun)(nil),                 // 78: orch.v1.CiRun
+	(*Symptom)(nil),               // 79: orch.v1.Symptom
+	(*NetworkSpec)(nil),           // 80: orch.v1.NetworkSpec
+	(*StackSpec)(nil),             // 81: orch.v1.StackSpec
+	(*ServiceSpec)(nil),           // 82: orch.v1.ServiceSpec
+	(*Load)(nil),                  // 83: orch.v1.Load
+	(*TaskSpec)(nil),              // 84: orch.v1.TaskSpec
+	(*HealthCheck)(nil),           // 85: orch.v1.HealthCheck
+	(*RolloutPolicy)(nil),         // 86: orch.v1.RolloutPolicy
+	(*Probe)(nil),                 // 87: orch.v1.Probe
+	(*Change)(nil),                // 88: orch.v1.Change
+	(*Tracing)(nil),               // 89: orch.v1.Tracing
+	(*Maintenance)(nil),           // 90: orch.v1.Maintenance
 }
 var file_engine_api_state_proto_depIdxs = []int32{
-	75,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 0: orch.v1.Cluster.created_at:type_name -> google.protobuf.Timestamp
 	7,   // 1: orch.v1.Cluster.trust:type_name -> orch.v1.Trust
 	9,   // 2: orch.v1.Cluster.removed:type_name -> orch.v1.RemovedNode
 	5,   // 3: orch.v1.Cluster.login:type_name -> orch.v1.LoginSettings
 	4,   // 4: orch.v1.Cluster.lineage:type_name -> orch.v1.Lineage
-	75,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
-	61,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
+	76,  // 5: orch.v1.Lineage.started_at:type_name -> google.protobuf.Timestamp
+	62,  // 6: orch.v1.Lineage.ancestors:type_name -> orch.v1.Lineage.AncestorsEntry
 	6,   // 7: orch.v1.LoginSettings.roles:type_name -> orch.v1.LoginRole
-	76,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
+	77,  // 8: orch.v1.LoginSettings.valid:type_name -> google.protobuf.Duration
 	8,   // 9: orch.v1.Trust.current:type_name -> orch.v1.Root
 	8,   // 10: orch.v1.Trust.next:type_name -> orch.v1.Root
 	8,   // 11: orch.v1.Trust.previous:type_name -> orch.v1.Root
-	75,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
-	75,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
-	75,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
-	75,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
-	75,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
-	77,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
-	75,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
-	75,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
-	62,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
+	76,  // 12: orch.v1.Trust.since:type_name -> google.protobuf.Timestamp
+	76,  // 13: orch.v1.RemovedNode.at:type_name -> google.protobuf.Timestamp
+	76,  // 14: orch.v1.RemovedNode.down_since:type_name -> google.protobuf.Timestamp
+	76,  // 15: orch.v1.JoinToken.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 16: orch.v1.JoinToken.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 17: orch.v1.Operator.created_at:type_name -> google.protobuf.Timestamp
+	78,  // 18: orch.v1.Operator.ci:type_name -> orch.v1.CiRun
+	76,  // 19: orch.v1.Operator.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 20: orch.v1.Node.status_since:type_name -> google.protobuf.Timestamp
+	63,  // 21: orch.v1.Node.labels:type_name -> orch.v1.Node.LabelsEntry
 	15,  // 22: orch.v1.Node.facts:type_name -> orch.v1.NodeFacts
-	75,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
-	37,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
-	75,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
+	76,  // 23: orch.v1.Node.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 24: orch.v1.Node.role_since:type_name -> google.protobuf.Timestamp
+	38,  // 25: orch.v1.Node.status_reason_phrase:type_name -> orch.v1.Phrase
+	76,  // 26: orch.v1.Node.availability_since:type_name -> google.protobuf.Timestamp
 	14,  // 27: orch.v1.Node.public_address:type_name -> orch.v1.PublicAddress
 	13,  // 28: orch.v1.Node.last_outage:type_name -> orch.v1.Outage
 	13,  // 29: orch.v1.Node.last_runtime_outage:type_name -> orch.v1.Outage
-	75,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
+	76,  // 30: orch.v1.Outage.began_at:type_name -> google.protobuf.Timestamp
 	19,  // 31: orch.v1.NodeFacts.runtimes:type_name -> orch.v1.RuntimeFacts
-	75,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
+	76,  // 32: orch.v1.NodeFacts.certificate_until:type_name -> google.protobuf.Timestamp
 	16,  // 33: orch.v1.NodeFacts.plane:type_name -> orch.v1.PlaneFacts
-	78,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
+	79,  // 34: orch.v1.NodeFacts.symptoms:type_name -> orch.v1.Symptom
 	17,  // 35: orch.v1.PlaneFacts.closed:type_name -> orch.v1.ClosedPort
-	79,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
-	75,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
+	80,  // 36: orch.v1.Network.spec:type_name -> orch.v1.NetworkSpec
+	76,  // 37: orch.v1.Network.created_at:type_name -> google.protobuf.Timestamp
 	20,  // 38: orch.v1.RuntimeFacts.guests:type_name -> orch.v1.Guest
-	75,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
-	63,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
-	75,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
-	80,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
-	75,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
-	25,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
-	64,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
-	37,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
-	37,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
-	24,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
-	23,  // 50: orch.v1.Release.regressions:type_name -> orch.v1.Regression
-	75,  // 51: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
-	65,  // 52: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
-	37,  // 53: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
-	81,  // 54: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
-	81,  // 55: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
-	75,  // 56: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 57: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
-	31,  // 58: orch.v1.Service.run:type_name -> orch.v1.JobRun
-	66,  // 59: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
-	31,  // 60: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
-	31,  // 61: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
-	30,  // 62: orch.v1.Service.alerts:type_name -> orch.v1.Alert
-	75,  // 63: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
-	28,  // 64: orch.v1.Service.scale:type_name -> orch.v1.Scale
-	67,  // 65: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
-	27,  // 66: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
-	23,  // 67: orch.v1.Service.failing:type_name -> orch.v1.Regression
-	68,  // 68: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
-	29,  // 69: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
-	75,  // 70: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
-	37,  // 71: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
-	82,  // 72: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
-	75,  // 73: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	75,  // 74: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	75,  // 75: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
-	75,  // 76: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
-	75,  // 77: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
-	37,  // 78: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
-	83,  // 79: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
-	1,   // 80: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
-	38,  // 81: orch.v1.Task.wait:type_name -> orch.v1.Wait
-	39,  // 82: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
-	75,  // 83: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 84: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	75,  // 85: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
-	69,  // 86: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
-	75,  // 87: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
-	36,  // 88: orch.v1.Task.revision:type_name -> orch.v1.Revision
-	37,  // 89: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
-	37,  // 90: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
-	37,  // 91: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
-	37,  // 92: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
-	70,  // 93: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
-	75,  // 94: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
-	35,  // 95: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
-	71,  // 96: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
-	72,  // 97: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
-	75,  // 98: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
-	37,  // 99: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
-	75,  // 100: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
-	75,  // 101: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
-	37,  // 102: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
-	0,   // 103: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
-	75,  // 104: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
-	75,  // 105: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
-	75,  // 106: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
-	75,  // 107: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
-	75,  // 108: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
-	41,  // 109: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
-	84,  // 110: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
-	75,  // 111: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
-	37,  // 112: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
-	75,  // 113: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
-	40,  // 114: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
-	75,  // 115: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	2,   // 116: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 117: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	75,  // 118: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	39,  // 119: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	85,  // 120: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	75,  // 121: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 122: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	44,  // 123: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	75,  // 124: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	81,  // 125: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	81,  // 126: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	37,  // 127: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	76,  // 128: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	75,  // 129: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	75,  // 130: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	75,  // 131: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	76,  // 132: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	86,  // 133: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	76,  // 134: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	45,  // 135: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 136: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	73,  // 137: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	37,  // 138: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	46,  // 139: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	75,  // 140: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	75,  // 141: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	75,  // 142: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	75,  // 143: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	74,  // 144: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	75,  // 145: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 146: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	75,  // 147: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	49,  // 148: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	87,  // 149: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	75,  // 150: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	77,  // 151: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	75,  // 152: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	55,  // 153: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	53,  // 154: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	88,  // 155: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	89,  // 156: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	60,  // 157: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	60,  // 158: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	75,  // 159: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	75,  // 160: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	59,  // 161: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	60,  // 162: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	75,  // 163: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	54,  // 164: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	75,  // 165: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	75,  // 166: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	75,  // 167: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	75,  // 168: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	75,  // 169: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	75,  // 170: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	24,  // 171: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	75,  // 172: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	173, // [173:173] is the sub-list for method output_type
-	173, // [173:173] is the sub-list for method input_type
-	173, // [173:173] is the sub-list for extension type_name
-	173, // [173:173] is the sub-list for extension extendee
-	0,   // [0:173] is the sub-list for field type_name
+	76,  // 39: orch.v1.Stack.created_at:type_name -> google.protobuf.Timestamp
+	64,  // 40: orch.v1.Stack.taken_over:type_name -> orch.v1.Stack.TakenOverEntry
+	76,  // 41: orch.v1.Stack.expires_at:type_name -> google.protobuf.Timestamp
+	81,  // 42: orch.v1.Release.spec:type_name -> orch.v1.StackSpec
+	76,  // 43: orch.v1.Release.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 44: orch.v1.Release.ended_at:type_name -> google.protobuf.Timestamp
+	26,  // 45: orch.v1.Release.steps:type_name -> orch.v1.ReleaseStep
+	65,  // 46: orch.v1.Release.origins:type_name -> orch.v1.Release.OriginsEntry
+	38,  // 47: orch.v1.Release.cause_phrase:type_name -> orch.v1.Phrase
+	38,  // 48: orch.v1.Release.reason_phrase:type_name -> orch.v1.Phrase
+	25,  // 49: orch.v1.Release.source:type_name -> orch.v1.Source
+	24,  // 50: orch.v1.Release.regressions:type_name -> orch.v1.Regression
+	23,  // 51: orch.v1.Release.checkout:type_name -> orch.v1.Checkout
+	76,  // 52: orch.v1.Regression.found_at:type_name -> google.protobuf.Timestamp
+	66,  // 53: orch.v1.Source.services:type_name -> orch.v1.Source.ServicesEntry
+	38,  // 54: orch.v1.ReleaseStep.reason_phrase:type_name -> orch.v1.Phrase
+	82,  // 55: orch.v1.Service.spec:type_name -> orch.v1.ServiceSpec
+	82,  // 56: orch.v1.Service.stable_spec:type_name -> orch.v1.ServiceSpec
+	76,  // 57: orch.v1.Service.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 58: orch.v1.Service.updated_at:type_name -> google.protobuf.Timestamp
+	32,  // 59: orch.v1.Service.run:type_name -> orch.v1.JobRun
+	67,  // 60: orch.v1.Service.addresses:type_name -> orch.v1.Service.AddressesEntry
+	32,  // 61: orch.v1.Service.declared_run:type_name -> orch.v1.JobRun
+	32,  // 62: orch.v1.Service.ended_runs:type_name -> orch.v1.JobRun
+	31,  // 63: orch.v1.Service.alerts:type_name -> orch.v1.Alert
+	76,  // 64: orch.v1.Service.schedule_changed_at:type_name -> google.protobuf.Timestamp
+	29,  // 65: orch.v1.Service.scale:type_name -> orch.v1.Scale
+	68,  // 66: orch.v1.Service.named_since:type_name -> orch.v1.Service.NamedSinceEntry
+	28,  // 67: orch.v1.Service.roles:type_name -> orch.v1.ServiceRole
+	24,  // 68: orch.v1.Service.failing:type_name -> orch.v1.Regression
+	69,  // 69: orch.v1.ServiceRole.addresses:type_name -> orch.v1.ServiceRole.AddressesEntry
+	30,  // 70: orch.v1.Scale.changes:type_name -> orch.v1.ScaleChange
+	76,  // 71: orch.v1.ScaleChange.at:type_name -> google.protobuf.Timestamp
+	38,  // 72: orch.v1.ScaleChange.reason_phrase:type_name -> orch.v1.Phrase
+	83,  // 73: orch.v1.ScaleChange.load:type_name -> orch.v1.Load
+	76,  // 74: orch.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	76,  // 75: orch.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 76: orch.v1.JobRun.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 77: orch.v1.JobRun.ended_at:type_name -> google.protobuf.Timestamp
+	76,  // 78: orch.v1.JobRun.due_at:type_name -> google.protobuf.Timestamp
+	38,  // 79: orch.v1.JobRun.reason_phrase:type_name -> orch.v1.Phrase
+	84,  // 80: orch.v1.Version.task:type_name -> orch.v1.TaskSpec
+	1,   // 81: orch.v1.Task.desired:type_name -> orch.v1.TaskDesired
+	39,  // 82: orch.v1.Task.wait:type_name -> orch.v1.Wait
+	40,  // 83: orch.v1.Task.status:type_name -> orch.v1.TaskStatus
+	76,  // 84: orch.v1.Task.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 85: orch.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	76,  // 86: orch.v1.Task.stop_since:type_name -> google.protobuf.Timestamp
+	70,  // 87: orch.v1.Task.addresses:type_name -> orch.v1.Task.AddressesEntry
+	76,  // 88: orch.v1.Task.failing_since:type_name -> google.protobuf.Timestamp
+	37,  // 89: orch.v1.Task.revision:type_name -> orch.v1.Revision
+	38,  // 90: orch.v1.Task.stop_reason_phrase:type_name -> orch.v1.Phrase
+	38,  // 91: orch.v1.Task.move_phrase:type_name -> orch.v1.Phrase
+	38,  // 92: orch.v1.Task.hold_why_phrase:type_name -> orch.v1.Phrase
+	38,  // 93: orch.v1.Task.note_phrase:type_name -> orch.v1.Phrase
+	71,  // 94: orch.v1.Task.generations:type_name -> orch.v1.Task.GenerationsEntry
+	76,  // 95: orch.v1.Task.deadline:type_name -> google.protobuf.Timestamp
+	36,  // 96: orch.v1.Task.console:type_name -> orch.v1.TaskConsole
+	72,  // 97: orch.v1.Task.role_since:type_name -> orch.v1.Task.RoleSinceEntry
+	73,  // 98: orch.v1.Revision.digests:type_name -> orch.v1.Revision.DigestsEntry
+	76,  // 99: orch.v1.Revision.since:type_name -> google.protobuf.Timestamp
+	38,  // 100: orch.v1.Phrase.parts:type_name -> orch.v1.Phrase
+	76,  // 101: orch.v1.Wait.since:type_name -> google.protobuf.Timestamp
+	76,  // 102: orch.v1.Wait.deadline:type_name -> google.protobuf.Timestamp
+	38,  // 103: orch.v1.Wait.reason_phrase:type_name -> orch.v1.Phrase
+	0,   // 104: orch.v1.TaskStatus.state:type_name -> orch.v1.TaskState
+	76,  // 105: orch.v1.TaskStatus.state_since:type_name -> google.protobuf.Timestamp
+	76,  // 106: orch.v1.TaskStatus.ready_since:type_name -> google.protobuf.Timestamp
+	76,  // 107: orch.v1.TaskStatus.started_at:type_name -> google.protobuf.Timestamp
+	76,  // 108: orch.v1.TaskStatus.prepared_at:type_name -> google.protobuf.Timestamp
+	76,  // 109: orch.v1.TaskStatus.host_fault_since:type_name -> google.protobuf.Timestamp
+	42,  // 110: orch.v1.TaskStatus.sidecars:type_name -> orch.v1.SidecarStatus
+	85,  // 111: orch.v1.TaskStatus.image_health:type_name -> orch.v1.HealthCheck
+	76,  // 112: orch.v1.TaskStatus.revision_since:type_name -> google.protobuf.Timestamp
+	38,  // 113: orch.v1.TaskStatus.message_phrase:type_name -> orch.v1.Phrase
+	76,  // 114: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
+	41,  // 115: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
+	76,  // 116: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
+	2,   // 117: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 118: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	76,  // 119: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	40,  // 120: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	86,  // 121: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	76,  // 122: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 123: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	45,  // 124: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	76,  // 125: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	82,  // 126: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	82,  // 127: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	38,  // 128: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 129: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	76,  // 130: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	76,  // 131: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 132: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	77,  // 133: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	87,  // 134: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	77,  // 135: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	46,  // 136: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 137: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	74,  // 138: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	38,  // 139: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	47,  // 140: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	76,  // 141: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	76,  // 142: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	76,  // 143: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	76,  // 144: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	75,  // 145: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	76,  // 146: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 147: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 148: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 149: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	88,  // 150: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 151: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 152: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 153: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 154: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 155: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	89,  // 156: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	90,  // 157: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 158: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 159: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 160: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 161: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 162: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 163: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 164: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 165: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 166: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 167: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 168: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 169: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 170: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 171: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 172: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 173: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	174, // [174:174] is the sub-list for method output_type
+	174, // [174:174] is the sub-list for method input_type
+	174, // [174:174] is the sub-list for extension type_name
+	174, // [174:174] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
@@ -8096,14 +8192,14 @@ func file_engine_api_state_proto_init() {
 	file_engine_api_team_proto_init()
 	file_engine_api_state_proto_msgTypes[0].OneofWrappers = []any{}
 	file_engine_api_state_proto_msgTypes[12].OneofWrappers = []any{}
-	file_engine_api_state_proto_msgTypes[42].OneofWrappers = []any{}
+	file_engine_api_state_proto_msgTypes[43].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_engine_api_state_proto_rawDesc), len(file_engine_api_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   72,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
