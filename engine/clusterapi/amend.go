@@ -17,12 +17,15 @@ import (
 func (s *Server) RollbackStack(
 	ctx context.Context, r *connect.Request[api.RollbackStackRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
+	drafts, err := s.rollbackDrafts(r.Msg.Secrets, r.Msg.KeepSecrets)
+	if err != nil {
+		return nil, err
+	}
 	var d *draft.Draft
-	var err error
 	if r.Msg.Data {
-		d, err = s.drafts().RollbackWithData(ctx, r.Msg.Stack, r.Msg.Release, ca.From(ctx).ID, time.Now())
+		d, err = drafts.RollbackWithData(ctx, r.Msg.Stack, r.Msg.Release, ca.From(ctx).ID, time.Now())
 	} else {
-		d, err = s.drafts().Rollback(ctx, r.Msg.Stack, r.Msg.Release)
+		d, err = drafts.Rollback(ctx, r.Msg.Stack, r.Msg.Release)
 	}
 	if err == nil {
 		err = s.prepareRollback(ctx, d, r.Msg.Pace)
@@ -42,7 +45,11 @@ func (s *Server) RollbackStack(
 func (s *Server) RollbackService(
 	ctx context.Context, r *connect.Request[api.RollbackServiceRequest],
 ) (*connect.Response[api.ApplyResponse], error) {
-	d, err := s.drafts().RollbackService(ctx, r.Msg.Service)
+	drafts, err := s.rollbackDrafts(r.Msg.Secrets, r.Msg.KeepSecrets)
+	if err != nil {
+		return nil, err
+	}
+	d, err := drafts.RollbackService(ctx, r.Msg.Service)
 	if err == nil {
 		err = s.prepareRollback(ctx, d, r.Msg.Pace)
 	}
@@ -56,6 +63,21 @@ func (s *Server) RollbackService(
 		out.Msg.Source = spec.ServiceSource(out.Msg.Source, name)
 	}
 	return out, err
+}
+
+// rollbackDrafts returns the builder for a rollback that takes all secrets back, or none, or by default the automatic
+// ones.
+func (s *Server) rollbackDrafts(allSecrets, noSecrets bool) (*draft.Builder, error) {
+	drafts := s.drafts()
+	switch {
+	case allSecrets && noSecrets:
+		return nil, invalid("a rollback can't both take secrets back and keep them: set secrets or keep_secrets")
+	case allSecrets:
+		drafts.RollbackSecrets = draft.AllSecrets
+	case noSecrets:
+		drafts.RollbackSecrets = draft.NoSecrets
+	}
+	return drafts, nil
 }
 
 // previewOrCommit commits a draft that may change mounts or, in a dry run, returns what it would change.

@@ -20,6 +20,9 @@ func (w *writer) endRelease(r *api.Release, outcome string, reason *api.Phrase) 
 			w.updateSharing(r.Stack, stable.Spec.Networks)
 		}
 	}
+	if outcome == api.OutcomeFailed {
+		w.undoRestoredSecrets(r)
+	}
 	for _, step := range r.Steps {
 		if step.Kept { // its rollback was given up, and the next failure must not try that version again
 			w.markStable(w.Service(spec.ServiceID(r.Stack, step.Service)))

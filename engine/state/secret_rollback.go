@@ -43,7 +43,9 @@ const escapesSecretLoops = 14
 // ones that came with the releases of its stack after the stable one, up to r.
 func (w *writer) lastProvenValue(value *api.SecretValue, r *api.Release, stable uint64) *api.SecretValue {
 	isUndone := func(s *api.SecretValue) bool {
-		return s.ReleasedIn == r.Stack && stable < s.Release && s.Release <= r.Number
+		// A failed release doesn't undo an operator's rollback that it has interrupted; see leadsToSaferVersion.
+		isRestored := w.set >= RestoresSecrets && w.Release(r.Stack, s.Release).GetPace() != ""
+		return s.ReleasedIn == r.Stack && stable < s.Release && s.Release <= r.Number && !isRestored
 	}
 	for value.Replaces != "" && isUndone(value) {
 		replaced := w.secretValue(value.Stack, value.Name, value.Replaces)
@@ -62,6 +64,27 @@ func (w *writer) lastProvenValue(value *api.SecretValue, r *api.Release, stable 
 		value = replaced
 	}
 	return value
+}
+
+// RestoresSecrets is the command set since which a value that an operator's rollback brings back has those links, too.
+const RestoresSecrets = 14
+
+// undoRestoredSecrets follows an operator's rollback that has failed. If no service has stayed with a value that it has
+// brought back, the replaced one is current again. Otherwise the next scale or restart would deploy what has failed.
+func (w *writer) undoRestoredSecrets(r *api.Release) {
+	if w.set < RestoresSecrets || r.Pace == "" {
+		return
+	}
+	for _, s := range w.secretsOf(r.Stack) {
+		if !s.Current || s.ReleasedIn != r.Stack || s.Release != r.Number {
+			continue
+		}
+		hasIt := func(svc *api.Service) bool { return declaredDigests(svc)[s.Digest] }
+		replaced := w.secretValue(s.Stack, s.Name, s.Replaces)
+		if replaced != nil && !slices.ContainsFunc(w.ServicesOf(r.Stack), hasIt) {
+			w.makeCurrent(replaced)
+		}
+	}
 }
 
 // detachesSecrets is the command set since which values forget the releases of a stack that is gone.

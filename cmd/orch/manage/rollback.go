@@ -14,20 +14,24 @@ import (
 	"orch/cmd/internal/render"
 	"orch/cmd/internal/term"
 	"orch/engine/api"
+	"orch/internal/prose"
 )
 
 func stackRollback() *cobra.Command {
 	var timeout time.Duration
 	var flags paceFlags
+	var secrets secretFlags
 	var yes, data bool
 	cmd := &cobra.Command{
 		Use: "rollback STACK [RELEASE]", Short: "Roll a stack back to an earlier release",
 		Long: `Deploy an earlier release again, as a new release. Without a number, orch picks
 the newest earlier release that succeeded and differs from the current one in
-more than replica counts, restarts and secret values. Once it has succeeded,
-repeat it to go back further.
+more than replica counts, restarts and the secrets that stay. Once it has
+succeeded, repeat it to go back further.
 
 ` + paceHelp + `
+
+` + secretsHelp + `
 
 The release's sources, parameters and replica counts are used as they were, with
 one exception: a running service keeps its count if an operator had scaled it to
@@ -47,7 +51,9 @@ the stack has converged.`,
 			if err != nil {
 				return err
 			}
-			request := &api.RollbackStackRequest{Stack: args[0], Confirm: true, Data: data, Pace: pace}
+			request := &api.RollbackStackRequest{
+				Stack: args[0], Confirm: true, Data: data, Pace: pace, Secrets: secrets.all, KeepSecrets: secrets.none,
+			}
 			if len(args) == 2 {
 				n, err := strconv.ParseUint(args[1], 10, 64)
 				if err != nil || n == 0 {
@@ -57,12 +63,16 @@ the stack has converged.`,
 				request.Release = n
 			}
 			return clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, _ []string) error {
+				if err := secrets.check(cmd, client); err != nil {
+					return err
+				}
 				return rollBackStack(cmd, client, request, flags, yes, timeout)
 			})(cmd, args)
 		},
 	}
 	cmd.Flags().BoolVar(&data, "data", false, "also take volumes back to their snapshots")
 	flags.add(cmd)
+	secrets.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	return cmd
@@ -73,7 +83,7 @@ func rollBackStack(
 	cmd *cobra.Command, client clients.Cluster, request *api.RollbackStackRequest, flags paceFlags, yes bool,
 	timeout time.Duration,
 ) error {
-	data, pace := request.Data, request.Pace
+	data := request.Data
 	preview, err := clients.Call(cmd.Context(), client.RollbackStack, request)
 	if err == nil {
 		err = flags.check(cmd, preview)
@@ -81,12 +91,11 @@ func rollBackStack(
 	if err != nil {
 		return err
 	}
-	stack, target := preview.Stack, preview.Repeats
 	if err := confirmStackRollback(cmd, client, yes, data, preview); err != nil {
 		return err
 	}
 	// Name the release that was shown, as the default may have changed while the question was open.
-	request = &api.RollbackStackRequest{Stack: stack, Release: target, Data: data, Pace: pace}
+	request.Release, request.Confirm = preview.Repeats, false
 	r, err := clients.Call(cmd.Context(), client.RollbackStack, request)
 	if err != nil {
 		return err
@@ -104,21 +113,28 @@ func rollBackStack(
 func serviceRollback() *cobra.Command {
 	var timeout time.Duration
 	var flags paceFlags
+	var secrets secretFlags
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "rollback STACK/SERVICE", Short: "Roll one service back to an earlier release", Args: cli.ServiceArg,
 		Long: `Deploy what an earlier release declared for one service, but keep its replica
-count. The other services of its stack don't change. Once it has succeeded,
-repeat it to go back further. Prints the target first, and asks for confirmation
-on a terminal. Waits until the service has converged.
+count. The other services of its stack don't change, unless --secrets takes back
+a secret that they use too. Once it has succeeded, repeat it to go back further.
+Prints the target first, and asks for confirmation on a terminal. Waits until
+the service has converged.
 
-` + paceHelp,
+` + paceHelp + "\n\n" + secretsHelp,
 		RunE: clients.WithCluster(func(cmd *cobra.Command, client clients.Cluster, args []string) error {
 			pace, err := flags.pace()
 			if err != nil {
 				return err
 			}
-			request := &api.RollbackServiceRequest{Service: args[0], Confirm: true, Pace: pace}
+			if err := secrets.check(cmd, client); err != nil {
+				return err
+			}
+			request := &api.RollbackServiceRequest{
+				Service: args[0], Confirm: true, Pace: pace, Secrets: secrets.all, KeepSecrets: secrets.none,
+			}
 			preview, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err == nil {
 				err = flags.check(cmd, preview)
@@ -130,7 +146,7 @@ on a terminal. Waits until the service has converged.
 			if err := confirmRollback(cmd, client, yes, "service "+args[0], preview, question); err != nil {
 				return err
 			}
-			request = &api.RollbackServiceRequest{Service: args[0], Pace: pace}
+			request.Confirm = false
 			r, err := clients.Call(cmd.Context(), client.RollbackService, request)
 			if err != nil {
 				return err
@@ -140,6 +156,7 @@ on a terminal. Waits until the service has converged.
 		}),
 	}
 	flags.add(cmd)
+	secrets.add(cmd)
 	timeoutFlag(cmd, &timeout)
 	cli.YesFlag(cmd, &yes)
 	return cmd
@@ -188,7 +205,22 @@ func printTarget(cmd *cobra.Command, client clients.Cluster, what string, previe
 	}
 	fmt.Fprintf(out, "Rollback target for %s: %s.\n", what, term.Line(target))
 	render.PrintSource(out, preview.Source)
+	printLaterReleases(out, r.Releases, preview.Repeats)
 	return nil
+}
+
+// printLaterReleases lists the releases after the target of a rollback, unless that is simply the previous one.
+// releases has the newest first.
+func printLaterReleases(out io.Writer, releases []*api.Release, target uint64) {
+	var later []string
+	for _, r := range slices.Backward(releases) {
+		if r.Number > target {
+			later = append(later, fmt.Sprintf("%d (%s)", r.Number, r.Cause))
+		}
+	}
+	if len(later) > 1 {
+		fmt.Fprintf(out, "This goes back past releases %s.\n", term.Line(prose.List(later)))
+	}
 }
 
 // askRollback asks on a terminal. If a service would start without its data, a script needs --yes, too.

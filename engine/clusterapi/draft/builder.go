@@ -23,6 +23,8 @@ type Builder struct {
 	// MayFindNetwork reports whether the caller in ctx may join another stack's network by its name under Compose. nil:
 	// all may.
 	MayFindNetwork func(ctx context.Context, v state.View, n *api.Network) bool
+	// RollbackSecrets says which secrets its rollbacks take back; default: AutomaticSecrets.
+	RollbackSecrets SecretScope
 }
 
 // Nodes sends queries to nodes.

@@ -69,7 +69,7 @@ type Draft struct {
 	// checkAgainstCluster:
 	plannedBuilds []*api.PlannedBuild
 	// fillContent:
-	newSecrets     []*api.SecretValue // stored with the release; Rotate brings the first
+	newSecrets     []*api.SecretValue // stored with the release; Rotate or a rollback brings the first
 	startsStack    bool               // the stack is removed or stopped and starts again, even without changes
 	replacesQueued bool               // it is a scale that takes the place of a queued release
 	// settleTasks:

@@ -62,6 +62,11 @@ func (d *Draft) Reverts(v state.View, now time.Time) []string {
 	if rollback != nil && d.contentHash(v) == contentHash(v, deployment) {
 		note(phrase.Cause(rollback), rollback)
 	}
+	for _, value := range d.newSecrets {
+		if r := valueUndoneBy(v, deployment, value); r != nil {
+			note(fmt.Sprintf("%s, which took back secret %s", phrase.Cause(r), value.Name), r)
+		}
+	}
 	for _, svc := range next.Spec.Services {
 		if r := removedBy(v, deployment, svc.Name); r != nil {
 			note(phrase.Cause(r), r)
@@ -110,6 +115,19 @@ func rollbackInEffect(v state.View, deployment *api.Release) *api.Release {
 			return nil
 		}
 		return r
+	}
+	return nil
+}
+
+// valueUndoneBy returns the rollback that has taken a secret back from the value that a deployment gave it, if value is
+// that one again. Otherwise it returns nil. The typo is then still in .env, whatever else has changed.
+func valueUndoneBy(v state.View, deployment *api.Release, value *api.SecretValue) *api.Release {
+	if value.Replaces == "" || value.Digest != digestIn(deployment, value.Name) {
+		return nil
+	}
+	hasCurrentValue := func(r *api.Release) bool { return digestIn(r, value.Name) == value.Replaces }
+	if by := introducedBy(v, deployment, hasCurrentValue); by != nil && isRollbackRelease(by) {
+		return by
 	}
 	return nil
 }

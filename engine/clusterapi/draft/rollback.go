@@ -14,22 +14,16 @@ import (
 )
 
 // Rollback returns a draft that repeats a release of a stack; number 0 is the previous one that declares something
-// else. Release.Repeats has the number.
+// else, or has other values of the secrets that go back. Release.Repeats has the number.
 func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*Draft, error) {
 	v := b.View()
 	if v.Stack(stack) == nil {
 		return nil, &Missing{"stack", stack}
 	}
-	// A rollback keeps the values of secrets. An operator who rolls back during a rotation needs to hear that, whether
-	// or not there is a release to return to.
-	rotation := rotationNote(v, stack)
+	secrets := secretRollback{v: v, stack: stack, scope: b.RollbackSecrets}
 	if number == 0 {
 		var err error
-		number, err = rollbackTarget(v, stack)
-		if err != nil && rotation != "" {
-			return nil, refusal(Blocked, fmt.Errorf("%w. %s", err, rotation))
-		}
-		if err != nil {
+		if number, err = defaultTarget(secrets); err != nil {
 			return nil, err
 		}
 	}
@@ -42,9 +36,6 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	d.inheritConfinement(v, v.Stack(stack))
 	d.Release.CausePhrase = phrase.Rollback(number)
 	d.Release.Repeats = number
-	if rotation != "" {
-		d.warn(rotation)
-	}
 	if r.Outcome != api.OutcomeSucceeded {
 		d.warnf("Release %d has never succeeded.", number)
 	}
@@ -57,7 +48,7 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	}
 	// complete would refuse an external network that Docker no longer has.
 	b.replaceDockerNetworks(ctx, d, r.Spec)
-	if _, err := b.complete(ctx, d); err != nil {
+	if err := b.completeRollback(ctx, d, r, secrets); err != nil {
 		return nil, err
 	}
 	// The specs may be equal while the code of alerts or scaling policies differs, which is in the bundle.
@@ -67,22 +58,60 @@ func (b *Builder) Rollback(ctx context.Context, stack string, number uint64) (*D
 	return d, nil
 }
 
+// defaultTarget returns the release that the rollback of a stack deploys if none is named.
+func defaultTarget(secrets secretRollback) (uint64, error) {
+	v, stack := secrets.v, secrets.stack
+	if wasAborted(v.Release(stack, v.Stack(stack).Release)) {
+		return rollbackTarget(v, stack) // it asks for a number
+	}
+	if _, target := secrets.lastChange(); target != nil {
+		return target.Number, nil
+	}
+	number, err := rollbackTarget(v, stack)
+	if err == nil {
+		return number, nil
+	}
+	if rotation := rotationNote(v, stack); rotation != "" {
+		return 0, refusal(Blocked, fmt.Errorf("%w. %s", err, rotation))
+	}
+	return 0, secrets.explainRefusal(err)
+}
+
+// completeRollback is complete for a rollback to target, with the secrets that go back and notes about the others.
+func (b *Builder) completeRollback(ctx context.Context, d *Draft, target *api.Release, secrets secretRollback) error {
+	if note := rotationNote(secrets.v, secrets.stack); note != "" && secrets.scope != AllSecrets {
+		d.warn(note)
+	}
+	if err := secrets.restore(d, target); err != nil {
+		return err
+	}
+	if _, err := b.complete(ctx, d); err != nil {
+		return err
+	}
+	secrets.noteKept(d, target)
+	return nil
+}
+
 // RollbackService returns a draft that returns one service to its previous spec, and leaves the rest of its stack
 // unchanged. Release.Origins has the release that the spec comes from.
 func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error) {
 	v := b.View()
-	from, err := serviceRollbackTarget(v, id)
-	if err != nil {
-		return nil, err
+	if svc := v.Service(id); svc == nil || svc.Removed {
+		return nil, &Missing{"service", id}
 	}
 	stack, name := spec.SplitServiceID(id)
+	secrets := secretRollback{v: v, stack: stack, service: name, scope: b.RollbackSecrets}
+	_, from := secrets.lastChange()
+	if from == nil {
+		var err error
+		if from, err = serviceRollbackTarget(v, id); err != nil {
+			return nil, secrets.explainRefusal(err)
+		}
+	}
 	st := v.Stack(stack)
 	d := draftOfRunning(v, st)
 	d.KeepStopped = st.Stopped // unlike Rollback, this changes only a part of the stack, and so doesn't start it
 	d.isRollback = true
-	if note := rotationNote(v, stack); note != "" {
-		d.warn(note)
-	}
 	if v.Release(stack, st.Release).GetOutcome() == api.OutcomeRolledBack && from.Number < st.StableRelease {
 		d.warnf("Release %d was already rolled back. This goes back further, "+
 			"from release %d to %d.", st.Release, st.StableRelease, from.Number)
@@ -108,7 +137,10 @@ func (b *Builder) RollbackService(ctx context.Context, id string) (*Draft, error
 	d.Release.ConfinedTo = cmp.Or(d.Release.ConfinedTo, from.ConfinedTo)
 	d.Release.Origins = map[string]uint64{name: from.Number}
 	b.replaceDockerNetworks(ctx, d, from.Spec)
-	return b.complete(ctx, d)
+	if err := b.completeRollback(ctx, d, from, secrets); err != nil {
+		return nil, err
+	}
+	return d, nil
 }
 
 // countAfterRollback returns the replicas of a service that goes back from one spec to another. The rollback of a

@@ -30,6 +30,8 @@ func (b *Builder) RollbackWithData(
 	if st := v.Stack(stack); st != nil && number == 0 {
 		if running := currentRelease(v, st); hasOnlyCodeGoneBack(v, st, running) {
 			number = running.Number
+		} else if target, err := rollbackTarget(v, stack); err == nil {
+			number = target // not one that only differs in secrets, as snapshots go by the content
 		}
 	}
 	d, err := b.Rollback(ctx, stack, number)

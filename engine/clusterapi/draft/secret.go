@@ -32,8 +32,8 @@ func (b *Builder) fillSecrets(v state.View, d *Draft) error {
 }
 
 // chooseSecretValues returns the values of a draft's secrets by name, and sets the digests in their declarations. A
-// secret gets the first value that exists: the one from its source, the one that the draft rotates it to, its current
-// one, or a generated one.
+// secret gets the first value that exists: the one from its source, the one that the draft rotates or rolls it back
+// to, its current one, or a generated one.
 func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.SecretValue, error) {
 	stack := d.Release.Spec
 	given := map[string]*api.GivenSecret{}
@@ -41,7 +41,7 @@ func (b *Builder) chooseSecretValues(v state.View, d *Draft) (map[string]*api.Se
 		given[g.Name] = g
 	}
 	running := runningSecrets(v, stack.Name)
-	rotated := slices.Clone(d.newSecrets) // from Builder.Rotate; the loop adds the other new values
+	rotated := slices.Clone(d.newSecrets) // from a rotation or a rollback; the loop adds the other new values
 
 	values := map[string]*api.SecretValue{}
 	for _, sec := range stack.Secrets {
