@@ -1,6 +1,7 @@
 package language
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"orch/cmd/internal/cli"
+	"orch/engine/spec"
 	"orch/internal/prose"
 	"orch/internal/shellwords"
 	"orch/playbooks/compose/project"
@@ -20,6 +22,7 @@ type Selection struct {
 	Files    []string `json:"files,omitempty"`     // exactly these are merged; none: a named file and its override
 	EnvFiles []string `json:"env_files,omitempty"` // none: .env
 	Profiles []string `json:"profiles,omitempty"`  // none: COMPOSE_PROFILES
+	Name     string   `json:"name,omitempty"`      // "": COMPOSE_PROJECT_NAME, the file's name, or the folder's
 }
 
 // ComposeFlags adds the flags of a Selection to a command whose argument is a playbook or a Compose file, and checks
@@ -31,7 +34,29 @@ func (in *ParamFlags) ComposeFlags(cmd *cobra.Command) {
 		"read a Compose file's variables from this `file` instead\nof .env; may be repeated")
 	cmd.Flags().StringArrayVar(&in.Profiles, "profile", nil,
 		"run the services of a Compose `profile`; may be repeated,\n* means all")
+	projectNameFlag(cmd, &in.Name)
 	cmd.Args = in.Args
+}
+
+// projectName is the value of -p.
+type projectName string
+
+func projectNameFlag(cmd *cobra.Command, name *string) {
+	cmd.Flags().VarP((*projectName)(name), "project-name", "p",
+		"`name` of the Compose project and its stack, instead of\nthe one in its file, or its folder's")
+}
+
+func (n *projectName) String() string { return string(*n) }
+
+func (n *projectName) Type() string { return "string" }
+
+// Set also refuses an empty name, as from an unset variable, which would deploy over the stack with the default name.
+func (n *projectName) Set(name string) error {
+	if !spec.IsComposeProject(name) {
+		return errors.New("use up to 63 lowercase letters, digits, - and _, and start with a letter or a digit")
+	}
+	*n = projectName(name)
+	return nil
 }
 
 // Args checks that a command has a playbook or Compose files. Without an argument or -f, it finds the files as Compose
@@ -46,7 +71,7 @@ func (in *ParamFlags) Args(cmd *cobra.Command, args []string) error {
 	hasSeveralFiles := len(args) > 1 && IsCompose(args[0]) && IsCompose(args[1])
 	switch {
 	case len(args) > 0 && hasComposeFlag && !IsCompose(args[0]):
-		return cli.Exit(2, "orch: -f, --env-file and --profile are for Compose files, but "+args[0]+
+		return cli.Exit(2, "orch: -f, -p, --env-file and --profile are for Compose files, but "+args[0]+
 			" is a playbook: use --set, --params or --env")
 	case mixesArgumentAndFlag, hasSeveralFiles:
 		return cli.Exit(2, "orch: to merge Compose files, name each with -f, such as -f "+
@@ -112,6 +137,9 @@ func (s Selection) flags() (all []string) {
 	}
 	for _, name := range s.Profiles {
 		all = append(all, "--profile", name)
+	}
+	if s.Name != "" {
+		all = append(all, "-p", s.Name)
 	}
 	return all
 }

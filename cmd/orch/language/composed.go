@@ -41,7 +41,9 @@ type importer struct {
 // read returns the playbook that a Compose file stands for. The shell's variables only count if it is run itself: the
 // result of a playbook doesn't depend on them, except for the values of secrets.
 func (im *importer) read(ctx context.Context, f ProjectFile) (*compose.Playbook, error) {
-	o := project.Options{Files: f.Files, EnvFiles: f.EnvFiles, Run: !f.Module, Shell: map[string]string{}}
+	o := project.Options{
+		Files: f.Files, EnvFiles: f.EnvFiles, Name: f.Name, Run: !f.Module, Shell: map[string]string{},
+	}
 	if len(o.Files) == 0 {
 		o.Files = project.WithOverride(f.Path)
 	}

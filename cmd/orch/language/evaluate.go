@@ -148,7 +148,7 @@ func (in *ParamFlags) Flags(cmd *cobra.Command) {
 // Given reports whether any parameter was set.
 func (in *ParamFlags) Given() bool {
 	hasParams := len(in.Set) > 0 || len(in.Params) > 0 || in.Env != ""
-	return hasParams || len(in.EnvFiles) > 0 || len(in.Profiles) > 0
+	return hasParams || len(in.EnvFiles) > 0 || len(in.Profiles) > 0 || in.Name != ""
 }
 
 // read returns the parameters that the flags set for a playbook.

@@ -64,6 +64,7 @@ keys of the Compose Specification and how they are converted.
 		"`file` with variables; default: .env beside the Compose file")
 	cmd.Flags().StringArrayVar(&f.compose.Profiles, "profile", nil,
 		"profile whose services run by default; may be\nrepeated, * means all")
+	projectNameFlag(cmd, &f.Name)
 	cmd.Flags().StringVar(&f.compose.Name, "name", "", "name of the `stack`; default: the Compose project's name")
 	cmd.Flags().StringVarP(&f.output, "output", "o", "",
 		"write the playbook to this `path`, with its files beside it:\na .star file, or a folder")

@@ -10,6 +10,9 @@ import (
 // formerName returns compose.Project.FormerName, which ignores the shell, and a top-level name that has a variable.
 // fromVariable is the value of COMPOSE_PROJECT_NAME, and fromFile is the top-level name.
 func formerName(o Options, ix *index, fromVariable, fromFile string) string {
+	if o.Name != "" {
+		return o.Name // those builds had no -p, so the stack with the default name is another one
+	}
 	if ix.nameVaries {
 		fromFile = ""
 	}

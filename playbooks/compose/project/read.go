@@ -30,6 +30,7 @@ import (
 type Options struct {
 	Files    []string // later ones win; none: the usual names in the current folder
 	EnvFiles []string // none: .env beside the first file
+	Name     string   // of the project, as with -p; it wins over COMPOSE_PROJECT_NAME and the files
 	// Shell has variables that win over those of the files.
 	Shell map[string]string
 	// Run means that all values are known, as for `docker compose up`: a variable that isn't set is empty. Otherwise,
@@ -55,6 +56,12 @@ func Read(ctx context.Context, o Options) (*compose.Project, error) {
 		return nil, err
 	}
 	dir := filepath.Dir(abs)
+	if o.Name != "" { // it counts as a variable of the shell, so that the env files can refer to it
+		shell := map[string]string{}
+		maps.Copy(shell, o.Shell)
+		shell[projectVariable] = o.Name
+		o.Shell = shell
+	}
 	g := gaps{}
 	values, inEnv, err := environment(dir, o.EnvFiles, o.Shell, g)
 	if err != nil {
