@@ -57,9 +57,13 @@ func (s *Server) Apply(
 	emptyStarts := draft.EmptyStarts(detached)
 	asksAboutReverts := len(reverts) > 0 && r.Msg.Confirm
 	asksAboutData := len(emptyStarts) > 0 && (r.Msg.Confirm || r.Msg.GuardData)
-	if asksAboutReverts || asksAboutData {
+	replacement := "" // with GuardCheckout, it also asks if the playbook may be meant for another stack
+	if r.Msg.GuardCheckout && !r.Msg.Replace {
+		replacement = d.Replacement(s.Store.View()).Text
+	}
+	if asksAboutReverts || asksAboutData || replacement != "" {
 		out := previewOf(d)
-		out.Reverts, out.Detached = reverts, detached
+		out.Reverts, out.Detached, out.Replacement = reverts, detached, replacement
 		out.SpecHash = d.Hash() // lets the next request insist on the spec that the operator was asked about
 		if !r.Msg.GuardData {   // an older client only shows this list
 			for _, x := range emptyStarts {

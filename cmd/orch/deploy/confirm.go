@@ -8,13 +8,18 @@ import (
 
 	"orch/cmd/internal/cli"
 	"orch/cmd/internal/render"
+	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/clusterapi/draft"
 )
 
-// confirm asks whether a release may start services without their data, and revert what operators changed.
+// confirm asks whether a release may replace another project's stack, start services without their data, and revert
+// what operators changed.
 func (o *runOptions) confirm(cmd *cobra.Command, a *api.ApplyResponse) error {
 	var refusals, questions []string
+	if a.Replacement != "" { // it is only requested on a terminal
+		questions = append(questions, term.Line(a.Replacement)+"\n")
+	}
 	if empty := draft.EmptyStarts(a.Detached); len(empty) > 0 {
 		var list strings.Builder
 		render.PrintDetached(&list, empty, true)
@@ -22,7 +27,7 @@ func (o *runOptions) confirm(cmd *cobra.Command, a *api.ApplyResponse) error {
 		questions = append(questions, "This starts services without their data:\n"+list.String())
 	}
 	if len(a.Reverts) > 0 && o.plan == "" { // `orch plan` has shown the reverts of a saved plan
-		ways := "To keep a rollback or a removal, change the playbook."
+		ways := "To keep a rollback or a removal, change the playbook or its variables."
 		if !o.keep {
 			ways = "To keep replica counts and parameters, use --keep. " + ways
 		}

@@ -31,6 +31,11 @@ a rollback, a parameter), orch asks for confirmation; without a terminal, it
 needs --yes. --keep starts from the stack's current parameters and replica
 counts instead. --plan doesn't ask, as ` + "`orch plan`" + ` has warned of this.
 
+orch asks if the stack was deployed from another repository, folder or
+--env-file. Without a terminal or with --yes, it only warns, unless the
+repository is another one and none of the stack's services would stay. That
+needs --replace. To deploy a Compose project as a separate stack, use -p.
+
 orch also asks if a service would start without the data that it has at a mount,
 for example because its volume has a new name. This applies to --plan, too.
 

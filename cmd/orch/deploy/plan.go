@@ -76,13 +76,17 @@ removed.`,
 				return err
 			}
 			source := sourceOf(cmd, path, r)
+			checkout, err := build.Checkout(cmd.Context(), cmd.ErrOrStderr(), path, in.EnvFiles)
+			if err != nil {
+				return err
+			}
 			deleted, err := deletedInGit(cmd, client, r)
 			if err != nil {
 				return err
 			}
 			prune = append(prune, deleted...)
 			dryRun := file == "" // a saved plan names its images, so they have to be built
-			plan, cluster, err := planFor(cmd, client, r, path, builds, prune, dryRun)
+			plan, cluster, err := planFor(cmd, client, r, path, checkout, builds, prune, dryRun)
 			switch {
 			case err != nil:
 				return err
@@ -93,7 +97,7 @@ removed.`,
 			}
 			plan.Source = withMessage(source, message)
 			if file != "" {
-				if err := writePlan(file, cluster, filepath.Dir(path), plan, r, prune); err != nil {
+				if err := writePlan(file, cluster, filepath.Dir(path), plan, r, checkout, prune); err != nil {
 					return err
 				}
 				if slices.ContainsFunc(r.Spec.Configs, privateConfigs(r).Has) {
@@ -211,8 +215,8 @@ func connectIfAny(ctx context.Context) (clients.Cluster, error) {
 // planFor returns what deploying the playbook at path would change, and the id of the cluster, or "" if no cluster
 // runs here. Unless dryRun is set, it builds and pushes the images that the cluster lacks.
 func planFor(
-	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, path string, builds buildFlags, prune []string,
-	dryRun bool,
+	cmd *cobra.Command, client clients.Cluster, r *language.Evaluated, path string, checkout *api.Checkout,
+	builds buildFlags, prune []string, dryRun bool,
 ) (plan *api.Plan, cluster string, err error) {
 	ctx := cmd.Context()
 	if client == nil {
@@ -231,6 +235,7 @@ func planFor(
 	}
 	request := &api.PlanRequest{
 		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: build.Table(results), Refresh: builds.refresh, Prune: prune,
+		Checkout: checkout,
 	}
 	if request.Secrets, err = givenSecrets(cmd, r.Spec.Secrets, filepath.Dir(path), &r.Projects); err != nil {
 		return nil, "", err
@@ -287,7 +292,7 @@ func PrintPlan(cmd *cobra.Command, r *eval.Result) error {
 	if err != nil {
 		return err
 	}
-	plan, cluster, err := planFor(cmd, client, &language.Evaluated{Result: r}, "", buildFlags{}, nil, true)
+	plan, cluster, err := planFor(cmd, client, &language.Evaluated{Result: r}, "", nil, buildFlags{}, nil, true)
 	if err != nil {
 		return err
 	}

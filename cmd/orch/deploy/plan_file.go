@@ -39,13 +39,17 @@ type planFile struct {
 	// Source is outside Plan, where earlier versions refuse unknown fields.
 	Source *api.Source `json:"source,omitempty"`
 	Prune  []string    `json:"prune,omitempty"` // as in api.ApplyRequest
+	// Checkout is where the plan was made, which the deployment may not be.
+	Checkout *api.Checkout `json:"checkout,omitempty"`
 }
 
 const planFormat = 1
 
 // writePlan saves a plan for a playbook in a folder, which was evaluated as r. The file holds no values of secrets,
 // but its bundle has the files of private configs.
-func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, prune []string) error {
+func writePlan(
+	path, cluster, dir string, p *api.Plan, r *language.Evaluated, checkout *api.Checkout, prune []string,
+) error {
 	plan, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(planToSave(p, r.Spec))
 	if err != nil {
 		return err
@@ -59,6 +63,7 @@ func writePlan(path, cluster, dir string, p *api.Plan, r *language.Evaluated, pr
 	}
 	file := planFile{
 		Format: planFormat, Cluster: cluster, Plan: plan, Bundle: bundle, Dir: dir, Source: p.Source, Prune: prune,
+		Checkout: checkout,
 	}
 	if len(r.Projects.Secrets) > 0 {
 		file.Compose = r.Projects.Files
@@ -169,7 +174,7 @@ func (o *runOptions) planRequest(
 	return &api.ApplyRequest{
 		Bundle: b, ParamsJson: p.ParamsJson, BaseRelease: p.BaseRelease,
 		SpecHash: p.SpecHash, PlanHash: p.Hash, Images: p.Images, Secrets: secrets, Builds: plannedImages(p),
-		Source: f.Source, Refresh: p.Refresh, Prune: f.Prune,
+		Source: f.Source, Refresh: p.Refresh, Prune: f.Prune, Checkout: f.Checkout,
 	}, p.Stack, nil
 }
 

@@ -39,6 +39,7 @@ type runOptions struct {
 	message   string
 	prune     []string
 	source    *api.Source       // of the playbook
+	checkout  *api.Checkout     // likewise
 	generated *compose.Playbook // from flags instead of a file of the user; nil: none
 }
 
@@ -77,7 +78,7 @@ same as ` + "`orch deploy`" + `, whose help explains confirmations, plans and ex
 	cmd.Flags().BoolVar(&o.force, "force", false,
 		"deploy even if nodes have no room for the new tasks, or other stacks need what is removed")
 	cmd.Flags().BoolVar(&o.keep, "keep", false, "start from the stack's current parameters and replica counts")
-	cmd.Flags().BoolVar(&o.replace, "replace", false, "replace a stack that another playbook declared")
+	cmd.Flags().BoolVar(&o.replace, "replace", false, "replace a stack that another playbook or project declared")
 	cmd.Flags().BoolVar(&o.noStart, "no-start", false,
 		"don't start a new or stopped stack, so that you can restore its volumes first")
 	cli.YesFlag(cmd, &o.yes)
@@ -152,6 +153,9 @@ func (o *runOptions) buildAndDeploy(
 		// The source is recorded before the builds, which may take long and write files.
 		if o.generated == nil {
 			o.source = sourceOf(cmd, path, r)
+			if o.checkout, err = build.Checkout(cmd.Context(), cmd.ErrOrStderr(), path, o.EnvFiles); err != nil {
+				return err
+			}
 		}
 		o.variables = r.Projects.BuildVariables
 		// The builds come before the secrets and the release, so that a failed build changes nothing.
@@ -177,7 +181,7 @@ func (o *runOptions) checkPlanFlags(path string) error {
 	}
 	if path == "" && o.Given() {
 		return cli.Exit(2, "orch: a plan includes its parameters: "+
-			"leave --set, --params, --env, --env-file and --profile out, or plan again with them")
+			"leave --set, --params, --env, --env-file, --profile and -p out, or plan again with them")
 	}
 	if o.prune != nil {
 		return cli.Exit(2, "orch: a plan includes the files that it deletes: leave --prune out, or plan again with it")
@@ -242,7 +246,7 @@ func (o *runOptions) playbookRequest(
 	}
 	return &api.ApplyRequest{
 		Bundle: r.Bundle, ParamsJson: r.ParamsJSON, Builds: builds, Source: o.source, Secrets: secrets,
-		Refresh: o.refresh, Prune: slices.Concat(o.prune, deleted),
+		Refresh: o.refresh, Prune: slices.Concat(o.prune, deleted), Checkout: o.checkout,
 	}, nil
 }
 
@@ -317,12 +321,14 @@ func (o *runOptions) applyConfirmed(
 	ctx := cmd.Context()
 	request.Confirm = !o.yes && o.plan == "" // the operator has seen the changes of a saved plan
 	request.GuardData = !o.yes
+	request.GuardCheckout = !o.yes && cli.Terminal(cmd) != nil // a script gets a warning or a refusal instead
 	applied, err := apply(ctx, client, request)
 	if err == nil && applied.Unconfirmed {
 		if err := o.confirm(cmd, applied); err != nil {
 			return nil, err
 		}
-		request.Confirm, request.GuardData = false, false
+		request.Confirm, request.GuardData, request.GuardCheckout = false, false, false
+		request.Replace = request.Replace || applied.Replacement != ""
 		// The answer only covers what was shown, and someone may have deployed while the question was open.
 		request.BaseRelease, request.SpecHash = applied.Release, applied.SpecHash
 		applied, err = apply(ctx, client, request)

@@ -42,7 +42,7 @@ func (d *Draft) inheritConfinement(v state.View, st *api.Stack) {
 func contentOf(r *api.Release) *api.Release {
 	return &api.Release{
 		Stack: r.Stack, BundleHash: r.BundleHash, ParamsJson: r.ParamsJson, Spec: proto.CloneOf(r.Spec),
-		ConfinedTo: r.ConfinedTo, Source: proto.CloneOf(r.Source),
+		ConfinedTo: r.ConfinedTo, Source: proto.CloneOf(r.Source), Checkout: r.Checkout,
 	}
 }
 

@@ -26,7 +26,7 @@ func (b *Builder) FromPlaybook(ctx context.Context, req *api.ApplyRequest) (*Dra
 func (b *Builder) ForPlan(ctx context.Context, plan *api.PlanRequest) (*Draft, error) {
 	req := &api.ApplyRequest{
 		Bundle: plan.Bundle, ParamsJson: plan.ParamsJson, Secrets: plan.Secrets, Builds: plan.Builds,
-		Refresh: plan.Refresh, Prune: plan.Prune,
+		Refresh: plan.Refresh, Prune: plan.Prune, Checkout: plan.Checkout,
 	}
 	d, err := b.evaluate(ctx, req)
 	if err != nil {
@@ -51,6 +51,7 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	if d.Release.Source, err = givenSource(req.Source); err != nil {
 		return nil, err
 	}
+	d.Release.Checkout = recordedCheckout(b.View(), req.Checkout)
 	if req.NoStart {
 		if err := checkNoStart(b.View(), d.Release.Stack); err != nil {
 			return nil, err
@@ -72,6 +73,9 @@ func (b *Builder) completePlaybook(ctx context.Context, d *Draft, req *api.Apply
 	// to that code must still cause a release.
 	if len(d.Changes) == 0 {
 		d.Changes = d.functionChanges(b.View())
+	}
+	if !req.Replace {
+		d.warnOfReplacement(b.View())
 	}
 	return d, nil
 }

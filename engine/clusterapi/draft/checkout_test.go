@@ -1,0 +1,64 @@
+package draft
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"orch/engine/api"
+)
+
+func TestReplacement(t *testing.T) {
+	clone := func(folder, remote string, roots ...string) *api.Checkout {
+		return &api.Checkout{Folder: folder, Remote: remote, RootCommits: roots, Subfolder: "docker"}
+	}
+	shop := clone("/a", "host/shop", "1")
+	staging := clone("/a", "host/shop", "1")
+	staging.EnvFiles = []string{"staging.env"}
+	sibling := clone("/a", "host/shop", "1")
+	sibling.Subfolder = "blog/docker"
+	const silent, doubts, refuses = "silent", "doubts", "refuses"
+	for name, c := range map[string]struct {
+		before, now         *api.Checkout
+		keepsOne, keepsNone string
+	}{
+		"a second checkout":           {shop, clone("/b", "host/shop", "1"), silent, silent},
+		"a shallow clone":             {shop, clone("/b", "host/shop"), silent, silent},
+		"a rewritten history":         {shop, clone("/a", "host/shop", "2"), silent, silent},
+		"a fork, or a template":       {shop, clone("/b", "host/fork", "1"), silent, doubts},
+		"a shallow fork":              {shop, clone("/b", "host/fork"), doubts, refuses},
+		"another repository":          {shop, clone("/b", "host/blog", "2"), doubts, refuses},
+		"another at the same path":    {shop, clone("/a", "host/blog", "2"), doubts, refuses},
+		"another without remotes":     {clone("/a", "", "1"), clone("/b", "", "2"), doubts, refuses},
+		"the same without a remote":   {clone("/a", "", "1"), clone("/a", "", "1"), silent, silent},
+		"nothing to compare":          {clone("/a", "", "1"), clone("/b", "host/shop"), silent, doubts},
+		"another folder in it":        {shop, sibling, doubts, doubts},
+		"another env file":            {shop, staging, doubts, doubts},
+		"no env file any more":        {staging, shop, doubts, doubts},
+		"the same folder without Git": {&api.Checkout{Folder: "/a"}, shop, silent, silent},
+		"another folder without Git":  {shop, &api.Checkout{Folder: "/b"}, doubts, doubts},
+		"no record":                   {nil, staging, silent, doubts},
+	} {
+		current := &api.Release{Stack: "s", Spec: stackOf("s", "web data", "db data"), Checkout: c.before}
+		for service, want := range map[string]string{"web": c.keepsOne, "blog": c.keepsNone} {
+			next := &api.Release{Stack: "s", Spec: stackOf("s", service+" data"), Checkout: c.now}
+			r := replacementOf(current, current.Spec, next)
+			require.Equal(t, want != silent, r.Text != "", "%s, with %s: %s", name, service, r.Text)
+			require.Equal(t, want == refuses, r.IsRefused, "%s, with %s", name, service)
+		}
+	}
+}
+
+func TestOperatorsChangesKeepTheCheckout(t *testing.T) {
+	h := newHistory(t)
+	for _, folder := range []string{"a", "b"} {
+		d, err := h.project(folder + " a k s")
+		require.NoError(t, err)
+		d.Release.Checkout = recordedCheckout(h.b.View(), &api.Checkout{Folder: folder})
+		h.commit(d, nil)
+	}
+	h.play("scale")
+	require.Equal(t, "b", h.b.View().Release("app", 3).Checkout.GetFolder())
+	h.play("rollback -> a a k s")
+	require.Equal(t, "a", h.b.View().Release("app", 4).Checkout.GetFolder())
+}
