@@ -2925,8 +2925,10 @@ type JobPolicy struct {
 	StartingDeadline *durationpb.Duration `protobuf:"bytes,9,opt,name=starting_deadline,json=startingDeadline,proto3" json:"starting_deadline,omitempty"`
 	SkipsRollbacks   bool                 `protobuf:"varint,10,opt,name=skips_rollbacks,json=skipsRollbacks,proto3" json:"skips_rollbacks,omitempty"`       // a rollback restores the job without running it
 	FollowsRollbacks bool                 `protobuf:"varint,11,opt,name=follows_rollbacks,json=followsRollbacks,proto3" json:"follows_rollbacks,omitempty"` // as a job in `after`, it also runs after an operator's rollback
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// A release that changes the task ends the run in progress, instead of letting it finish on its version.
+	StopsOnUpdate bool `protobuf:"varint,12,opt,name=stops_on_update,json=stopsOnUpdate,proto3" json:"stops_on_update,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobPolicy) Reset() {
@@ -3032,6 +3034,13 @@ func (x *JobPolicy) GetSkipsRollbacks() bool {
 func (x *JobPolicy) GetFollowsRollbacks() bool {
 	if x != nil {
 		return x.FollowsRollbacks
+	}
+	return false
+}
+
+func (x *JobPolicy) GetStopsOnUpdate() bool {
+	if x != nil {
+		return x.StopsOnUpdate
 	}
 	return false
 }
@@ -4865,7 +4874,7 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\tmax_delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bmaxDelay\x12!\n" +
 	"\fmax_attempts\x18\x04 \x01(\x05R\vmaxAttempts\x121\n" +
 	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x16\n" +
-	"\x06origin\x18\x0f \x01(\tR\x06origin\"\xd6\x03\n" +
+	"\x06origin\x18\x0f \x01(\tR\x06origin\"\x84\x04\n" +
 	"\tJobPolicy\x12\x1a\n" +
 	"\bschedule\x18\x01 \x01(\tR\bschedule\x12 \n" +
 	"\vcompletions\x18\x02 \x01(\x05R\vcompletions\x12 \n" +
@@ -4878,7 +4887,8 @@ const file_engine_api_spec_proto_rawDesc = "" +
 	"\x11starting_deadline\x18\t \x01(\v2\x19.google.protobuf.DurationB\x04\x88\xb5\x18\aR\x10startingDeadline\x12-\n" +
 	"\x0fskips_rollbacks\x18\n" +
 	" \x01(\bB\x04\x88\xb5\x18\fR\x0eskipsRollbacks\x121\n" +
-	"\x11follows_rollbacks\x18\v \x01(\bB\x04\x88\xb5\x18\rR\x10followsRollbacks\"\x8c\x04\n" +
+	"\x11follows_rollbacks\x18\v \x01(\bB\x04\x88\xb5\x18\rR\x10followsRollbacks\x12,\n" +
+	"\x0fstops_on_update\x18\f \x01(\bB\x04\x88\xb5\x18\x0eR\rstopsOnUpdate\"\x8c\x04\n" +
 	"\x05Probe\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x16\n" +

@@ -4287,8 +4287,10 @@ type TaskStatus struct {
 	UnreadySince *timestamppb.Timestamp `protobuf:"bytes,28,opt,name=unready_since,json=unreadySince,proto3" json:"unready_since,omitempty"`
 	// It was killed because it still ran at the end of its stop_grace. `message` says so, with advice.
 	IgnoredStopSignal bool `protobuf:"varint,29,opt,name=ignored_stop_signal,json=ignoredStopSignal,proto3" json:"ignored_stop_signal,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Set while it waits for a folder of its node that it only reads, as `message` says: the time when that began.
+	FolderMissingSince *timestamppb.Timestamp `protobuf:"bytes,30,opt,name=folder_missing_since,json=folderMissingSince,proto3" json:"folder_missing_since,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *TaskStatus) Reset() {
@@ -4522,6 +4524,13 @@ func (x *TaskStatus) GetIgnoredStopSignal() bool {
 		return x.IgnoredStopSignal
 	}
 	return false
+}
+
+func (x *TaskStatus) GetFolderMissingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FolderMissingSince
+	}
+	return nil
 }
 
 // StaleFiles are files that have changed in a task's image or Compose project, but not in the volume that hides them.
@@ -5040,8 +5049,10 @@ type Op struct {
 	Methods      []string `protobuf:"bytes,31,rep,name=methods,proto3" json:"methods,omitempty"`
 	ReasonPhrase *Phrase  `protobuf:"bytes,32,opt,name=reason_phrase,json=reasonPhrase,proto3" json:"reason_phrase,omitempty"`
 	// wait_healthy: id of the task in the first of the failed slots, if it was started. Its log outlives its row.
-	FailedTask    string         `protobuf:"bytes,33,opt,name=failed_task,json=failedTask,proto3" json:"failed_task,omitempty"`
-	Watch         *WatchProgress `protobuf:"bytes,34,opt,name=watch,proto3" json:"watch,omitempty"`
+	FailedTask string         `protobuf:"bytes,33,opt,name=failed_task,json=failedTask,proto3" json:"failed_task,omitempty"`
+	Watch      *WatchProgress `protobuf:"bytes,34,opt,name=watch,proto3" json:"watch,omitempty"`
+	// wait_healthy: when the tasks that were in the way of its own have stopped or, while they stop, when they must have.
+	StopsEnd      *timestamppb.Timestamp `protobuf:"bytes,35,opt,name=stops_end,json=stopsEnd,proto3" json:"stops_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5310,6 +5321,13 @@ func (x *Op) GetFailedTask() string {
 func (x *Op) GetWatch() *WatchProgress {
 	if x != nil {
 		return x.Watch
+	}
+	return nil
+}
+
+func (x *Op) GetStopsEnd() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StopsEnd
 	}
 	return nil
 }
@@ -7528,7 +7546,7 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x126\n" +
 	"\bdeadline\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12:\n" +
-	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\x8e\v\n" +
+	"\rreason_phrase\x18\x04 \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\"\xe6\v\n" +
 	"\n" +
 	"TaskStatus\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12(\n" +
@@ -7570,7 +7588,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\vstale_files\x18\x1b \x03(\v2\x13.orch.v1.StaleFilesB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\n" +
 	"staleFiles\x12I\n" +
 	"\runready_since\x18\x1c \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\funreadySince\x128\n" +
-	"\x13ignored_stop_signal\x18\x1d \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11ignoredStopSignal\"\xc5\x01\n" +
+	"\x13ignored_stop_signal\x18\x1d \x01(\bB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x11ignoredStopSignal\x12V\n" +
+	"\x14folder_missing_since\x18\x1e \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x12folderMissingSince\"\xc5\x01\n" +
 	"\n" +
 	"StaleFiles\x12 \n" +
 	"\x06target\x18\x01 \x01(\tB\b\x88\xb5\x18\r\x90\xb5\x18\x01R\x06target\x12\x1e\n" +
@@ -7626,7 +7645,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\ahurried\x18\x17 \x01(\bB\x04\x88\xb5\x18\fR\ahurried\x12\x1d\n" +
 	"\ahas_run\x18\x18 \x01(\bB\x04\x88\xb5\x18\fR\x06hasRun\x12\x18\n" +
 	"\x04kept\x18\x19 \x01(\bB\x04\x88\xb5\x18\fR\x04kept\x12'\n" +
-	"\ffrom_release\x18\x1a \x01(\x04B\x04\x88\xb5\x18\fR\vfromRelease\"\xd4\t\n" +
+	"\ffrom_release\x18\x1a \x01(\x04B\x04\x88\xb5\x18\fR\vfromRelease\"\x97\n" +
+	"\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -7665,7 +7685,8 @@ const file_engine_api_state_proto_rawDesc = "" +
 	"\rreason_phrase\x18  \x01(\v2\x0f.orch.v1.PhraseB\x04\x88\xb5\x18\vR\freasonPhrase\x12)\n" +
 	"\vfailed_task\x18! \x01(\tB\b\x88\xb5\x18\f\x90\xb5\x18\x01R\n" +
 	"failedTask\x126\n" +
-	"\x05watch\x18\" \x01(\v2\x16.orch.v1.WatchProgressB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05watch\x1a9\n" +
+	"\x05watch\x18\" \x01(\v2\x16.orch.v1.WatchProgressB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\x05watch\x12A\n" +
+	"\tstops_end\x18# \x01(\v2\x1a.google.protobuf.TimestampB\b\x88\xb5\x18\x0e\x90\xb5\x18\x01R\bstopsEnd\x1a9\n" +
 	"\vPlacesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x02\n" +
@@ -8114,68 +8135,70 @@ var file_engine_api_state_proto_depIdxs = []int32{
 	76,  // 114: orch.v1.TaskStatus.unobserved_since:type_name -> google.protobuf.Timestamp
 	41,  // 115: orch.v1.TaskStatus.stale_files:type_name -> orch.v1.StaleFiles
 	76,  // 116: orch.v1.TaskStatus.unready_since:type_name -> google.protobuf.Timestamp
-	2,   // 117: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
-	0,   // 118: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
-	76,  // 119: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
-	40,  // 120: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
-	86,  // 121: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
-	76,  // 122: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 123: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
-	45,  // 124: orch.v1.Rollout.journal:type_name -> orch.v1.Op
-	76,  // 125: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
-	82,  // 126: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
-	82,  // 127: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
-	38,  // 128: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
-	77,  // 129: orch.v1.Op.duration:type_name -> google.protobuf.Duration
-	76,  // 130: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
-	76,  // 131: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
-	76,  // 132: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
-	77,  // 133: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
-	87,  // 134: orch.v1.Op.probe:type_name -> orch.v1.Probe
-	77,  // 135: orch.v1.Op.interval:type_name -> google.protobuf.Duration
-	46,  // 136: orch.v1.Op.samples:type_name -> orch.v1.Sample
-	12,  // 137: orch.v1.Op.nodes:type_name -> orch.v1.Node
-	74,  // 138: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
-	38,  // 139: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
-	47,  // 140: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
-	76,  // 141: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
-	76,  // 142: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
-	76,  // 143: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
-	76,  // 144: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
-	75,  // 145: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
-	76,  // 146: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 147: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
-	76,  // 148: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
-	50,  // 149: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
-	88,  // 150: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
-	76,  // 151: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	78,  // 152: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
-	76,  // 153: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
-	56,  // 154: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
-	54,  // 155: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
-	89,  // 156: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
-	90,  // 157: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
-	61,  // 158: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
-	61,  // 159: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
-	76,  // 160: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
-	76,  // 161: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
-	60,  // 162: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
-	61,  // 163: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
-	76,  // 164: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
-	55,  // 165: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
-	76,  // 166: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
-	76,  // 167: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
-	76,  // 168: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
-	76,  // 169: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
-	76,  // 170: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
-	76,  // 171: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
-	25,  // 172: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
-	76,  // 173: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
-	174, // [174:174] is the sub-list for method output_type
-	174, // [174:174] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	76,  // 117: orch.v1.TaskStatus.folder_missing_since:type_name -> google.protobuf.Timestamp
+	2,   // 118: orch.v1.StaleFiles.hold:type_name -> orch.v1.HoldReason
+	0,   // 119: orch.v1.SidecarStatus.state:type_name -> orch.v1.TaskState
+	76,  // 120: orch.v1.SidecarStatus.state_since:type_name -> google.protobuf.Timestamp
+	40,  // 121: orch.v1.ReportStatus.statuses:type_name -> orch.v1.TaskStatus
+	86,  // 122: orch.v1.Rollout.policy:type_name -> orch.v1.RolloutPolicy
+	76,  // 123: orch.v1.Rollout.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 124: orch.v1.Rollout.ended_at:type_name -> google.protobuf.Timestamp
+	45,  // 125: orch.v1.Rollout.journal:type_name -> orch.v1.Op
+	76,  // 126: orch.v1.Rollout.deadline:type_name -> google.protobuf.Timestamp
+	82,  // 127: orch.v1.Rollout.from:type_name -> orch.v1.ServiceSpec
+	82,  // 128: orch.v1.Rollout.to:type_name -> orch.v1.ServiceSpec
+	38,  // 129: orch.v1.Rollout.reason_phrase:type_name -> orch.v1.Phrase
+	77,  // 130: orch.v1.Op.duration:type_name -> google.protobuf.Duration
+	76,  // 131: orch.v1.Op.begun_at:type_name -> google.protobuf.Timestamp
+	76,  // 132: orch.v1.Op.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 133: orch.v1.Op.ended_at:type_name -> google.protobuf.Timestamp
+	77,  // 134: orch.v1.Op.timeout:type_name -> google.protobuf.Duration
+	87,  // 135: orch.v1.Op.probe:type_name -> orch.v1.Probe
+	77,  // 136: orch.v1.Op.interval:type_name -> google.protobuf.Duration
+	46,  // 137: orch.v1.Op.samples:type_name -> orch.v1.Sample
+	12,  // 138: orch.v1.Op.nodes:type_name -> orch.v1.Node
+	74,  // 139: orch.v1.Op.places:type_name -> orch.v1.Op.PlacesEntry
+	38,  // 140: orch.v1.Op.reason_phrase:type_name -> orch.v1.Phrase
+	47,  // 141: orch.v1.Op.watch:type_name -> orch.v1.WatchProgress
+	76,  // 142: orch.v1.Op.stops_end:type_name -> google.protobuf.Timestamp
+	76,  // 143: orch.v1.Sample.at:type_name -> google.protobuf.Timestamp
+	76,  // 144: orch.v1.WatchProgress.recheck_since:type_name -> google.protobuf.Timestamp
+	76,  // 145: orch.v1.WatchProgress.cleared_at:type_name -> google.protobuf.Timestamp
+	76,  // 146: orch.v1.WatchProgress.excused_until:type_name -> google.protobuf.Timestamp
+	75,  // 147: orch.v1.WatchProgress.silent_at:type_name -> orch.v1.WatchProgress.SilentAtEntry
+	76,  // 148: orch.v1.SecretValue.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 149: orch.v1.SecretValue.retired_at:type_name -> google.protobuf.Timestamp
+	76,  // 150: orch.v1.SecretValue.expires_at:type_name -> google.protobuf.Timestamp
+	50,  // 151: orch.v1.SecretRotation.steps:type_name -> orch.v1.SecretRotationStep
+	88,  // 152: orch.v1.SecretRotationStep.changes:type_name -> orch.v1.Change
+	76,  // 153: orch.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	78,  // 154: orch.v1.AuditEntry.ci:type_name -> orch.v1.CiRun
+	76,  // 155: orch.v1.Webhook.at:type_name -> google.protobuf.Timestamp
+	56,  // 156: orch.v1.RouteSettings.directories:type_name -> orch.v1.AcmeDirectory
+	54,  // 157: orch.v1.RouteSettings.dns:type_name -> orch.v1.DnsSettings
+	89,  // 158: orch.v1.RouteSettings.tracing:type_name -> orch.v1.Tracing
+	90,  // 159: orch.v1.RouteSettings.maintenance:type_name -> orch.v1.Maintenance
+	61,  // 160: orch.v1.DnsRecord.failure:type_name -> orch.v1.CertificateFailure
+	61,  // 161: orch.v1.Issuer.failure:type_name -> orch.v1.CertificateFailure
+	76,  // 162: orch.v1.Certificate.expires_at:type_name -> google.protobuf.Timestamp
+	76,  // 163: orch.v1.Certificate.renews_at:type_name -> google.protobuf.Timestamp
+	60,  // 164: orch.v1.Certificate.order:type_name -> orch.v1.CertificateOrder
+	61,  // 165: orch.v1.Certificate.failures:type_name -> orch.v1.CertificateFailure
+	76,  // 166: orch.v1.Certificate.unused_since:type_name -> google.protobuf.Timestamp
+	55,  // 167: orch.v1.Certificate.records:type_name -> orch.v1.DnsRecord
+	76,  // 168: orch.v1.TicketKeys.rotated_at:type_name -> google.protobuf.Timestamp
+	76,  // 169: orch.v1.CertificateOrder.created_at:type_name -> google.protobuf.Timestamp
+	76,  // 170: orch.v1.CertificateOrder.published_at:type_name -> google.protobuf.Timestamp
+	76,  // 171: orch.v1.CertificateOrder.accepted_at:type_name -> google.protobuf.Timestamp
+	76,  // 172: orch.v1.CertificateFailure.at:type_name -> google.protobuf.Timestamp
+	76,  // 173: orch.v1.CertificateFailure.retry_at:type_name -> google.protobuf.Timestamp
+	25,  // 174: orch.v1.Source.ServicesEntry.value:type_name -> orch.v1.Source
+	76,  // 175: orch.v1.WatchProgress.SilentAtEntry.value:type_name -> google.protobuf.Timestamp
+	176, // [176:176] is the sub-list for method output_type
+	176, // [176:176] is the sub-list for method input_type
+	176, // [176:176] is the sub-list for extension type_name
+	176, // [176:176] is the sub-list for extension extendee
+	0,   // [0:176] is the sub-list for field type_name
 }
 
 func init() { file_engine_api_state_proto_init() }
