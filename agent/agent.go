@@ -27,6 +27,7 @@ import (
 	"orch/agent/runtime/process"
 	"orch/agent/session"
 	"orch/agent/session/engines"
+	"orch/agent/task"
 	"orch/agent/tunnel"
 	"orch/agent/usage"
 	"orch/agent/volume"
@@ -125,7 +126,9 @@ func New(cfg Config) (*Agent, error) {
 		BeforePurge: func(ctx context.Context, index uint64) bool {
 			return a.transfers.Await(ctx, index) && a.backups.Await(ctx)
 		},
-		File: filepath.Join(cfg.Dir, "replaced-volumes.json"),
+		File:            filepath.Join(cfg.Dir, "replaced-volumes.json"),
+		ReadFoldersFile: filepath.Join(cfg.Dir, "read-folders.json"),
+		Running:         func() []*task.Task { return a.worker.Running() }, // the worker is created below
 	})
 	a.archive = logarchive.Open(logarchive.Config{
 		Dir: cfg.LogDir, Size: archiveSize(cfg.LogArchiveSize), Logger: cfg.Logger,

@@ -55,6 +55,16 @@ func (t *Task) isMountOf(m *api.Mount, v *api.Volume) bool {
 	return m.Source == api.VolumeName(v.Id, v.Generation)
 }
 
+// MissingFolder is the Blocked for a folder that a task only reads. The engine has no row for such a folder, so it only
+// learns of the problem from the task's status.
+type MissingFolder string
+
+// Error implements error.
+func (m MissingFolder) Error() string { return string(m) }
+
+// Unwrap returns the error as a Blocked.
+func (m MissingFolder) Unwrap() error { return Blocked(m) }
+
 // AsBlocked returns the Blocked in err's chain, or "".
 func AsBlocked(err error) (b Blocked) {
 	errors.As(err, &b)

@@ -14,10 +14,13 @@ import (
 func (k *Keeper) Admit(ctx context.Context, t *task.Task, starting bool) (map[string]task.Claim, error) {
 	orders, _ := k.Orders()
 	s := k.store(t.Spec.GetRuntime())
-	if orders == nil || s == nil {
-		return nil, nil // the runtime itself refuses unowned volumes
+	if s == nil {
+		return nil, nil // the task fails for lack of its runtime
 	}
-	return volumeorders.Guard{
+	if orders == nil { // the runtime itself refuses unowned volumes
+		return nil, k.admitReadFolders(ctx, s, t)
+	}
+	claims, err := volumeorders.Guard{
 		Rows: k.rows(orders), Stack: t.Stack, Spec: t.Spec, Volumes: t.Volumes, Generations: t.Generations,
 		Starting: starting, ReplacedAt: k.replacedAt, Damage: k.damage,
 		List:   sync.OnceValues(func() ([]task.Volume, error) { return list(ctx, s) }),
@@ -27,4 +30,8 @@ func (k *Keeper) Admit(ctx context.Context, t *task.Task, starting bool) (map[st
 			return h.HostVolume, err
 		},
 	}.Admit()
+	if err != nil {
+		return nil, err
+	}
+	return claims, k.admitReadFolders(ctx, s, t)
 }

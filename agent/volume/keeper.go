@@ -36,6 +36,10 @@ type Config struct {
 	NodeID   string
 	Runtimes []Runtime
 	File     string // remembers which copies were replaced; empty: they are forgotten when the agent ends
+	// ReadFoldersFile remembers which folders that tasks only read have had files; empty: like File.
+	ReadFoldersFile string
+	// Running, if set, returns the tasks that run on the node.
+	Running func() []*task.Task
 	// Usable, if set, reports whether a runtime is known to work. Queries leave out those that don't.
 	Usable func(runtime string) bool
 	// BeforePurge, if set, waits until no copy touches what the orders with an index purge. It returns false if the
@@ -52,6 +56,8 @@ type Keeper struct {
 	changed wake.Signal // the result of Report may have changed
 	unsaved wake.Signal // replacements have changed
 	damage  error       // why Config.File couldn't be read; nil: it could
+
+	readFolders *readFolders
 
 	mu        sync.Mutex // never held during a call to a runtime or to the file system
 	orders    *api.VolumeOrders
@@ -77,7 +83,7 @@ type store struct {
 // New returns a keeper, which Run starts.
 func New(cfg Config) *Keeper {
 	k := &Keeper{
-		cfg: cfg, replaced: make(chan struct{}),
+		cfg: cfg, replaced: make(chan struct{}), readFolders: loadReadFolders(cfg.ReadFoldersFile),
 		ended: map[string]*api.VolumeWork{}, progress: map[string]*api.VolumeWork{},
 	}
 	for _, r := range cfg.Runtimes {

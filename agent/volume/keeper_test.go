@@ -31,6 +31,13 @@ type runtime struct {
 	hangs   bool
 	inUse   bool // RemoveVolume fails
 	remote  bool
+	running []*task.Task
+}
+
+func (f *runtime) runningTasks() []*task.Task {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.running
 }
 
 func (f *runtime) Name() string { return f.name }
@@ -103,6 +110,7 @@ func (r *rig) restart() {
 	r.end()
 	r.k = volume.New(volume.Config{
 		NodeID: "n1", Runtimes: []volume.Runtime{r.docker, r.process}, File: r.file,
+		ReadFoldersFile: r.readFoldersFile(), Running: r.docker.runningTasks,
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(r.Context())

@@ -51,6 +51,7 @@ func (k *Keeper) scanLoop(ctx context.Context, s *store) {
 		if orders, _ := k.Orders(); orders != nil {
 			k.scan(ctx, s, orders)
 		}
+		k.noteReadFolders(ctx, s)
 	}
 }
 

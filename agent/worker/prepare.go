@@ -88,6 +88,7 @@ func (a *actor) markPrepared() {
 		s.PreparedAt = timestamppb.Now()
 		s.Message = ""
 		s.HostFaultSince = nil
+		s.FolderMissingSince = nil // an earlier agent may have reported that
 	})
 }
 

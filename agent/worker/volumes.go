@@ -2,6 +2,9 @@ package worker
 
 import (
 	"context"
+	"errors"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"orch/agent/task"
 	"orch/engine/api"
@@ -56,6 +59,9 @@ func (a *actor) admit(ctx context.Context, t *task.Task, at stage) bool {
 		a.reportHostFault(ctx, err)
 		return false
 	}
+	if a.blockage != notBlocked {
+		a.update(func(s *api.TaskStatus) { s.FolderMissingSince = nil })
+	}
 	return true
 }
 
@@ -76,6 +82,11 @@ func (a *actor) block(ctx context.Context, err error, at stage) {
 		s.Message = task.AsBlocked(err).Error()
 		s.PreparedAt = nil
 		s.HostFaultSince = nil
+		if !errors.As(err, new(task.MissingFolder)) {
+			s.FolderMissingSince = nil
+		} else if s.FolderMissingSince == nil {
+			s.FolderMissingSince = timestamppb.Now()
+		}
 	})
 	a.sleep(ctx, retryDelay)
 }

@@ -47,6 +47,7 @@ func (m *monitors) start(monitor func(context.Context) string) {
 func (a *actor) watch(ctx context.Context, seen task.Observed) {
 	if !a.hasReportedStart(seen) {
 		a.reportStarted(seen, adopted)
+		a.rescan()            // an earlier agent may not have recorded the folders that it reads
 		a.filesOutdated.Set() // a task that shares its volumes may have ended while no agent was running
 	}
 	during, cancel := context.WithCancel(ctx)

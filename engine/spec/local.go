@@ -47,19 +47,5 @@ func isDataFolder(m *api.Mount) bool {
 	if Inside(p, "/run/media") { // where desktops mount disks
 		return true
 	}
-	return !isShareable(p) && !slices.Contains(hostPaths, p) &&
-		!slices.ContainsFunc(hostTrees, func(tree string) bool { return p == tree || Inside(p, tree) })
-}
-
-// hostTrees, and the paths below them, belong to the host or don't outlast a reboot.
-var hostTrees = []string{
-	"/boot", "/dev", "/etc/ssl/certs", "/lib/modules", "/run", "/tmp/.X11-unix", "/usr/lib/modules",
-	"/usr/share/zoneinfo", "/var/lib/docker/containers", "/var/lock", "/var/run",
-}
-
-// hostPaths belong to the host, and tasks mount them to look at it. Paths below them may hold data.
-var hostPaths = []string{
-	"/", "/bin/docker", "/etc", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime", "/etc/machine-id",
-	"/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/timezone", "/tmp", "/usr/bin/docker",
-	"/usr/local/bin/docker", "/var/lib/docker", "/var/lib/docker/volumes",
+	return !isShareable(p) && !api.IsHostPath(p)
 }

@@ -36,6 +36,8 @@ func (s service) faultOf(t *api.Task, slotTasks []*api.Task) fact {
 		return fact{}
 	case t.Status.GetHostFaultSince() != nil:
 		return fact{onNode(api.CauseNodeFaulty, node.GetName(), text), t.Status.HostFaultSince}
+	case t.Status.GetFolderMissingSince() != nil:
+		return fact{onNode(api.CauseData, node.GetName(), text), t.Status.FolderMissingSince}
 	case state.IsSlow(t):
 		return s.blameFailure(fact{because(api.CauseTaskSlow, text), state.UnreadySince(t, s.now)})
 	case hasBeenReady:

@@ -375,7 +375,9 @@ var may = map[string][]string{
 	"agent/volume/copier":       {},
 	"agent/volume/copyjob":      {"agent/volume/copier"},
 	"agent/backup/localcopy":    {"engine/api", "agent/backup/freeze", "agent/volume/copyjob", "agent/volume/copier"},
-	"agent/volume":              {"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile"},
+	"agent/volume": {
+		"engine/api", "engine/api/volumeorders", "agent/task", "internal/atomicfile", "internal/shellwords",
+	},
 	"agent/volume/transfer": {
 		"engine/api", "agent/task", "agent/volume", "agent/volume/copier", "agent/volume/copyjob",
 		"agent/volume/follow", "engine/api/volumeop",

@@ -82,6 +82,15 @@ func (g Guard) checkFolders(source string) error {
 	return nil
 }
 
+// HasFolderAround reports whether a stack has a row for a clean path, or for a folder around it, that isn't in the
+// trash.
+func (r Rows) HasFolderAround(stack, source string) bool {
+	return slices.ContainsFunc(r.All, func(row *api.Volume) bool {
+		isStacksFolder := row.Kind == api.VolumeFolder && row.Stack() == stack
+		return isStacksFolder && !row.InTrash() && isWithin(source, row.Name())
+	})
+}
+
 func (g Guard) checkFolder(row *api.Volume) error {
 	if g.Incoming(row.Id, noGeneration) != nil {
 		_, err := g.awaitCommit(row.Id)

@@ -6,7 +6,7 @@
 # These lists have what any release writes to the folder, so never remove a name.
 marks='node-id keys.json membership.json format orch.sock orch.log'
 files='lock host.json restored.json clock.json raft.db images.json replaced-volumes.json dataplane.json inside.json
-	mesh.key mesh.key.next environment engine.log orch.log.1 supervisor.pid'
+	mesh.key mesh.key.next environment engine.log orch.log.1 supervisor.pid read-folders.json'
 folders='snapshots raft.db.new layers cluster-backup log-archive carrier deadlines frozen scratch transfer
 	project-folders volume-sources'
 

@@ -1,0 +1,172 @@
+package volume
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"sync"
+
+	"orch/agent/task"
+	"orch/engine/api"
+	"orch/internal/atomicfile"
+	"orch/internal/shellwords"
+)
+
+// A folder that tasks only read has no row, because it doesn't tie them to a node. But if its disk is mounted late, a
+// runtime would create it empty, and the task would serve that. So the node itself records which of these folders have
+// files, and keeps tasks from starting without them. The same goes for a single file, which would become a folder.
+
+// readFolders is the record of the read-only bind mounts that had files when they were last seen.
+type readFolders struct {
+	file   string // empty: it is only kept in memory
+	damage error  // why the file couldn't be read; nil: it could
+
+	mu      sync.Mutex        // held while the file is written
+	marks   map[string]string // by api.VolumeID of the stack and the path
+	isSaved bool
+}
+
+func loadReadFolders(file string) *readFolders {
+	r := &readFolders{file: file, marks: map[string]string{}, isSaved: true}
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r
+	}
+	var marks map[string]string
+	if err == nil {
+		err = json.Unmarshal(text, &marks)
+	}
+	if err != nil {
+		r.damage = fmt.Errorf("cannot read which folders have had files: %w; delete %s and restart orch", err, file)
+		return r
+	}
+	maps.Copy(r.marks, marks)
+	return r
+}
+
+// markOf returns the mark that a folder had with its files, or "".
+func (r *readFolders) markOf(id string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.marks[id]
+}
+
+// set records the mark of a folder that has files, or with "" that none are expected there. If the record can't be
+// saved, the next call tries again.
+func (r *readFolders) set(id, mark string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.marks[id] == mark && r.isSaved {
+		return nil
+	}
+	if mark == "" {
+		delete(r.marks, id)
+	} else {
+		r.marks[id] = mark
+	}
+	if r.file == "" || r.damage != nil { // Overwriting a damaged file would hide that its content is lost.
+		return nil
+	}
+	text, err := json.Marshal(r.marks)
+	if err == nil {
+		err = atomicfile.WriteFile(r.file, text, 0o600)
+	}
+	r.isSaved = err == nil
+	return err
+}
+
+// noteReadFolders updates the record for the running tasks of a runtime. Their folders may have got files since they
+// started, or they may have been started by an agent that kept no record.
+func (k *Keeper) noteReadFolders(ctx context.Context, s *store) {
+	if k.cfg.Running == nil {
+		return
+	}
+	isNoted := map[string]bool{}
+	for _, t := range k.cfg.Running() {
+		if t.Spec.GetRuntime() != s.Name() {
+			continue
+		}
+		for _, source := range readSources(t) {
+			if id := t.VolumeID(source); !isNoted[id] {
+				isNoted[id] = true
+				_ = k.checkReadFolder(ctx, s, t.Stack, source) // a task that runs already has nothing to wait for
+			}
+		}
+	}
+}
+
+// admitReadFolders returns a task.MissingFolder if a folder that a task only reads has lost its files.
+func (k *Keeper) admitReadFolders(ctx context.Context, s *store, t *task.Task) error {
+	for _, source := range readSources(t) {
+		if err := k.checkReadFolder(ctx, s, t.Stack, source); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readSources returns the paths of the host that a task mounts read-only, and that may hold data.
+func readSources(t *task.Task) (sources []string) {
+	for _, m := range t.Spec.GetMounts() {
+		source := path.Clean(m.Source)
+		if m.Type == api.MountBind && m.ReadOnly && !api.IsHostPath(source) {
+			sources = append(sources, source)
+		}
+	}
+	return sources
+}
+
+// checkReadFolder compares a folder with its record, and updates that unless the files are missing.
+func (k *Keeper) checkReadFolder(ctx context.Context, s *store, stack, source string) error {
+	row := &api.Volume{Id: api.VolumeID(stack, source), Kind: api.VolumeFolder}
+	// The stack writes there, too. So a row guards the folder, and says when its data was moved or given up.
+	if orders, _ := k.Orders(); k.rows(orders).HasFolderAround(stack, source) {
+		k.recordReadFolder(row.Id, "")
+		return nil
+	}
+	folder, err := folderOf(ctx, s, row)
+	if err != nil {
+		return err
+	}
+	recorded := k.readFolders.markOf(row.Id)
+	found, err := k.examine(ctx, s, row, folder)
+	exists := found.HostVolume != nil
+	switch {
+	case err != nil && recorded != "": // as when a network file system hangs
+		return task.MissingFolder(fmt.Sprintf("cannot tell whether %s has its files: %v", source, err))
+	case exists && found.Mark == "":
+		return nil // the runtime may be able to read what this agent can't
+	case exists && !found.Empty:
+		k.recordReadFolder(row.Id, found.Mark)
+		return nil
+	case exists && found.Mark == recorded: // it is the same folder, so somebody has deleted its files on purpose
+		k.recordReadFolder(row.Id, "")
+		return nil
+	case recorded != "":
+		return missingFiles(source, exists)
+	case k.readFolders.damage != nil: // without the record, it may have had files
+		return task.MissingFolder(k.readFolders.damage.Error())
+	}
+	return nil // it has never had files
+}
+
+func (k *Keeper) recordReadFolder(id, mark string) {
+	if err := k.readFolders.set(id, mark); err != nil {
+		k.cfg.Logger.Warn("cannot record which folders have files", "error", err)
+	}
+}
+
+func missingFiles(source string, exists bool) error {
+	problem := "is gone from this node"
+	if exists {
+		problem = "is now another, empty folder"
+	}
+	return task.MissingFolder(fmt.Sprintf("%s had data, but %s: mount its disk, put the data back, "+
+		"or start without it: run `mkdir -p %s && touch %s` there",
+		source, problem, shellwords.Quote(source), shellwords.Quote(path.Join(source, ".keep"))))
+}
