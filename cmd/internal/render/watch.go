@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,11 +35,35 @@ func GoalOf(cmd *cobra.Command, goal verdict.StackGoal) verdict.StackGoal {
 	return verdict.GiveUpOnAbsentNodes(goal)
 }
 
+// Timeout limits how long a command waits for a stack.
+type Timeout struct {
+	Duration time.Duration // 0: no limit
+	// ExcludesStops leaves out the time in which the stack waits for tasks that are within their stop_grace.
+	ExcludesStops bool
+}
+
+// TimeoutOf returns the timeout of a command with the flag --timeout. An explicit one is a limit on the clock, which a
+// script may rely on. The default only serves to give up on a stack that is stuck.
+func TimeoutOf(cmd *cobra.Command, d time.Duration) Timeout {
+	return Timeout{Duration: d, ExcludesStops: !cmd.Flags().Changed("timeout")}
+}
+
+func (t Timeout) isPaused(s verdict.Standing, now time.Time) bool {
+	return t.ExcludesStops && slices.ContainsFunc(s.Services, func(svc verdict.ServiceStanding) bool {
+		return svc.Result != verdict.GoalMet && now.Before(svc.Status.StoppingUntil.AsTime())
+	})
+}
+
+// timeoutError is the error of a WatchStack that has run out of time. It also counts as wait.ErrTimeout.
+type timeoutError struct{ error }
+
+func (e timeoutError) Unwrap() []error { return []error{e.error, wait.ErrTimeout} }
+
 // WatchStack prints the progress of a stack, or of one of its releases (0: the newest), until it has met a goal. It
-// returns an error with the reasons if the goal has failed, or isn't met within the timeout (0: none).
+// returns an error with the reasons if the goal has failed, or isn't met within the timeout.
 func WatchStack(
 	ctx context.Context, client clients.Cluster, stack string, release uint64, goal verdict.StackGoal,
-	timeout time.Duration, p *Progress,
+	timeout Timeout, p *Progress,
 ) error {
 	request := &api.WatchStackRequest{Stack: stack, Release: release}
 	statuses := wait.Stream(clients.BindStream(client.WatchStack, request))
@@ -51,8 +76,9 @@ func WatchStack(
 			judged = goal(judged, observed.Stack, now)
 			return judged
 		},
-		Goal:    func(s verdict.Standing) bool { return s.Result != verdict.GoalPending },
-		Timeout: timeout,
+		Goal:     func(s verdict.Standing) bool { return s.Result != verdict.GoalPending },
+		Timeout:  timeout.Duration,
+		IsPaused: timeout.isPaused,
 		Show: func(s verdict.Standing) {
 			if release > 0 && s.Stack.Release > release {
 				p.printHandOver(release, s.Stack.Release)
@@ -65,7 +91,7 @@ func WatchStack(
 	})
 	switch {
 	case errors.Is(err, wait.ErrTimeout):
-		return p.reportTimeout(stack, last, timeout)
+		return timeoutError{p.reportTimeout(stack, last, timeout.Duration)}
 	case err != nil && ctx.Err() != nil:
 		return interrupted(stack, cmp.Or(release, awaitedRelease(last)), p.Ephemeral)
 	case err != nil:

@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"orch/cmd/internal/cli"
+	"orch/cmd/internal/wait"
 	"orch/engine/api"
 	"orch/engine/api/apiconnect"
 	"orch/engine/verdict"
@@ -128,8 +131,24 @@ func TestATimeoutBeforeTheFirstStatusStillGivesReasons(t *testing.T) {
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	client := apiconnect.NewClusterServiceClient(server.Client(), server.URL)
-	err := WatchStack(t.Context(), client, "s", 1, verdict.Released, time.Nanosecond, NewProgress(io.Discard, "text"))
+	timeout := Timeout{Duration: time.Nanosecond}
+	err := WatchStack(t.Context(), client, "s", 1, verdict.Released, timeout, NewProgress(io.Discard, "text"))
 	require.ErrorContains(t, err, "web: waiting, 0 of 1 ready: no node fits")
+	require.ErrorIs(t, err, wait.ErrTimeout)
+	require.ErrorAs(t, err, new(*cli.ExitError))
+}
+
+func TestOnlyTheDefaultTimeoutWaitsForStops(t *testing.T) {
+	now := time.Now()
+	stopping := released(&api.StackStatus{Services: []*api.ServiceStatus{{
+		Name: "worker", State: api.ServiceUpdating, Want: 1, StoppingUntil: timestamppb.New(now.Add(time.Hour)),
+	}}})
+	cmd := &cobra.Command{}
+	cmd.Flags().Duration("timeout", time.Minute, "")
+	require.True(t, TimeoutOf(cmd, time.Minute).isPaused(stopping, now))
+	require.False(t, TimeoutOf(cmd, time.Minute).isPaused(stopping, now.Add(time.Hour)), "the stop is overdue")
+	require.NoError(t, cmd.Flags().Set("timeout", "1m"))
+	require.False(t, TimeoutOf(cmd, time.Minute).isPaused(stopping, now))
 }
 
 func TestTasksThatAreStillFinishingAreNamed(t *testing.T) {

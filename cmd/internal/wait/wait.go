@@ -33,6 +33,8 @@ type Config[T any] struct {
 	Goal func(T) bool
 	// Timeout limits the wait; 0: no limit.
 	Timeout time.Duration
+	// IsPaused reports whether the timeout stands still for now. It gets the newest observation, at least each second.
+	IsPaused func(T, time.Time) bool
 	// Judge replaces an observation before anything else sees it. Its result may depend on the time, so it is applied
 	// to the newest observation again each second.
 	Judge func(T, time.Time) T
@@ -49,7 +51,7 @@ func Until[T any](ctx context.Context, c Config[T]) (last T, err error) {
 	feed := startFeed(ctx, c.Source)
 	defer feed.stop()
 
-	deadline := time.Now().Add(c.Timeout)
+	clock := countdown{deadline: time.Now().Add(c.Timeout)}
 	var expired <-chan time.Time
 	if c.Timeout > 0 {
 		expired = time.After(max(c.Timeout, FirstStatusTimeout))
@@ -77,12 +79,32 @@ func Until[T any](ctx context.Context, c Config[T]) (last T, err error) {
 			if refresh == nil {
 				refresh = time.Tick(refreshInterval)
 			}
-			if c.Timeout > 0 { // with something to report, the real timeout applies
-				expired = time.After(time.Until(deadline))
-			}
 			feed.resume <- struct{}{}
 		}
+		if c.Timeout > 0 { // with something to report, the real timeout applies
+			now := time.Now()
+			expired = clock.update(c.IsPaused(last, now), now)
+		}
 	}
+}
+
+// countdown is a timeout that can be paused.
+type countdown struct {
+	deadline time.Time
+	pausedAt time.Time // zero: it is running
+}
+
+// update pauses or resumes the countdown. It returns the channel that signals its end, which is nil during a pause.
+func (c *countdown) update(isPaused bool, now time.Time) <-chan time.Time {
+	if !c.pausedAt.IsZero() {
+		c.deadline = c.deadline.Add(now.Sub(c.pausedAt))
+		c.pausedAt = time.Time{}
+	}
+	if isPaused {
+		c.pausedAt = now
+		return nil
+	}
+	return time.After(c.deadline.Sub(now))
 }
 
 // For is Until for a condition that is polled, and has no progress to show.
@@ -114,6 +136,9 @@ func AtMost(timeout, limit time.Duration) time.Duration {
 func (c *Config[T]) setDefaults() {
 	if c.Judge == nil {
 		c.Judge = func(observed T, _ time.Time) T { return observed }
+	}
+	if c.IsPaused == nil {
+		c.IsPaused = func(T, time.Time) bool { return false }
 	}
 	if c.Show == nil {
 		c.Show = func(T) {}

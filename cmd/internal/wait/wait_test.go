@@ -39,6 +39,18 @@ var errLost = errors.New("lost")
 
 func isThree(n int) bool { return n == 3 }
 
+func TestAPauseExtendsTheTimeout(t *testing.T) {
+	for pausedAt, want := range map[int]error{0: ErrTimeout, 1: nil, 2: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := Until(t.Context(), Config[int]{
+				Source: counter(0), Goal: isThree, Timeout: 90 * time.Second,
+				IsPaused: func(n int, _ time.Time) bool { return n == pausedAt },
+			})
+			require.ErrorIs(t, err, want, "paused at %d", pausedAt)
+		})
+	}
+}
+
 func TestHowAWaitEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		source    Source[int]

@@ -96,6 +96,9 @@ func (f *rotationFollower) followStep(i int) error {
 			Stopped: step.Stopped,
 		}, f.timeout)
 	}
+	if !errors.Is(failure, wait.ErrTimeout) {
+		deadline = f.deadline() // the release may have taken longer, as its timeout leaves out the stops of tasks
+	}
 	// The leader's verdict counts; what this command saw only explains it.
 	hasEnded := func(r *api.SecretRotation) bool { return r.Steps[i].Outcome != "" }
 	if err := f.await(deadline, failure, hasEnded); err != nil {

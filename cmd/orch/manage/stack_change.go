@@ -47,7 +47,7 @@ func stackStart() *cobra.Command {
 			progress := render.NewProgress(cmd.OutOrStdout(), "text")
 			progress.Place = cli.Place(cmd)
 			goal := render.GoalOf(cmd, verdict.Started)
-			return render.WatchStack(cmd.Context(), client, args[0], 0, goal, timeout, progress)
+			return render.WatchStack(cmd.Context(), client, args[0], 0, goal, render.TimeoutOf(cmd, timeout), progress)
 		}),
 	}
 	timeoutFlag(cmd, &timeout)
@@ -205,7 +205,7 @@ func follow(cmd *cobra.Command, client clients.Cluster, r *api.ApplyResponse, ti
 		return reportStopped(cmd, r.Stack)
 	}
 	goal := render.GoalOf(cmd, verdict.Released)
-	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, goal, timeout, progress)
+	return render.WatchStack(cmd.Context(), client, r.Stack, r.Release, goal, render.TimeoutOf(cmd, timeout), progress)
 }
 
 func reportStopped(cmd *cobra.Command, stack string) error {

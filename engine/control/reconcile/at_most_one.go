@@ -57,12 +57,7 @@ func (s *service) endsByTimeout(t *api.Task) bool {
 func (s *service) enforcedEnd(t *api.Task) time.Time {
 	// If the node went down after the deadline, the task may only just have begun to stop.
 	end := span.Later(t.Deadline.AsTime(), s.node(t.NodeId).StatusSince.AsTime())
-	// The task and each of its sidecars may use up their stop_grace.
-	task := s.view.Version(s.svc.Id, t.Version).GetTask()
-	for _, sidecar := range task.GetSidecars() {
-		end = end.Add(sidecar.Task.GetStopGrace().AsDuration())
-	}
-	return end.Add(task.GetStopGrace().AsDuration() + stopMargin)
+	return end.Add(spec.TotalStopGrace(s.view.Version(s.svc.Id, t.Version).GetTask()) + stopMargin)
 }
 
 // awaitsTimeout reports whether a lost node is about to stop the task of an earlier run. A scheduled run is late until

@@ -76,7 +76,7 @@ func (s *step) examineUnready(op *api.Op, t *api.Task, waitsSince time.Time) slo
 	if s.isTimeoutSuspended(t) {
 		return s.notReady(t, time.Time{})
 	}
-	if deadline := s.readyDeadline(op, t, s.timeoutStart(t, waitsSince)); s.now.Before(deadline) {
+	if deadline := s.readyDeadline(op, t, s.timeoutStart(op, t, waitsSince)); s.now.Before(deadline) {
 		return s.notReady(t, deadline)
 	}
 	why := "wasn't ready in time" + s.because(t)

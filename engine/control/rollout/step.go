@@ -57,9 +57,9 @@ func Step(v state.View, r *api.Rollout, w World, now time.Time) (advance *api.Ro
 	return s.beginNextOp()
 }
 
-// hasChangesToCommit reports whether evaluating the open op has done more than end it: it has taken a sample (Update),
-// started a job (Run), or resized a surge (Slots). Only a surge may also have ended. Step needn't count its failures,
-// because only wait_healthy has failed slots.
+// hasChangesToCommit reports whether evaluating the open op has done more than end it: it has taken a sample or noted a
+// stop (Update), started a job (Run), or resized a surge (Slots). Only a surge may also have ended. Step needn't count
+// its failures, because only wait_healthy has failed slots.
 func (s *step) hasChangesToCommit() bool {
 	return s.out.Update != nil || s.out.Run != nil || len(s.out.Slots) > 0
 }

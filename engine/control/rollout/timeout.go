@@ -57,8 +57,11 @@ func (s *step) waitsSince(op *api.Op) time.Time {
 
 // timeoutStart returns when the timeout of a task, which may be nil, has started: at its last progress towards running,
 // but not before waitsSince.
-func (s *step) timeoutStart(t *api.Task, waitsSince time.Time) time.Time {
+func (s *step) timeoutStart(op *api.Op, t *api.Task, waitsSince time.Time) time.Time {
 	status := t.GetStatus()
+	if status.GetStartedAt() == nil { // it may have had to wait for old tasks to stop
+		waitsSince = span.Later(waitsSince, op.StopsEnd.AsTime())
+	}
 	isAssigned := status.GetState() == api.TaskState_TASK_STATE_ASSIGNED
 	switch {
 	case IsRevert(s.rollout) && isAssigned && status.StateSince.AsTime().After(waitsSince):

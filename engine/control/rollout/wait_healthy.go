@@ -34,6 +34,8 @@ func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 		s.moveSurge(op)
 		return time.Time{}
 	}
+	// Only a wait that stays open has to record the stops, but they count for this verdict already.
+	hasNotedStops := s.noteStops(op)
 	batch := s.examine(op)
 	// Slots of earlier batches may have begun to crash. That check reads all slots, so it is left to the wait's end.
 	if len(batch.waiting) == 0 {
@@ -42,6 +44,9 @@ func (s *step) evaluateWaitHealthy(op *api.Op) (wake time.Time) {
 	}
 	tooManyFailed := len(batch.failed) > max(int(op.MaxFailed), 0)
 	if len(batch.waiting) > 0 && !tooManyFailed {
+		if hasNotedStops {
+			s.out.Update = op
+		}
 		return batch.wake
 	}
 	op.Ok, op.EndedAt = !tooManyFailed, timestamppb.New(s.now)

@@ -162,6 +162,7 @@ func (s *summary) countTasks(slot *api.Slot, tasks []*api.Task) slotCount {
 			continue
 		}
 		found.live++
+		s.noteStop(t)
 		if s.isKnownToRun(t) {
 			s.Running++
 		}

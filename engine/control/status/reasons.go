@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"orch/engine/api"
 	"orch/engine/control/reconcile"
 	"orch/engine/spec"
@@ -50,6 +52,13 @@ func (s *summary) noteReason(t *api.Task) {
 		s.Reason = Reason(t)
 		s.Since = cmp.Or(t.Wait.GetSince(), t.Status.GetStateSince(), s.Since)
 		s.Deadline = t.Wait.GetDeadline()
+	}
+}
+
+// noteStop records until when a live task may take to stop, if it is being stopped and is the last so far.
+func (s *summary) noteStop(t *api.Task) {
+	if limit := s.view.StopLimit(t); !limit.IsZero() && limit.After(s.StoppingUntil.AsTime()) {
+		s.StoppingUntil = timestamppb.New(limit)
 	}
 }
 

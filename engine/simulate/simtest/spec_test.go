@@ -268,6 +268,10 @@ func (s *session) field(t *testing.T, stack *api.StackSpec, svc *api.ServiceSpec
 		svc.Job.OnDemand = true
 	case "skips-rollbacks":
 		svc.Job.SkipsRollbacks = true
+	case "stops-on-update":
+		svc.Job.StopsOnUpdate = true
+	case "stop_grace":
+		svc.Task.StopGrace = d()
 	case "follows-rollbacks":
 		svc.Job.FollowsRollbacks = true
 	case "label":
