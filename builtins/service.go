@@ -202,6 +202,10 @@ var jobFunc = &Func{
 			Doc: "Whether orch rollback runs the job's old version. Use skip for migrations, because an old " +
 				"migration tool usually refuses a newer schema. A job in rollout(after = ...), such as a purge of " +
 				"a cache, only runs if this is always. Automatic rollbacks never run jobs."},
+		{Name: "on_update", Kind: choice("finish", "stop"), Default: `"finish"`,
+			Doc: "What a deployment or rollback that changes the job does to a run that its schedule or an operator " +
+				"has started. finish: let it finish on its old version, unless it would be a second writer. stop: " +
+				"end it. A job that runs once for each version is always stopped."},
 		{Name: "timeout", Kind: durationKind, Default: `"1h"`, Doc: "Time limit for the whole job."},
 	}, taskParams...),
 	Elsewhere: elsewhere,

@@ -68,6 +68,7 @@ func (c *call) setJobFields(s *api.ServiceSpec) {
 	if (s.Job.SkipsRollbacks || s.Job.FollowsRollbacks) && s.Job.Schedule != "" {
 		c.errorf("on_rollback", "on_rollback: a rollback never starts a job with a schedule; leave it out")
 	}
+	s.Job.StopsOnUpdate = c.str("on_update") == "stop"
 	if zone := c.str("time_zone"); zone != "UTC" {
 		s.Job.TimeZone = zone
 	}

@@ -69,6 +69,9 @@ func (w *writer) returnToStableSpec(r *api.Release, step *api.ReleaseStep, old *
 // restoreRuns adjusts the runs in job, a copy of the row old that has its stable version again. It does nothing for a
 // service without runs.
 func (w *writer) restoreRuns(r *api.Release, old, job *api.Service) {
+	if w.set >= finishesRuns && w.IsFinishingRun(job) {
+		return // no service waits for such a job, so its runs stay as they are
+	}
 	// A run of the new version enters the history as failed. restoredRun replaces it as the newest run below.
 	if run := ActiveRun(old); run != nil && run.Version != job.Version && w.set >= keepsRuns {
 		recordRun(job, w.endRun(job.Id, run, api.OutcomeFailed, phrase.ReleaseRolledBack(r.Number)))

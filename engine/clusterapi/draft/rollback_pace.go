@@ -24,6 +24,7 @@ func (d *Draft) SetPace(v state.View, pace string) error {
 	if err := d.checkPace(v, pace); err != nil {
 		return err
 	}
+	d.warnOfRuns(v)
 	if lacksPaces(v) {
 		return d.doWithoutPace(pace)
 	}
@@ -58,7 +59,7 @@ func (d *Draft) warnOfPace(v state.View) {
 		case svc == nil || pace == "" || svc.Version == spec.Version(s.Task):
 			continue // the rollback replaces none of its tasks
 		case state.ActiveRun(svc) != nil:
-			d.warnf("Job %s is running, and the rollback stops it.", svc.Id)
+			continue // warnOfRuns has said what happens to it
 		case s.Mode == api.ModeJob && !s.Job.GetOnDemand() && v.SkipsJob(d.Release, s.Name):
 			d.warnf("Job %s stays out of rollbacks, so it doesn't run.", svc.Id)
 		case pace != api.PaceStrategy:

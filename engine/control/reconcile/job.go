@@ -11,8 +11,9 @@ import (
 // A job has at most one run in progress, which is stored in its service's row. A plan continues that run or starts the
 // run that is due (job_due.go), and then plans the run's tasks (job_completions.go).
 //
-// Starting or ending a run only adds a change to the plan: s.svc stays the stored row throughout. Ending a run doesn't
-// stop its tasks either. They stop as soon as planJob finds no run, or a newer run, which is usually in the next plan.
+// Starting or ending a run only adds a change to the plan: s.svc keeps the stored run throughout. Ending a run
+// doesn't stop its tasks either. They stop once planJob finds no run, or a newer one, which is usually in the next
+// plan.
 
 // planJob runs the completions of a job: once for each version, on its schedule, or when a rollout or an operator asks.
 func (s *service) planJob() {
@@ -20,6 +21,7 @@ func (s *service) planJob() {
 	if run == nil {
 		// With concurrency "replace", the next run has to start in the plan that cancels the old one. Once the old
 		// run's end is stored, NextRun continues from there, and would skip the time that is due now.
+		s.svc = s.view.Service(s.svc.Id) // a new run has the declared policy, whichever the old one had
 		run = s.startDueRun()
 	}
 	if run == nil {
@@ -33,9 +35,9 @@ func (s *service) planJob() {
 		s.wakeAt(s.now)
 		return
 	}
-	// A release has changed the job during the run. This isn't a case of whyCancel, because the job's history shows
-	// such a run as failed, and the next run is left to the next plan [job_new_version_under_way].
-	if run.Version != s.svc.Version {
+	// A release has changed the job during a run that can't outlast it. This isn't a case of whyCancel, because the
+	// history shows such a run as failed, and the next run is left to the next plan [job_new_version_under_way].
+	if run.Version != s.svc.Version && !s.view.IsFinishingRun(s.svc) {
 		s.endRun(run, api.OutcomeFailed, phrase.NewerVersion)
 		return
 	}

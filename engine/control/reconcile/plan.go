@@ -53,7 +53,7 @@ func (p *Plan) change(c *api.TaskChange) { p.Changes.Change = append(p.Changes.C
 // Service returns the plan for svc in the state v at now. focus may be nil; it only saves time. followed is what the
 // leader knows beyond the state: how far the nodes have applied the endpoint table, and what they have reported.
 func Service(v state.View, svc *api.Service, followed state.NodeProgress, now time.Time, focus *Focus) *Plan {
-	s := newService(v, svc, followed, now)
+	s := newService(v, v.WithPolicyOfRun(svc), followed, now)
 	s.load(s.smallestScope(focus))
 	return s.plan()
 }

@@ -55,16 +55,26 @@ func nextRunAt(job *api.Service, now time.Time) *timestamppb.Timestamp {
 	return timestamppb.New(next)
 }
 
-// activeReason returns what a task of the run in progress waits for, or else that the run was late, or "".
+// activeReason returns what a task of the run in progress waits for, or else that the run has an earlier version or was
+// late, or "".
 func activeReason(v state.View, job *api.Service, run *api.JobRun) string {
+	note := cmp.Or(finishingRunText(v, job), lateText(run))
 	for _, t := range v.TasksOf(job.Id) {
 		awaitsStart := state.Wanted(t) && t.Status.GetState() < api.TaskState_TASK_STATE_STARTING
 		// awaitsNode finds a task on a node that is down, which may hold the run up even while it is being stopped.
 		if awaitsStart || (state.Live(t) && awaitsNode(t)) {
-			return cmp.Or(Reason(t), lateText(run))
+			return cmp.Or(Reason(t), note)
 		}
 	}
-	return lateText(run)
+	return note
+}
+
+// finishingRunText returns that the run in progress of a job has outlasted a release, or "".
+func finishingRunText(v state.View, job *api.Service) string {
+	if !v.IsFinishingRun(job) || v.Stack(job.Stack).GetStopped() {
+		return ""
+	}
+	return fmt.Sprintf("run %d finishes on its old version: `orch job cancel %s` ends it", job.Run.Number, job.Id)
 }
 
 // idleReason returns what keeps a job from running, or else what went wrong with its last run, or "". last may be nil.

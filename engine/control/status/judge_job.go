@@ -22,6 +22,8 @@ func (s *summary) judgeJob() {
 		s.setConverged(api.ServiceIdle, "runs when a rollout or an operator starts it")
 	case run == nil || run.Outcome == api.OutcomeMissed: // a missed run has never started
 		s.judgeBeforeRun()
+	case s.view.IsFinishingRun(s.svc):
+		s.judgeRun(run)
 	case run.Version != s.svc.Version && !isOnDemand: // its new version has yet to run
 		s.judgeBeforeRun()
 	default:

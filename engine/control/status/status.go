@@ -53,6 +53,7 @@ func Progress(v state.View, svc *api.Service, now time.Time) *api.ServiceStatus 
 
 // summarize counts the tasks of a service, and derives its state from them and from what the nodes can serve.
 func summarize(v state.View, svc *api.Service, leftOut AbsentSlots, now time.Time) *summary {
+	svc = v.WithPolicyOfRun(svc)
 	s := &summary{
 		ServiceStatus: declaredStatus(v, svc),
 		view:          v, svc: svc, now: now, node: v.NodeFinder(), leftOut: leftOut,

@@ -100,7 +100,7 @@ var fields = map[protoreflect.Name]struct{ examined, elsewhere, harmless string 
 	"JobPolicy": {
 		elsewhere: "completions parallelism",
 		harmless: "schedule retries timeout on_demand time_zone concurrency starting_deadline skips_rollbacks " +
-			"follows_rollbacks",
+			"follows_rollbacks stops_on_update",
 	},
 	"LogPolicy": {examined: "driver options"},
 	"NetworkSpec": {

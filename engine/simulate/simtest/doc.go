@@ -46,6 +46,8 @@
 //	it new connections, and nothing is in flight to it or its drain timeout has expired:
 //	    handover_waits_for_every_node drain_waits_for_what_is_in_flight drain_of_what_has_no_ports
 //	    scale_down_finishes_requests scale_down_yields scale_down_yields_to_a_wake
+//	the time for readiness begins when the old task has stopped, or should have:
+//	    long_stop long_stop_never_ends long_stop_holds_a_surge
 //	failed update: pause, continue, rollback, ratio, monitor:
 //	    failure_pauses failure_pauses_single_replica failure_continues failure_rolls_back
 //	    failure_rolls_back_late failure_ratio a_batch_fails_early rollout_times_out
@@ -165,6 +167,8 @@
 //	jobs: completions, concurrency, retries, timeout, a new run on update, schedules:
 //	    jobs job_retries job_timeout job_timeout_includes_waits job_new_version_under_way job_schedule
 //	    job_on_a_drained_node dependencies_on_a_job
+//	a run finishes on its version, unless it would be a second writer or hold up a service:
+//	    job_outlasts_a_release job_outlasts_a_rollback job_stopped_by_a_release
 //	jobs that an operator starts and cancels, also while releases and other services depend on them; history:
 //	    job_by_an_operator job_by_an_operator_replaces
 //	schedules: time zones, late and missed runs, runs that replace the one before:
