@@ -119,6 +119,45 @@ func TestAScaleKeepsAQueuedRelease(t *testing.T) {
 	require.Equal(t, "release 4 is queued behind release 2", queued.Change.Cause.GetText())
 }
 
+func TestAScaleOfWhatAQueuedReleaseRemovesKeepsThatRelease(t *testing.T) {
+	for name, c := range map[string]struct {
+		also    map[string]int32
+		serving int
+	}{"alone": {nil, 1}, "with another service": {map[string]int32{"s/web": 2}, 2}} {
+		t.Run(name, func(t *testing.T) {
+			d := awaitDesk{newDesk(t), api.SupersedeQueue}
+			setKey := func(value string) {
+				request := &api.PutSecretRequest{Name: "key", Value: []byte(value), Replace: true}
+				_, err := d.PutSecret(d.Context(), connect.NewRequest(request))
+				require.NoError(t, err)
+			}
+			deploy := func(image string, others ...*api.ServiceSpec) {
+				web := container("web")
+				web.Task.Image = image
+				web.Task.Secrets = []*api.FileRef{{Name: "key", Path: "/key"}}
+				web.Update = &api.RolloutPolicy{Monitor: durationpb.New(time.Minute), Supersede: d.supersede}
+				s := stackOf("s", append(others, web)...)
+				s.Secrets = []*api.SecretSpec{{Name: "key", External: true}}
+				d.must(s)
+				require.NoError(t, d.world.Advance(time.Second))
+			}
+			setKey("one")
+			deploy("web:1", container("cache"))
+			d.finish()
+			deploy("web:2", container("cache"))
+			deploy("web:3")
+			setKey("two")
+			_, err := d.scale(d.Context(), &api.ScaleServiceRequest{Service: "s/cache", Replicas: 2, Also: c.also})
+			require.NoError(t, err)
+			d.finish()
+
+			require.Contains(t, d.View().Service("s/web").Spec.Task.Image, "web:3")
+			require.Equal(t, c.serving, d.world.Serving("s/web"))
+			require.Nil(t, d.View().Service("s/cache"))
+		})
+	}
+}
+
 func TestAReleaseProgressesUntilItsPortsWereTried(t *testing.T) {
 	d := awaitDesk{desk: newDesk(t)}
 	d.must(stackOf("s", program("web", 80)))

@@ -57,14 +57,34 @@ func (b *Builder) amend(
 		return nil, &Missing{"service", id}
 	}
 	d := draftOfRunning(v, v.Stack(svc.Stack))
-	// The draft lacks the service if a release in progress is about to remove it. Then there is nothing to change.
-	if s := serviceIn(d.Release, svc.Name); s != nil {
-		var err error
-		if d.Release.CausePhrase, err = change(d, s); err != nil {
-			return nil, refusal(Invalid, err)
-		}
+	s := serviceIn(d.Release, svc.Name)
+	if s == nil {
+		return b.voidDraft(ctx, d, id)
+	}
+	var err error
+	if d.Release.CausePhrase, err = change(d, s); err != nil {
+		return nil, refusal(Invalid, err)
 	}
 	return b.complete(ctx, d)
+}
+
+// voidDraft completes the draft of a change to a service that an open release is about to remove. There is nothing to
+// change. It must not be committed for another reason either, such as a secret's new value, because it would replace
+// that release, and drop its changes if it is still queued.
+func (b *Builder) voidDraft(ctx context.Context, d *Draft, id string) (*Draft, error) {
+	d, err := b.complete(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	d.isVoid = true
+	d.Changes = nil
+	d.Warnings = nil
+	d.warnOfRemoval(id)
+	return d, nil
+}
+
+func (d *Draft) warnOfRemoval(id string) {
+	d.warnf("Service %s stays as it is, because release %d removes it.", id, d.Base)
 }
 
 // Scale returns a draft that sets the replica count of a service, and of other services of its stack, by their ids.
@@ -86,9 +106,16 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 			return nil, invalid("cannot scale to %d replicas: the count must be 0 or more", n)
 		}
 	}
+	remaining, leaving := splitByRemoval(Running(v, stack), slices.Sorted(maps.Keys(counts)))
+	if len(remaining) > 0 {
+		id = remaining[0] // a service that is about to be removed must not keep the others from being scaled
+	}
 	return b.amend(ctx, id, func(d *Draft, _ *api.ServiceSpec) (*api.Phrase, error) {
 		d.KeepStopped = v.Stack(stack).GetStopped()
 		d.keepQueuedRelease(b.View())
+		for _, id := range leaving {
+			d.warnOfRemoval(id)
+		}
 		var changes *api.Phrase
 		for _, svc := range d.Release.Spec.Services {
 			if n, ok := counts[spec.ServiceID(stack, svc.Name)]; ok {
@@ -108,6 +135,18 @@ func (b *Builder) Scale(ctx context.Context, id string, replicas int32, also map
 		}
 		return phrase.Scale(changes), nil
 	})
+}
+
+// splitByRemoval divides the ids of services into those that a stack keeps, and those that it is about to remove.
+func splitByRemoval(running *api.StackSpec, ids []string) (remaining, leaving []string) {
+	for _, id := range ids {
+		if _, name := spec.SplitServiceID(id); spec.Find(running.GetServices(), name) != nil {
+			remaining = append(remaining, id)
+		} else {
+			leaving = append(leaving, id)
+		}
+	}
+	return remaining, leaving
 }
 
 // keepQueuedRelease gives the draft of a scale the content of the stack's queued release, if there is one. The draft

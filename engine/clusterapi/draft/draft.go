@@ -47,6 +47,7 @@ type Draft struct {
 	// Whoever starts the draft says what kind it is.
 	isPlan           bool               // it is never committed, so its builds may lack images
 	isRollback       bool               // it returns to specs that the stack had before
+	isVoid           bool               // its service is about to be removed, so it is never needed
 	hasNewContent    bool               // it brings a playbook, fields or a secret's value, so limits apply
 	serviceToResolve string             // an operator's change looks up the images of at most this service
 	dataSwitch       *api.ChangeVolumes // for a rollback with --data or a rename with --replace
@@ -83,6 +84,9 @@ type Draft struct {
 
 // IsNeeded reports whether committing the draft would do anything: change or start the stack, or retry its release.
 func (d *Draft) IsNeeded(v state.View) bool {
+	if d.isVoid {
+		return false
+	}
 	if len(d.Changes) > 0 || d.dataSwitch != nil {
 		return true // it changes the spec or the data
 	}
