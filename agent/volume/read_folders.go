@@ -26,53 +26,57 @@ type readFolders struct {
 	file   string // empty: it is only kept in memory
 	damage error  // why the file couldn't be read; nil: it could
 
-	mu      sync.Mutex        // held while the file is written
-	marks   map[string]string // by api.VolumeID of the stack and the path
+	mu      sync.Mutex          // held while the file is written
+	seen    map[string]sighting // by api.VolumeID of the stack and the path
 	isSaved bool
 }
 
+// sighting is what a path was when it had data. The zero value means that no data is expected there.
+type sighting struct {
+	Mark   string
+	IsFile bool
+}
+
 func loadReadFolders(file string) *readFolders {
-	r := &readFolders{file: file, marks: map[string]string{}, isSaved: true}
+	r := &readFolders{file: file, seen: map[string]sighting{}, isSaved: true}
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r
 	}
-	var marks map[string]string
+	var seen map[string]sighting
 	if err == nil {
-		err = json.Unmarshal(text, &marks)
+		err = json.Unmarshal(text, &seen)
 	}
 	if err != nil {
 		r.damage = fmt.Errorf("cannot read which folders have had files: %w; delete %s and restart orch", err, file)
 		return r
 	}
-	maps.Copy(r.marks, marks)
+	maps.Copy(r.seen, seen)
 	return r
 }
 
-// markOf returns the mark that a folder had with its files, or "".
-func (r *readFolders) markOf(id string) string {
+func (r *readFolders) get(id string) sighting {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.marks[id]
+	return r.seen[id]
 }
 
-// set records the mark of a folder that has files, or with "" that none are expected there. If the record can't be
-// saved, the next call tries again.
-func (r *readFolders) set(id, mark string) error {
+// set updates the record of a path. If that can't be saved, the next call tries again.
+func (r *readFolders) set(id string, now sighting) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.marks[id] == mark && r.isSaved {
+	if r.seen[id] == now && r.isSaved {
 		return nil
 	}
-	if mark == "" {
-		delete(r.marks, id)
+	if now.Mark == "" {
+		delete(r.seen, id)
 	} else {
-		r.marks[id] = mark
+		r.seen[id] = now
 	}
 	if r.file == "" || r.damage != nil { // Overwriting a damaged file would hide that its content is lost.
 		return nil
 	}
-	text, err := json.Marshal(r.marks)
+	text, err := json.Marshal(r.seen)
 	if err == nil {
 		err = atomicfile.WriteFile(r.file, text, 0o600)
 	}
@@ -126,47 +130,55 @@ func (k *Keeper) checkReadFolder(ctx context.Context, s *store, stack, source st
 	row := &api.Volume{Id: api.VolumeID(stack, source), Kind: api.VolumeFolder}
 	// The stack writes there, too. So a row guards the folder, and says when its data was moved or given up.
 	if orders, _ := k.Orders(); k.rows(orders).HasFolderAround(stack, source) {
-		k.recordReadFolder(row.Id, "")
+		k.recordReadFolder(row.Id, sighting{})
 		return nil
 	}
 	folder, err := folderOf(ctx, s, row)
 	if err != nil {
 		return err
 	}
-	recorded := k.readFolders.markOf(row.Id)
+	recorded := k.readFolders.get(row.Id)
 	found, err := k.examine(ctx, s, row, folder)
 	exists := found.HostVolume != nil
 	switch {
-	case err != nil && recorded != "": // as when a network file system hangs
+	case err != nil && recorded.Mark != "": // as when a network file system hangs
 		return task.MissingFolder(fmt.Sprintf("cannot tell whether %s has its files: %v", source, err))
 	case exists && found.Mark == "":
 		return nil // the runtime may be able to read what this agent can't
 	case exists && !found.Empty:
-		k.recordReadFolder(row.Id, found.Mark)
+		k.recordReadFolder(row.Id, sighting{Mark: found.Mark, IsFile: found.isFile})
 		return nil
-	case exists && found.Mark == recorded: // it is the same folder, so somebody has deleted its files on purpose
-		k.recordReadFolder(row.Id, "")
+	case exists && found.Mark == recorded.Mark: // it is the same folder, so its files were deleted on purpose
+		k.recordReadFolder(row.Id, sighting{})
 		return nil
-	case recorded != "":
-		return missingFiles(source, exists)
+	case recorded.Mark != "":
+		return missingFiles(source, recorded, exists)
 	case k.readFolders.damage != nil: // without the record, it may have had files
 		return task.MissingFolder(k.readFolders.damage.Error())
 	}
 	return nil // it has never had files
 }
 
-func (k *Keeper) recordReadFolder(id, mark string) {
-	if err := k.readFolders.set(id, mark); err != nil {
+func (k *Keeper) recordReadFolder(id string, now sighting) {
+	if err := k.readFolders.set(id, now); err != nil {
 		k.cfg.Logger.Warn("cannot record which folders have files", "error", err)
 	}
 }
 
-func missingFiles(source string, exists bool) error {
+// missingFiles returns the error for a path that had data. exists says that an empty folder has taken its place.
+func missingFiles(source string, recorded sighting, exists bool) error {
 	problem := "is gone from this node"
 	if exists {
 		problem = "is now another, empty folder"
 	}
+	placeholder := path.Join(source, ".keep")
+	if recorded.IsFile {
+		placeholder = source
+	}
+	prepare := "mkdir -p " + shellwords.Quote(path.Dir(placeholder))
+	if recorded.IsFile && exists {
+		prepare = "rmdir " + shellwords.Quote(source)
+	}
 	return task.MissingFolder(fmt.Sprintf("%s had data, but %s: mount its disk, put the data back, "+
-		"or start without it: run `mkdir -p %s && touch %s` there",
-		source, problem, shellwords.Quote(source), shellwords.Quote(path.Join(source, ".keep"))))
+		"or start without it: run `%s && touch %s` there", source, problem, prepare, shellwords.Quote(placeholder)))
 }

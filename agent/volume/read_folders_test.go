@@ -63,7 +63,9 @@ func TestAReadFileDoesNotBecomeAFolder(t *testing.T) {
 		file := filepath.Join(r.filledFolder(), "x")
 		r.wantWait(binds(file, true), "")
 		r.check(os.Remove(file))
-		r.wantWait(binds(file, true), "is gone from this node")
+		r.wantWait(binds(file, true), "/data/x` there")
+		r.check(os.Mkdir(file, 0o755))
+		r.wantWait(binds(file, true), "`rmdir ")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ const (
 type holding struct {
 	*api.HostVolume
 	folder string // empty: unknown
+	isFile bool   // folder is a single file, which a task may bind
 }
 
 // scanLoop scans a runtime whenever it is stale, and at intervals, until ctx ends.
@@ -204,12 +206,16 @@ func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v 
 		return h, nil
 	}
 	type marked struct {
-		mark  string
-		empty bool
-		err   error
+		mark   string
+		empty  bool
+		isFile bool
+		err    error
 	}
 	m, err := read(ctx, k, "folder "+v.Folder, func() (m marked) {
 		m.mark, m.empty, m.err = Mark(v.Folder)
+		if info, err := os.Stat(v.Folder); err == nil {
+			m.isFile = !info.IsDir()
+		}
 		return m
 	})
 	if err == nil {
@@ -226,5 +232,6 @@ func (k *Keeper) examineUntil(ctx context.Context, s *store, row *api.Volume, v 
 		return h, fmt.Errorf("cannot read %s: %w", v.Folder, err)
 	}
 	h.Mark, h.Empty = m.mark, m.empty
+	h.isFile = m.isFile
 	return h, nil
 }
