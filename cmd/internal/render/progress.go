@@ -14,6 +14,7 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
+	"orch/engine/control/status"
 	"orch/engine/verdict"
 	"orch/internal/prose"
 )
@@ -146,7 +147,7 @@ func (p *Progress) paint(s verdict.Standing) {
 // stateText returns the state of a service in words.
 func stateText(s verdict.ServiceStanding) string {
 	isJob := s.Status.Mode == api.ModeJob
-	hasWaitingTask := s.Status.Running == 1 && s.Status.Reason != ""
+	hasWaitingTask := s.Status.Running == 1 && s.Status.Reason != "" && !status.RemarksOnFinishingRun(s.Status)
 	if isJob && s.Activity == api.ServiceRunning && hasWaitingTask {
 		return api.ServiceWaiting // a run counts as running before its task has started
 	}
@@ -199,6 +200,9 @@ func mark(s verdict.ServiceStanding) string {
 func why(s verdict.ServiceStanding) string {
 	if until := s.MonitoredUntil; until != nil {
 		return "monitored until " + until.AsTime().Local().Format(time.TimeOnly)
+	}
+	if status.RemarksOnFinishingRun(s.Status) { // no plan has named the run if a release was rolled back by itself
+		return s.Status.Reason
 	}
 	if s.Result == verdict.GoalMet && s.Activity != api.ServiceScheduled {
 		return s.Status.Warning

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"orch/engine/api"
+	"orch/engine/control/status"
 	"orch/engine/state"
 	"orch/engine/state/phrase"
 )
@@ -88,6 +89,11 @@ func TestThePlanSaysWhatHappensToARun(t *testing.T) {
 			require.Len(t, d.Warnings, 1)
 			require.Contains(t, d.Warnings[0], c.want)
 			require.Equal(t, c.continues, state.Wanted(h.b.View().Task("app/report.1#1")))
+			if job := h.b.View().Service("app/report"); c.continues {
+				shown := status.Service(h.b.View(), job, h.Now)
+				require.True(t, status.RemarksOnFinishingRun(shown), shown.Reason)
+				require.Empty(t, shown.Warning, "doctor would report it as a problem")
+			}
 		})
 	}
 }

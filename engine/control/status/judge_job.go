@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"time"
 
 	"orch/engine/api"
@@ -24,6 +25,7 @@ func (s *summary) judgeJob() {
 		s.judgeBeforeRun()
 	case s.view.IsFinishingRun(s.svc):
 		s.judgeRun(run)
+		s.Reason = cmp.Or(s.Reason, finishingRunText(s.view, s.svc)) // it is no problem, and so no warning
 	case run.Version != s.svc.Version && !isOnDemand: // its new version has yet to run
 		s.judgeBeforeRun()
 	default:

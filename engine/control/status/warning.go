@@ -51,7 +51,6 @@ func (s *summary) firstWarning() string {
 		return s.closedPortsWarning()
 	}
 	return cmp.Or(
-		finishingRunText(s.view, s.svc),
 		s.alertWarning(),
 		s.noRoomWarning(),
 		s.outdatedAgentsWarning(),
