@@ -1928,9 +1928,10 @@ type ServiceStatus struct {
 	RolloutAdvice *Advice        `protobuf:"bytes,38,opt,name=rollout_advice,json=rolloutAdvice,proto3" json:"rollout_advice,omitempty"`  // for a rollout that needs an operator; older engines send none
 	AwaitingNodes int32          `protobuf:"varint,39,opt,name=awaiting_nodes,json=awaitingNodes,proto3" json:"awaiting_nodes,omitempty"` // slots that can't get the task that they need until an absent node returns
 	// Set while tasks are being stopped: when the last of them must have ended. Older engines send none.
-	StoppingUntil *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=stopping_until,json=stoppingUntil,proto3" json:"stopping_until,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StoppingUntil  *timestamppb.Timestamp `protobuf:"bytes,40,opt,name=stopping_until,json=stoppingUntil,proto3" json:"stopping_until,omitempty"`
+	FinishesOldRun bool                   `protobuf:"varint,41,opt,name=finishes_old_run,json=finishesOldRun,proto3" json:"finishes_old_run,omitempty"` // the run of a job has outlasted a release, and `reason` only says that
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ServiceStatus) Reset() {
@@ -2241,6 +2242,13 @@ func (x *ServiceStatus) GetStoppingUntil() *timestamppb.Timestamp {
 		return x.StoppingUntil
 	}
 	return nil
+}
+
+func (x *ServiceStatus) GetFinishesOldRun() bool {
+	if x != nil {
+		return x.FinishesOldRun
+	}
+	return false
 }
 
 // RoleStatus says which tasks have a role of their service.
@@ -12618,7 +12626,7 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\n" +
 	"failed_log\x18\x0f \x01(\tR\tfailedLog\x12.\n" +
 	"\x06health\x18\x10 \x01(\v2\x16.orch.v1.HealthVerdictR\x06health\x12.\n" +
-	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\xe6\f\n" +
+	"\x06change\x18\x11 \x01(\v2\x16.orch.v1.ChangeVerdictR\x06change\"\x90\r\n" +
 	"\rServiceStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -12662,7 +12670,8 @@ const file_engine_api_cluster_proto_rawDesc = "" +
 	"\x0eunlike_compose\x18% \x01(\bR\runlikeCompose\x126\n" +
 	"\x0erollout_advice\x18& \x01(\v2\x0f.orch.v1.AdviceR\rrolloutAdvice\x12%\n" +
 	"\x0eawaiting_nodes\x18' \x01(\x05R\rawaitingNodes\x12A\n" +
-	"\x0estopping_until\x18( \x01(\v2\x1a.google.protobuf.TimestampR\rstoppingUntil\x1a<\n" +
+	"\x0estopping_until\x18( \x01(\v2\x1a.google.protobuf.TimestampR\rstoppingUntil\x12(\n" +
+	"\x10finishes_old_run\x18) \x01(\bR\x0efinishesOldRun\x1a<\n" +
 	"\x0eHandOversEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
