@@ -14,7 +14,6 @@ import (
 	"orch/cmd/internal/term"
 	"orch/engine/api"
 	"orch/engine/control/rollout"
-	"orch/engine/control/status"
 	"orch/engine/verdict"
 	"orch/internal/prose"
 )
@@ -147,7 +146,7 @@ func (p *Progress) paint(s verdict.Standing) {
 // stateText returns the state of a service in words.
 func stateText(s verdict.ServiceStanding) string {
 	isJob := s.Status.Mode == api.ModeJob
-	hasWaitingTask := s.Status.Running == 1 && s.Status.Reason != "" && !status.RemarksOnFinishingRun(s.Status)
+	hasWaitingTask := s.Status.Running == 1 && s.Status.Reason != "" && !s.Status.FinishesOldRun
 	if isJob && s.Activity == api.ServiceRunning && hasWaitingTask {
 		return api.ServiceWaiting // a run counts as running before its task has started
 	}
@@ -201,7 +200,7 @@ func why(s verdict.ServiceStanding) string {
 	if until := s.MonitoredUntil; until != nil {
 		return "monitored until " + until.AsTime().Local().Format(time.TimeOnly)
 	}
-	if status.RemarksOnFinishingRun(s.Status) { // no plan has named the run if a release was rolled back by itself
+	if s.Status.FinishesOldRun { // no plan has named the run if a release was rolled back by itself
 		return s.Status.Reason
 	}
 	if s.Result == verdict.GoalMet && s.Activity != api.ServiceScheduled {

@@ -300,7 +300,8 @@ func (o *runOptions) deploy(
 		return nil
 	}
 	goal := render.GoalOf(cmd, verdict.Released)
-	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, goal, render.TimeoutOf(cmd, o.timeout), progress)
+	timeout := render.TimeoutOf(cmd, o.timeout)
+	err = render.WatchStack(ctx, client, applied.Stack, applied.Release, goal, timeout, progress)
 	if err != nil && ephemeral && ctx.Err() == nil { // print all that is known before the cluster ends
 		fmt.Fprintln(cmd.ErrOrStderr(), clients.Explain(err))
 		render.PrintFailedOutput(ctx, cmd.ErrOrStderr(), client, applied.Stack)

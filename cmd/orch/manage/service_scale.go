@@ -138,7 +138,8 @@ func scaleStack(
 		return reportStopped(cmd, r.Stack)
 	}
 	goal := render.GoalOf(cmd, pins.Reached)
-	return render.WatchStack(cmd.Context(), client, r.Stack, pins.Release, goal, render.TimeoutOf(cmd, timeout), progress)
+	limit := render.TimeoutOf(cmd, timeout)
+	return render.WatchStack(cmd.Context(), client, r.Stack, pins.Release, goal, limit, progress)
 }
 
 // autoscaledOf returns the services with autoscale among ids, by name. With auto, any other one is an error: an engine

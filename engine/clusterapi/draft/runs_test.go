@@ -91,7 +91,7 @@ func TestThePlanSaysWhatHappensToARun(t *testing.T) {
 			require.Equal(t, c.continues, state.Wanted(h.b.View().Task("app/report.1#1")))
 			if job := h.b.View().Service("app/report"); c.continues {
 				shown := status.Service(h.b.View(), job, h.Now)
-				require.True(t, status.RemarksOnFinishingRun(shown), shown.Reason)
+				require.True(t, shown.FinishesOldRun, shown.Reason)
 				require.Empty(t, shown.Warning, "doctor would report it as a problem")
 			}
 		})

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -75,14 +74,7 @@ func finishingRunText(v state.View, job *api.Service) string {
 	if !v.IsFinishingRun(job) || v.Stack(job.Stack).GetStopped() {
 		return ""
 	}
-	return finishingRunRemark + "`orch job cancel " + job.Id + "` ends it"
-}
-
-const finishingRunRemark = "its run finishes on the old version: "
-
-// RemarksOnFinishingRun reports whether the reason of a job only says that its run has outlasted a release.
-func RemarksOnFinishingRun(s *api.ServiceStatus) bool {
-	return strings.HasPrefix(s.Reason, finishingRunRemark)
+	return fmt.Sprintf("its run finishes on the old version: `orch job cancel %s` ends it", job.Id)
 }
 
 // idleReason returns what keeps a job from running, or else what went wrong with its last run, or "". last may be nil.

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"time"
 
 	"orch/engine/api"
@@ -25,7 +24,10 @@ func (s *summary) judgeJob() {
 		s.judgeBeforeRun()
 	case s.view.IsFinishingRun(s.svc):
 		s.judgeRun(run)
-		s.Reason = cmp.Or(s.Reason, finishingRunText(s.view, s.svc)) // it is no problem, and so no warning
+		if s.Reason == "" { // what a task waits for matters more
+			s.Reason = finishingRunText(s.view, s.svc) // as a warning, doctor would count it as a problem
+			s.FinishesOldRun = true
+		}
 	case run.Version != s.svc.Version && !isOnDemand: // its new version has yet to run
 		s.judgeBeforeRun()
 	default:
